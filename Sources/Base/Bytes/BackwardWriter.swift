@@ -16,7 +16,7 @@
 //              is a bug of ours. It stops the process, because continuing would send or store bytes that cannot be
 //              decoded.
 // COST     A number below 128: two comparisons, one of them the bounds check, and one store.
-// READ NEXT  InsertingBytes.swift, for messages whose size cannot be measured first.
+// READ NEXT  ByteInsertion.swift, for messages whose size cannot be measured first.
 
 /// Memory of a known size that is filled from its end. Use it through `ByteBuffer.append(backward:)`.
 ///

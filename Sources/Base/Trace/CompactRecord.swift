@@ -234,8 +234,8 @@ package struct CompactReader {
 
     /// The fixed part at the start of each record.
     @inline(__always)
-    mutating func beginning() -> CompactBeginning {
-        CompactBeginning(sequence: EventSequence(rawValue: number()), number: byte(), shape: byte())
+    mutating func beginning() -> CompactHeader {
+        CompactHeader(sequence: EventSequence(rawValue: number()), number: byte(), shape: byte())
     }
 
     /// The number of causes that follow.
@@ -261,7 +261,7 @@ package struct CompactReader {
 }
 
 /// The fixed part at the start of each record. `shape` states which optional parts follow before the fields.
-struct CompactBeginning {
+struct CompactHeader {
     var sequence: EventSequence
     var number: UInt8
     var shape: UInt8

@@ -19,7 +19,7 @@
 // kind of event.
 //
 // COST     measured by `bench: the cost of an event for the member and for the trace thread` in TraceFilesTests.
-// READ NEXT  LineTexts.swift
+// READ NEXT  TextEncoding.swift
 // SHOWN BY  TraceRoundTripTests
 
 package import Bytes
@@ -37,12 +37,12 @@ package struct LineTranscoder: ~Copyable {
     /// Whether the next name or element needs a comma before it.
     private var needsComma = true
     private var origin: TraceOrigin
-    private var beginning: LineBeginning
+    private var beginning: LinePrefix
 
     package init(_ origin: TraceOrigin, into buffer: consuming ByteBuffer = ByteBuffer(capacity: 1 << 16)) {
         self.buffer = buffer
         self.origin = origin
-        beginning = LineBeginning(origin)
+        beginning = LinePrefix(origin)
     }
 
     package static func lines(_ records: some Sequence<TraceRecord>) -> ByteBuffer {
@@ -56,7 +56,7 @@ package struct LineTranscoder: ~Copyable {
         let other = TraceOrigin(member: record.member, epoch: record.epoch)
         if other != origin {
             origin = other
-            beginning = LineBeginning(other)
+            beginning = LinePrefix(other)
         }
         var compact = CompactWriter()
         compact.write(record)
@@ -129,7 +129,7 @@ package struct LineTranscoder: ~Copyable {
         }
         let start = buffer.count
         buffer.append(beginning.text.view)
-        buffer.overwrite(sixDigits: UInt32(truncatingIfNeeded: wallRest), at: start + LineBeginning.wallDigits)
+        buffer.overwrite(sixDigits: UInt32(truncatingIfNeeded: wallRest), at: start + LinePrefix.wallDigits)
         if monotonic > 0 {
             buffer.overwrite(sixDigits: UInt32(truncatingIfNeeded: rest), at: start + beginning.monotonicDigits)
         }
@@ -147,7 +147,7 @@ package struct LineTranscoder: ~Copyable {
 }
 
 /// The text with which all lines of one millisecond begin.
-private struct LineBeginning {
+private struct LinePrefix {
     /// `"member":"8e9e05c52164694d","epoch":3,"seq":`
     let identity: ByteSlice
     /// The millisecond for which `text` is valid, according to both clocks.

@@ -9,7 +9,7 @@ package import Bytes
 import Identifiers
 
 /// Keeps all records in memory.
-package final class TraceMemory: TraceSink {
+package final class MemoryTraceSink: TraceSink {
     package private(set) var records: [TraceRecord] = []
     private let clock: (() -> TraceTime)?
 

@@ -38,7 +38,7 @@ package struct ClientSettings: Sendable {
     /// member. Otherwise such a member keeps them until they time out.
     package var requiresLeader = false
     /// Whether a call waits until a member is reachable, and is sent again if that is safe.
-    package var repeatsCalls = true
+    package var retriesCalls = true
     /// Whether to open another connection to a member if the calls in progress use all streams that it allows.
     package var addsConnections = false
     /// The flow-control window. It's large so that latency doesn't slow down backups and large responses, which costs
@@ -98,7 +98,7 @@ extension ClientSettings {
     /// Nil if the connections are not encrypted. The server's HTTP pages, such as its metrics, need `http/1.1`.
     package func tlsContext(for httpVersion: String = "h2") throws(ClientSettingsError) -> TLSContext? {
         guard try usesTLS() else { return nil }
-        var rules = TLSRules()
+        var rules = TLSPolicy()
         rules.applicationProtocols = [httpVersion]
         rules.skipsVerification = skipsVerification
         do throws(TLSError) {

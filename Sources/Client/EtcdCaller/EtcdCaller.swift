@@ -59,7 +59,7 @@ package final class EtcdCaller {
     /// The calls that wait for the login in progress, if logins are shared.
     var waitingForLogin: [(GRPCStatus?) -> Void] = []
     /// Called before each retry with the call's gRPC path and the error that caused the retry.
-    package var repeatObserver: ((String, GRPCStatus) -> Void)?
+    package var retryObserver: ((String, GRPCStatus) -> Void)?
 
     /// Without a loop, the client creates one, which runs only while the client waits for a reply.
     package init(_ settings: ClientSettings, on loop: EventLoop? = nil) throws(ClientSettingsError) {
@@ -133,7 +133,7 @@ package final class EtcdCaller {
         if let client = singles[endpoint.exact] { return client }
         var changed = settings
         changed.endpoints = [endpoint]
-        (changed.repeatsCalls, changed.requiresLeader) = (false, false)
+        (changed.retriesCalls, changed.requiresLeader) = (false, false)
         let client = try EtcdCaller(changed, on: loop)
         client.channel.observer = channel.observer
         singles[endpoint.exact] = client

@@ -52,7 +52,7 @@ extension EtcdCaller {
     }
 }
 
-package final class LeaseKeeper: LastingCall {
+package final class LeaseKeeper: ResumableStream {
     private let lease: LeaseID
     private let report: (Result<LeaseKeepAliveResponse, GRPCStatus>) -> Void
     /// The next request. Without a reply to the latest one, the next member.
@@ -91,7 +91,7 @@ package final class LeaseKeeper: LastingCall {
     private func renew() {
         send(LeaseKeepAliveRequest(id: lease))
         // A reply replaces this by the next renewal. A TTL of 10 seconds leaves time to ask seven times.
-        schedule(after: min(interval, max(interval / 4, 1_000_000_000))) { [unowned self] in openAnother() }
+        schedule(after: min(interval, max(interval / 4, 1_000_000_000))) { [unowned self] in openHedgedCall() }
     }
 
     private func schedule(after delay: UInt64, _ action: @escaping () -> Void) {

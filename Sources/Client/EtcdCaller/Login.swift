@@ -11,7 +11,7 @@
 // a token, the client requests a new one and sends the call again. This is safe for writes, too, because the member has
 // not executed the rejected one.
 //
-// READ NEXT  LastingCall.swift
+// READ NEXT  ResumableStream.swift
 
 internal import EtcdAPI
 package import GRPC

@@ -71,7 +71,7 @@ package final class UnaryCall<Request: UnaryRequest> {
         let fields = needsLeader ? [("hasleader", "true")] : []
         attempt = client.channel.unary(
             Request.path, request, metadata: client.metadata(fields), timeout: timeLeft,
-            waitsForReady: client.settings.repeatsCalls
+            waitsForReady: client.settings.retriesCalls
         ) { [self] (result: Result<Request.Response, GRPCStatus>) in
             if case .failure(let status) = result { failed(status) } else { done(result) }
         }
@@ -84,12 +84,12 @@ package final class UnaryCall<Request: UnaryRequest> {
             return start()
         }
         let pause = pauses.next()
-        guard client.settings.repeatsCalls, status.allowsRepeating(Request.path, wasSent: wasSent), pause < timeLeft
+        guard client.settings.retriesCalls, status.allowsRetry(Request.path, wasSent: wasSent), pause < timeLeft
         else {
             return done(.failure(status))
         }
         attempt = nil
-        client.repeatObserver?(Request.path, status)
+        client.retryObserver?(Request.path, status)
         client.loop.deadlines.arm(Deadline { [self] in start() }, after: pause)
     }
 }
@@ -110,7 +110,7 @@ extension GRPCStatus {
     package var isUnavailable: Bool { code == .unavailable || apiError?.code == .unavailable }
 
     /// Whether it is safe to send the call with this path again after this error.
-    package func allowsRepeating(_ path: String, wasSent: Bool) -> Bool {
+    package func allowsRetry(_ path: String, wasSent: Bool) -> Bool {
         // A user or a role was changed while the call was on its way, so the member has rejected it.
         if apiError == .authOldRevision { return true }
         guard isUnavailable else { return false }

@@ -43,7 +43,7 @@ extension EtcdCaller {
     }
 }
 
-package final class Watcher: LastingCall {
+package final class Watcher: ResumableStream {
     /// `startRevision` is the revision to expect next.
     private var request: WatchCreateRequest
     private let report: (Result<WatchResponse, GRPCStatus>) -> Void

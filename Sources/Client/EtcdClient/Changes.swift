@@ -8,7 +8,7 @@
 // transaction. Its position is therefore a revision and a key. To continue, it reads that revision again and skips the
 // changes up to that key.
 //
-// READ NEXT  HeldLeases.swift
+// READ NEXT  ScopedLeases.swift
 
 internal import Bytes
 internal import EtcdAPI

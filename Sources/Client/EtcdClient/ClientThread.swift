@@ -170,7 +170,7 @@ final class ClientThread: Sendable {
     }
 }
 
-extension LastingCall {
+extension ResumableStream {
     var stopper: ClientThread.Stop {
         {
             self.cancel()

@@ -8,7 +8,7 @@
 //
 // A compaction may hide the deletion from the watch, so a read has to show whether the key is still the same.
 //
-// READ NEXT  Operators.swift
+// READ NEXT  Administration.swift
 
 internal import Bytes
 internal import EtcdAPI

@@ -58,7 +58,7 @@ extension EtcdClient {
 
 extension EtcdCaller {
     func report(to observer: @escaping EtcdClient.Observer) {
-        repeatObserver = { observer(.retrying(call: callName($0), reason: $1.message)) }
+        retryObserver = { observer(.retrying(call: callName($0), reason: $1.message)) }
         channel.observer = { endpoint, change in
             switch change {
             case .opened: observer(.connected(endpoint: endpoint.description))

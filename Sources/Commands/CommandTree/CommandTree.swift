@@ -67,7 +67,7 @@ package struct Command: Sendable {
         details = ""
         example = ""
         self.flags = flags
-        formats = OutputFormat.ofEtcd
+        formats = OutputFormat.etcdFormats
         self.subcommands = subcommands
         action = nil
     }
@@ -102,7 +102,7 @@ package struct Tool: Sendable {
     /// warning.
     let otherVariables: [String]
     /// Alternative environment variable names, each mapped to the global flag it sets.
-    let otherNames: [String: String]
+    let variableAliases: [String: String]
     /// These flags can be used with all commands.
     package let flags: [Flag]
     package let commands: [Command]
@@ -121,7 +121,7 @@ package struct Tool: Sendable {
         self.version = version + ProjectVersion.line
         self.variablePrefix = variablePrefix
         self.otherVariables = otherVariables
-        self.otherNames = otherNames
+        self.variableAliases = otherNames
         self.flags =
             flags + (hasFormats ? [OutputFormat.flag] : [])
             + [Flag("help", short: "h", "print this help"), Flag("version", "print the version")]
@@ -132,7 +132,7 @@ package struct Tool: Sendable {
     /// Runs this process's command line and exits.
     package func main() -> Never {
         ThisProcess.prepare()
-        ThisProcess.exit(run(ThisProcess.arguments.map { Words.text($0) }, environment: ThisProcess.environment))
+        ThisProcess.exit(run(ThisProcess.arguments.map { ShellWords.text($0) }, environment: ThisProcess.environment))
     }
 
     /// Runs a command line, and returns the exit code.

@@ -10,7 +10,7 @@
 // All values were checked when the command line was read.
 //
 // RULES    CommandTree-C1  A command uses only flags that it, its group or the tool declares.
-// READ NEXT  Words.swift
+// READ NEXT  ShellWords.swift
 
 internal import GoText
 
@@ -152,10 +152,10 @@ package struct Invocation: Sendable {
             if tool.otherVariables.contains(name) { continue }
             // DIAL_TIMEOUT sets dial-timeout.
             let word = name.dropFirst(tool.variablePrefix.count).lowercased().map { $0 == "_" ? "-" : $0 }
-            let flagName = tool.otherNames[name] ?? String(word)
+            let flagName = tool.variableAliases[name] ?? String(word)
             guard let flag = tool.flags.first(where: { $0.name == flagName }) else {
                 let names = tool.flags.map { tool.variablePrefix + GoText.variable(for: $0.name) }
-                let similar = closest(to: name, of: names + tool.otherNames.keys).map { "; did you mean \($0)?" } ?? ""
+                let similar = closest(to: name, of: names + tool.variableAliases.keys).map { "; did you mean \($0)?" } ?? ""
                 warnings.append("the variable \(name) has no effect\(similar)")
                 continue
             }

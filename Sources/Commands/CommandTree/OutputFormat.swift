@@ -7,7 +7,7 @@
 //     table      only for lists of keys, members, endpoints and similar
 //     yaml       only for `get`: objects of Kubernetes as kubectl prints them
 //
-// A command collects its output in a `Printout`, which is then written with one call.
+// A command collects its output in a `OutputBuffer`, which is then written with one call.
 //
 // This is the last file of the module.
 
@@ -18,7 +18,7 @@ internal import GoText
 package enum OutputFormat: String, Sendable {
     case simple, fields, json, protobuf, table, yaml
 
-    package static let ofEtcd: [OutputFormat] = [.simple, .fields, .json, .protobuf, .table]
+    package static let etcdFormats: [OutputFormat] = [.simple, .fields, .json, .protobuf, .table]
 
     static let list = "simple, fields, json, protobuf, table, yaml"
     static let flag = Flag(
@@ -26,14 +26,14 @@ package enum OutputFormat: String, Sendable {
         "set the output format (fields, json, protobuf, simple, table, yaml)")
 }
 
-package struct Printout: ~Copyable {
+package struct OutputBuffer: ~Copyable {
     package var bytes = ByteBuffer()
 
     package init() {}
 
     /// Collects output with `body`, and writes it to standard output.
-    package static func write<Failure: Error>(_ body: (inout Printout) throws(Failure) -> Void) throws(Failure) {
-        var output = Printout()
+    package static func write<Failure: Error>(_ body: (inout OutputBuffer) throws(Failure) -> Void) throws(Failure) {
+        var output = OutputBuffer()
         try body(&output)
         // After `| head -1`, the other end of the pipe is closed, and the rest of the work is useless.
         if !StandardStream.output.write(output.bytes.view) { ThisProcess.exit(1) }

@@ -57,7 +57,7 @@ package struct InputLines {
     package mutating func take() -> String? {
         guard let end = rest.firstIndex(of: UInt8(ascii: "\n")) else { return nil }
         defer { rest.removeFirst(end + 1) }
-        return Words.text(ByteSlice(Array(rest[..<end])))
+        return ShellWords.text(ByteSlice(Array(rest[..<end])))
     }
 
     /// Waits for a line. Nil at the end of the input. A last line without a newline is ignored, because a command that

@@ -42,7 +42,7 @@ extension Command {
 
     private static func view(
         _ name: String, _ about: String, takesBucket: Bool = false,
-        _ write: @escaping @Sendable (SavedDatabase, String?, inout Printout) throws -> Void
+        _ write: @escaping @Sendable (SavedDatabase, String?, inout OutputBuffer) throws -> Void
     ) -> Command {
         let arguments = takesBucket ? "<filename> [bucket]" : "<filename>"
         let most = takesBucket ? 2 : 1
@@ -56,8 +56,8 @@ extension Command {
             }
             let inner = joinPath(words[0], "member/snap/db")
             let saved = try SavedDatabase(FileSystem().contains(inner) ? inner : words[0])
-            try Printout.write { (output) throws(CommandFailure) in
-                var part = Printout()
+            try OutputBuffer.write { (output) throws(CommandFailure) in
+                var part = OutputBuffer()
                 try attempt { try write(saved, words.dropFirst().first, &part) }
                 output.bytes.append(part.bytes.view)
             }
@@ -76,7 +76,7 @@ extension SavedDatabase {
         }
     }
 
-    fileprivate func writeBuckets(to output: inout Printout) throws {
+    fileprivate func writeBuckets(to output: inout OutputBuffer) throws {
         var rows: [[String]] = []
         try forEach(in: version.root) { bucket in
             guard let tree = try bucket.bucket() else { return }
@@ -90,7 +90,7 @@ extension SavedDatabase {
         output.table(["bucket", "entries", "size"], rows)
     }
 
-    fileprivate func writeEntries(of name: String, to output: inout Printout) throws {
+    fileprivate func writeEntries(of name: String, to output: inout OutputBuffer) throws {
         let key = ByteSlice(utf8: name)
         guard let tree = try version.root.bucket(key.view) else {
             throw CommandFailure("there is no bucket \(name)", hint: "`etcdutl db buckets` lists them.")
@@ -119,7 +119,7 @@ extension SavedDatabase {
             "\(stored.revision)  put \(key), version \(keyValue.version), \(GoText.size(Int64(keyValue.value.count)))\(lease)"
     }
 
-    fileprivate func writePages(to output: inout Printout) throws {
+    fileprivate func writePages(to output: inout OutputBuffer) throws {
         let nodes = try version.nodes()
         let all = Int(version.meta.highWater)
         func row(_ name: String, _ nodes: [NodeSummary]) -> [String] {
@@ -136,7 +136,7 @@ extension SavedDatabase {
             ])
     }
 
-    fileprivate func checkEverything(_ output: inout Printout) throws {
+    fileprivate func checkEverything(_ output: inout OutputBuffer) throws {
         let store: Store
         do { store = try checkedStore() } catch {
             throw CommandFailure((error as? CommandFailure)?.message ?? "\(error)", hint: Self.corruptionAdvice)
@@ -147,7 +147,7 @@ extension SavedDatabase {
     }
 
     /// A long value continues over pages without a header, so no check can be sure that one of them is lost.
-    private func warnAboutZeros(_ output: inout Printout) throws {
+    private func warnAboutZeros(_ output: inout OutputBuffer) throws {
         let (name, size) = (BackendBucket.key.name, version.meta.pageSize / 2)
         guard let tree = try version.root.bucket(name.view) else { return }
         var found: [String] = []

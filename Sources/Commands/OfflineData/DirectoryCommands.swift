@@ -113,7 +113,7 @@ extension Command {
     package static func defragment(online: @escaping Action) -> Command {
         Command(
             "defrag", "Defragments a database to reclaim free space", flags: [dataDirectory],
-            formats: OutputFormat.ofEtcd, example: "etcdutl defrag --data-dir s1.etcd",
+            formats: OutputFormat.etcdFormats, example: "etcdutl defrag --data-dir s1.etcd",
             details: "With --endpoints instead of --data-dir, it does the same for running servers."
         ) { (invocation) throws(CommandFailure) in
             let isOnline = invocation["data-dir"].isEmpty && invocation.isGiven("endpoints")
@@ -157,7 +157,7 @@ extension Command {
         invocation.waitForLock(of: invocation.arguments[0])
         let hash = try SavedDatabase(invocation.arguments[0]).hashOfKeys(at: revision)
         let cells = ["\(hash.hash)", "\(hash.revision)", "\(hash.compacted)"]
-        Printout.write { output in
+        OutputBuffer.write { output in
             switch invocation.format {
             case .fields:
                 output.field("Hash", hash.hash)

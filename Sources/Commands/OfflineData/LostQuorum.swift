@@ -51,7 +51,7 @@ extension Command {
         for (position, directory) in invocation.arguments.enumerated() {
             try report.examine(directory, log: logs.isEmpty ? nil : logs[position])
         }
-        Printout.write { report.write(to: &$0) }
+        OutputBuffer.write { report.write(to: &$0) }
         if report.members.isEmpty { throw CommandFailure(exitCode: 1) }
     }
 }
@@ -157,7 +157,7 @@ private struct LostQuorum {
         }
     }
 
-    func write(to output: inout Printout) {
+    func write(to output: inout OutputBuffer) {
         if !members.isEmpty {
             output.table(
                 ["directory", "member", "last entry", "committed", "revision"],
@@ -195,14 +195,14 @@ private struct LostQuorum {
     }
 
     /// For the case that no intact log reaches as far as the database of a corrupt directory.
-    private func writeSalvage(to output: inout Printout) {
+    private func writeSalvage(to output: inout OutputBuffer) {
         output.line(
             "If no other member can come back, salvage the data from the corrupt files. Add your newest backup to")
         output.line("the directories, if you have one. This changes no existing file, and reports what is lost:")
         output.line("     " + commandLine(["etcdutl", "salvage"] + sources + ["--data-dir", "salvaged.etcd"]))
     }
 
-    private func writeForcedStart(of newest: RemainingMember, to output: inout Printout) {
+    private func writeForcedStart(of newest: RemainingMember, to output: inout OutputBuffer) {
         let kind = corrupt.isEmpty ? "log" : "intact log"
         output.line("If the others cannot come back, continue with \(newest.directory), which has the newest \(kind).")
         output.line("Writes after entry \(newest.last.index) are lost, if there were any.")

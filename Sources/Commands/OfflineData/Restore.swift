@@ -1,6 +1,6 @@
 // Restore.swift: creating a new cluster from a snapshot.
 //
-// This file checks the directories, copies the snapshot, and puts the result in its place. Restoring.swift changes the
+// This file checks the directories, copies the snapshot, and puts the result in its place. SnapshotRestore.swift changes the
 // copy and writes the new log, and explains what becomes of the IDs and of the revision.
 //
 // A restore is all or nothing (`create`). The new cluster has the version of the snapshot, unless its members are
@@ -89,9 +89,9 @@ package struct Restore {
         if let logDirectory { try checkIsEmpty(logDirectory, "wal-dir") }
     }
 
-    func checkMembers() throws(CommandFailure) -> Founder {
+    func checkMembers() throws(CommandFailure) -> FoundingMember {
         do throws(InitialMembersError) {
-            return try Founder(name, of: cluster, token: token, advertisedURLs: advertisedURLs) { Digest.sha1.of($0) }
+            return try FoundingMember(name, of: cluster, token: token, advertisedURLs: advertisedURLs) { Digest.sha1.of($0) }
         } catch { throw CommandFailure(error.description) }
     }
 
@@ -130,7 +130,7 @@ package struct Restore {
     /// of its own. The database comes first: a server does not start if only the log is missing, but with a log that
     /// has no database, it would start as an empty cluster.
     private func create(
-        _ founder: Founder, reserving bytes: Int, _ fill: (String) throws -> Revision
+        _ founder: FoundingMember, reserving bytes: Int, _ fill: (String) throws -> Revision
     ) throws -> RestoredMember {
         // An earlier restore may have been interrupted.
         if let stagedLog, disk.contains(stagedLog) { try disk.removeTree(stagedLog) }

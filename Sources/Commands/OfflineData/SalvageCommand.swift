@@ -37,7 +37,7 @@ extension Command {
             one of these, or a saved snapshot. Give it everything you have. It changes none of them.
             The result is a new cluster: without --initial-cluster-token, it gets a random token.
             The revision is raised by 1000000000 unless --bump-revision is given, and is always marked as compacted.
-            The exit code is 0 if no loss or doubt was found, and \(SalvageReport.exitCodeForDoubts) if the report lists any.
+            The exit code is 0 if no loss or doubt was found, and \(SalvageReport.possibleDataLossExitCode) if the report lists any.
             A value that is merely listed as unverified doesn't change the exit code.
             """
     ) { (invocation) throws(CommandFailure) in
@@ -65,22 +65,22 @@ extension Command {
             until: restore.lastRevision, trustsFreePages: invocation.isOn("trust-free-pages"))
         var report = SalvageReport(salvaged.findings, files, listsAll: invocation.isOn("list-all"))
         if invocation.isGiven("history") {
-            return Printout.write {
-                report.writeHistory(salvaged.changes(under: Words.bytes(invocation["history"])), to: &$0)
+            return OutputBuffer.write {
+                report.writeHistory(salvaged.changes(under: ShellWords.bytes(invocation["history"])), to: &$0)
             }
         }
         if continuesAsOldMember {
             try restore.continueAsMember(of: salvaged.findings, isNamed: invocation.isGiven("name"))
         }
         if writes { report.restored = try files.write(salvaged, raise: raise, with: restore) }
-        Printout.write { $0.bytes.append(report.findingsText + report.nextSteps) }
-        if !salvaged.findings.isWhole { throw CommandFailure(exitCode: SalvageReport.exitCodeForDoubts) }
+        OutputBuffer.write { $0.bytes.append(report.findingsText + report.nextSteps) }
+        if !salvaged.findings.isLossless { throw CommandFailure(exitCode: SalvageReport.possibleDataLossExitCode) }
     }
 }
 
 extension Restore {
     /// `snapshot restore --until-revision`.
-    func goBack(to revision: Revision) throws(CommandFailure) {
+    func restoreToRevision(to revision: Revision) throws(CommandFailure) {
         try checkDirectories()
         let saved = try SavedDatabase(source)
         let files = try SalvageFiles([source], for: self, isDryRun: false)
@@ -91,7 +91,7 @@ extension Restore {
         var report = SalvageReport(salvaged.findings, files, listsAll: false)
         report.restored = restored
         StandardStream.error.write(report.findingsText + restored.report)
-        if !salvaged.findings.isWhole { throw CommandFailure(exitCode: SalvageReport.exitCodeForDoubts) }
+        if !salvaged.findings.isLossless { throw CommandFailure(exitCode: SalvageReport.possibleDataLossExitCode) }
     }
 
     /// A cluster that has grown from one member has the ID that this member's URL and the usual token give. With that ID,
@@ -106,7 +106,7 @@ extension Restore {
         token = Randomness.bytes(16).hex
     }
 
-    fileprivate func checkIsNewCluster(_ old: Findings) throws(CommandFailure) {
+    fileprivate func checkIsNewCluster(_ old: SalvageFindings) throws(CommandFailure) {
         let new = try checkMembers().members
         guard new.clusterID == old.clusterID || old.members.contains(where: { $0.id == new.ownID }) else { return }
         throw CommandFailure(
@@ -116,7 +116,7 @@ extension Restore {
 
     /// Gives the new member the name and the address of an old one, so that its settings still fit. A backup does not
     /// say which member has saved it, so any will do.
-    fileprivate mutating func continueAsMember(of old: Findings, isNamed: Bool) throws(CommandFailure) {
+    fileprivate mutating func continueAsMember(of old: SalvageFindings, isNamed: Bool) throws(CommandFailure) {
         let member = isNamed ? old.members.first { $0.name == name } : old.member ?? old.members.first
         if isNamed, member == nil {
             throw CommandFailure(
@@ -252,10 +252,10 @@ final class SalvageFiles {
     /// No database can be larger than this.
     private var roomBytes: Int { 8 * mappings.reduce(0) { $0 + $1.count } + 1 << 30 }
 
-    func salvage(until revision: Revision?, trustsFreePages: Bool = false) throws(CommandFailure) -> Salvaged {
+    func salvage(until revision: Revision?, trustsFreePages: Bool = false) throws(CommandFailure) -> SalvageResult {
         var sources = sources
         for index in sources.indices { sources[index].trustsFreePages = trustsFreePages }
-        var tools = Salvage.Tools { [unowned self] in
+        var tools = Salvage.Environment { [unowned self] in
             try withTemporaryPath { try DatabaseFile.open($0, on: disk, reserving: roomBytes).get() }
         }
         tools.progress = progress.show
@@ -272,7 +272,7 @@ final class SalvageFiles {
         }
     }
 
-    func write(_ salvaged: Salvaged, raise: Int64, with restore: Restore) throws(CommandFailure) -> RestoredMember {
+    func write(_ salvaged: SalvageResult, raise: Int64, with restore: Restore) throws(CommandFailure) -> RestoredMember {
         defer { progress.finish() }
         try restore.checkIsNewCluster(salvaged.findings)
         return try restore.run(reserving: roomBytes) { path in

@@ -16,15 +16,15 @@ internal import Membership
 internal import Salvage
 
 struct SalvageReport {
-    static let exitCodeForDoubts: Int32 = 6
+    static let possibleDataLossExitCode: Int32 = 6
 
-    private let findings: Findings
+    private let findings: SalvageFindings
     private let files: SalvageFiles
     private let listsAll: Bool
     /// Nil after a dry run.
     var restored: RestoredMember?
 
-    init(_ findings: Findings, _ files: SalvageFiles, listsAll: Bool) {
+    init(_ findings: SalvageFindings, _ files: SalvageFiles, listsAll: Bool) {
         (self.findings, self.files, self.listsAll) = (findings, files, listsAll)
     }
 
@@ -34,12 +34,12 @@ struct SalvageReport {
             findings.end == .interrupted
             ? " A WAL ends in an incomplete write, which means data loss unless a power failure caused it." : ""
         var paragraphs = [[headline + ending], losses]
-        paragraphs += KeyDoubt.allCases.filter(\.hasEvidence).map(list)
+        paragraphs += KeyWarning.allCases.filter(\.hasEvidence).map(list)
         if !doubtedKeys(withEvidence: true).isEmpty {
             paragraphs.append(["Once the member is running, check each of these keys and rewrite or delete it."])
         }
         paragraphs.append(unchecked)
-        if listsAll { paragraphs += KeyDoubt.allCases.filter { !$0.hasEvidence }.map(list) }
+        if listsAll { paragraphs += KeyWarning.allCases.filter { !$0.hasEvidence }.map(list) }
         paragraphs += [
             accounts,
             list(findings.withRestoredLease, "with a lease that was gone, and has been granted again"),
@@ -52,7 +52,7 @@ struct SalvageReport {
     private var headline: String {
         let keys = counted(findings.keyCount)
         let unverified = "\(findings.unverified.count) of the values could not be verified"
-        if findings.isWhole {
+        if findings.isLossless {
             if findings.unverified.isEmpty { return "Everything up to revision \(findings.revision) is back: \(keys)." }
             return "Revision \(findings.revision) is back with \(keys) and no known loss, but \(unverified)."
         }
@@ -73,8 +73,8 @@ struct SalvageReport {
         return "Revision \(findings.revision) is back with \(keys), but \(problems.joined(separator: ", and "))."
     }
 
-    private func doubtedKeys(withEvidence: Bool) -> [Findings.Key] {
-        findings.doubts.filter { $0.key.hasEvidence == withEvidence }.flatMap(\.value)
+    private func doubtedKeys(withEvidence: Bool) -> [SalvageFindings.Key] {
+        findings.keyWarnings.filter { $0.key.hasEvidence == withEvidence }.flatMap(\.value)
     }
 
     private var unchecked: [String] {
@@ -127,7 +127,7 @@ struct SalvageReport {
             lines.append("No WAL reaches as far as the database, so later writes are lost, if there were any.")
         case .intact, .chosen: break
         }
-        for backup in findings.unmatched {
+        for backup in findings.unmatchedBackups {
             lines.append(
                 "Not verified: that the WAL continues \(backup). If the cluster was restored since, or is a different "
                     + "cluster, this store never existed.")
@@ -149,7 +149,7 @@ struct SalvageReport {
         if findings.end == .chosen {
             lines.append("Leases, users and roles have no revisions, so they come from the newest source.")
         }
-        if findings.hasUnverifiedAccounts {
+        if findings.hasUnverifiedLeasesOrAuth {
             lines.append("Leases, users and roles come from pages without a checksum.")
         }
         if findings.hasLostLeases { lines.append("Leases may be missing, or may have been revoked.") }
@@ -236,7 +236,7 @@ struct SalvageReport {
     }
 
     /// For `--history`.
-    func writeHistory(_ changes: [Findings.Key], to output: inout Printout) {
+    func writeHistory(_ changes: [SalvageFindings.Key], to output: inout OutputBuffer) {
         for key in changes {
             var line = "\(key.revision)  \(key.exists ? "put" : "delete")  \(Self.name(of: key))"
             let object = Self.object(of: key)
@@ -250,15 +250,15 @@ struct SalvageReport {
         if changes.isEmpty {
             output.line("The sources have no changes to this key or the keys under it. --history '' shows all keys.")
         }
-        if !findings.isWhole { output.line("Changes may be missing here. --dry-run says why.") }
+        if !findings.isLossless { output.line("Changes may be missing here. --dry-run says why.") }
     }
 
     // MARK: Lists
 
     private static let longestList = 20
 
-    private func list(_ doubt: KeyDoubt) -> [String] {
-        list(findings.doubts[doubt] ?? [], doubt.meaning) { key in
+    private func list(_ doubt: KeyWarning) -> [String] {
+        list(findings.keyWarnings[doubt] ?? [], doubt.meaning) { key in
             switch doubt {
             case .refuted: replacement(of: key)
             case .corrupt: Self.removal(of: key).map { "  (to remove it: \($0))" }
@@ -267,7 +267,7 @@ struct SalvageReport {
         }
     }
 
-    private func list(_ keys: [Findings.Key], _ meaning: String, remark: (Findings.Key) -> String? = { _ in nil })
+    private func list(_ keys: [SalvageFindings.Key], _ meaning: String, remark: (SalvageFindings.Key) -> String? = { _ in nil })
         -> [String]
     {
         guard !keys.isEmpty else { return [] }
@@ -276,7 +276,7 @@ struct SalvageReport {
     }
 
     /// Says which version has replaced a wrong value, and where the wrong bytes are saved.
-    private func replacement(of key: Findings.Key) -> String? {
+    private func replacement(of key: SalvageFindings.Key) -> String? {
         guard let index = findings.wrongValues.firstIndex(where: { $0.name == key.name }) else { return nil }
         var text = "wrong at revision \(findings.wrongValues[index].revision)"
         if key.exists { text += "; now as at revision \(key.revision)" }
@@ -287,7 +287,7 @@ struct SalvageReport {
     }
 
     /// Nil for a name that cannot be typed, because the command would remove another key.
-    private static func removal(of key: Findings.Key) -> String? {
+    private static func removal(of key: SalvageFindings.Key) -> String? {
         guard key.exists, let name = key.name.utf8Text, name == key.name.printable else { return nil }
         return commandLine(["etcdctl", "del", "--", name])
     }
@@ -298,11 +298,11 @@ struct SalvageReport {
             + (items.count > shown.count ? ["    and \(items.count - shown.count) more, which --list-all shows"] : [])
     }
 
-    private static func object(of key: Findings.Key) -> KubernetesObject? {
+    private static func object(of key: SalvageFindings.Key) -> KubernetesObject? {
         key.value.flatMap { StoredValue(ByteSlice(copying: $0)).object }
     }
 
-    private static func name(of key: Findings.Key) -> String {
+    private static func name(of key: SalvageFindings.Key) -> String {
         key.name.printable + (object(of: key).map { "  \($0.summary)" } ?? "")
     }
 
@@ -314,7 +314,7 @@ struct SalvageReport {
     private func counted(_ keys: Int) -> String { keys == 1 ? "1 key" : "\(keys) keys" }
 }
 
-extension KeyDoubt {
+extension KeyWarning {
     fileprivate var meaning: String {
         switch self {
         case .refuted: "proven wrong, and replaced by the newest intact version if there is one"

@@ -23,7 +23,7 @@ extension Command {
         }
         invocation.waitForLock(of: invocation.arguments[0])
         let status = try SavedDatabase(invocation.arguments[0]).status()
-        Printout.write { status.write(to: &$0, as: invocation.format) }
+        OutputBuffer.write { status.write(to: &$0, as: invocation.format) }
     }
 
     static let restoreFlags = [
@@ -48,7 +48,7 @@ extension Command {
 
     package static let snapshotRestore = Command(
         "restore", taking: "<filename>", "Restores a snapshot into a data directory for a new cluster",
-        flags: restoreFlags, formats: OutputFormat.ofEtcd,
+        flags: restoreFlags, formats: OutputFormat.etcdFormats,
         example: "etcdutl snapshot restore backup.db --data-dir restored.etcd",
         details: """
             The file is a saved snapshot, or the file member/snap/db of a member that is not running.
@@ -59,14 +59,14 @@ extension Command {
         var restore = try Restore(invocation)
         if let revision = restore.lastRevision {
             try restore.chooseToken(invocation)
-            return try restore.goBack(to: revision)
+            return try restore.restoreToRevision(to: revision)
         }
         StandardStream.error.write(try restore.run().report)
     }
 }
 
 extension SnapshotStatus {
-    func write(to output: inout Printout, as format: OutputFormat) {
+    func write(to output: inout OutputBuffer, as format: OutputFormat) {
         switch format {
         case .fields:
             output.field("Hash", hash)
@@ -92,7 +92,7 @@ extension Restore {
             throw CommandFailure("snapshot restore requires exactly one argument", .arguments)
         }
         let bump = invocation.integer("bump-revision")
-        if let objection = RestoredData.objection(toBump: bump, marksCompacted: invocation.isOn("mark-compacted")) {
+        if let objection = RestoredData.validationError(toBump: bump, marksCompacted: invocation.isOn("mark-compacted")) {
             throw CommandFailure(objection, .arguments)
         }
         try self.init(flagsOf: invocation)

@@ -29,7 +29,7 @@ extension Command {
         }
         let (old, new) = (try SavedDatabase(invocation.arguments[0]), try SavedDatabase(invocation.arguments[1]))
         let changes = try attempt { try new.changes(since: old) }
-        Printout.write { output in
+        OutputBuffer.write { output in
             for change in changes { output.line(change) }
             if changes.isEmpty { output.line("The keys are the same.") }
         }

@@ -57,7 +57,7 @@ package struct OptionReader<Failure: Error> {
     }
 
     /// Treats the current option as an argument, for a subcommand that parses its own flags.
-    package mutating func passOn() { arguments.append(option + (attached.take().map { "=" + $0 } ?? "")) }
+    package mutating func keepAsArgument() { arguments.append(option + (attached.take().map { "=" + $0 } ?? "")) }
 
     package mutating func number<Number: FixedWidthInteger>(_: Number.Type) throws(Failure) -> Number {
         let text = try value()

@@ -6,7 +6,7 @@
 //
 //     clients                           proxy                       members
 //     1,000 watches of /config   --->   SharedWatch.swift    --->   one watch
-//     lease keepalives           --->   RenewalRounds.swift  --->   one per lease, batched into one call
+//     lease keepalives           --->   KeepAliveBatcher.swift  --->   one per lease, batched into one call
 //     serializable reads         --->   ReadCache.swift      --->   one per second
 //     all other calls            --->   RelayedCall.swift    --->   the same calls
 //
@@ -33,20 +33,20 @@ final class GRPCProxy {
     /// The minimum time a call runs before the proxy may cancel it, in nanoseconds. A member treats a burst of
     /// immediately canceled calls as an attack and closes the connection, which all the proxy's clients share
     /// (HTTPLimits.swift).
-    static let shortestCall: UInt64 = 250_000_000
+    static let minimumCallDuration: UInt64 = 250_000_000
 
     let client: EtcdCaller
     let namespace: Namespace
-    let directory: ProxyDirectory
+    let directory: ProxyDiscovery
     var cache: ReadCache
     let watches: SharedWatches
-    let renewals: RenewalRounds
+    let renewals: KeepAliveBatcher
     let memory: ClientMemory
-    let logIns = LogInQueue()
+    let loginQueue = LogInQueue()
 
     var loop: EventLoop { client.loop }
 
-    init(_ client: EtcdCaller, namespace: Namespace, directory: ProxyDirectory, cache: ReadCache, memory: ClientMemory)
+    init(_ client: EtcdCaller, namespace: Namespace, directory: ProxyDiscovery, cache: ReadCache, memory: ClientMemory)
     {
         self.client = client
         self.namespace = namespace
@@ -54,7 +54,7 @@ final class GRPCProxy {
         self.cache = cache
         self.memory = memory
         watches = SharedWatches(client)
-        renewals = RenewalRounds(client)
+        renewals = KeepAliveBatcher(client)
     }
 
     /// The error for a request that is too large to be sent. Without this check, its call would be canceled at once.
@@ -69,7 +69,7 @@ final class GRPCProxy {
         for schema in EtcdAPISchema.calls {
             switch schema.path {
             case "/etcdserverpb.Watch/Watch": server.stream(schema.path) { ProxiedWatchCall($0, of: self) }
-            case RenewalRounds.path: server.stream(schema.path) { ProxiedKeepAliveCall($0, self.renewals) }
+            case KeepAliveBatcher.path: server.stream(schema.path) { ProxiedKeepAliveCall($0, self.renewals) }
             case MemberListRequest.path where directory.replacesMembers:
                 server.unary(schema.path) { call, _ in self.directory.list { call.reply($0) } }
             default: server.serverStream(schema.path) { RelayedCall($0, schema, of: self) }

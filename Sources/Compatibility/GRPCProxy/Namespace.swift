@@ -10,7 +10,7 @@
 // The names of locks and elections are keys, too. Leases, revisions, users and snapshots belong to the whole cluster,
 // so a namespace prevents accidents, but not attacks. Permissions name the keys with their prefix.
 //
-// READ NEXT  ProxyDirectory.swift
+// READ NEXT  ProxyDiscovery.swift
 
 internal import Bytes
 internal import EtcdAPI

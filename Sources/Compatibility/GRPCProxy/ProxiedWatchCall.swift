@@ -138,7 +138,7 @@ final class ProxiedWatchCall: GRPCCallHandler {
             call.exchange.hold(0, for: .events)
             return true
         }
-        let (memory, little) = (proxy.memory, ClientMemory.littleBytes)
+        let (memory, little) = (proxy.memory, ClientMemory.smallUsageBytes)
         let bytes = batch.encoded.count
         let account = call.exchange.connection.account
         if memory.used + account.held[.events] + bytes <= memory.reservable || account.total + bytes <= little {

@@ -1,6 +1,6 @@
 // ProxiedWatcher.swift: one watcher of a client, which takes its new events from a shared watch.
 //
-// READ NEXT  RenewalRounds.swift
+// READ NEXT  KeepAliveBatcher.swift
 
 internal import Bytes
 internal import EtcdAPI
@@ -13,7 +13,7 @@ final class ProxiedWatcher {
     /// The size at which a response is split for a client that asks for fragments. It is a member's default.
     private static let fragmentBytes = threshold(3 << 19, atLeast: 100)
 
-    let interest: WatchInterest
+    let interest: SharedWatchKey
     /// Nil until a member has accepted the watcher.
     var id: Int64?
     /// Nil while the watcher is paused.
@@ -28,7 +28,7 @@ final class ProxiedWatcher {
     init(_ request: WatchCreateRequest, of stream: ProxiedWatchCall) {
         self.request = request
         self.stream = stream
-        interest = WatchInterest(stream.proxy.namespace.watch(request), of: Caller(stream.call))
+        interest = SharedWatchKey(stream.proxy.namespace.watch(request), of: Caller(stream.call))
         next = request.startRevision
     }
 

@@ -24,7 +24,7 @@ package enum ProxyCommand {
         let start = Command(
             "start", "Runs the proxy", flags: clusterFlags + listenerFlags + featureFlags,
             example: "etcd grpc-proxy start --endpoints=10.0.0.1:2379,10.0.0.2:2379 --listen-addr=127.0.0.1:23790"
-        ) { (invocation) throws(CommandFailure) in try attempt { try ProxyStart(flags: invocation).run() } }
+        ) { (invocation) throws(CommandFailure) in try attempt { try ProxyStartup(flags: invocation).run() } }
         let tool = Tool(
             "etcd", "A member of a cluster", version: "etcd Version: \(EtcdVersion.text)\n", variablePrefix: "",
             hasFormats: false, flags: [],
@@ -89,7 +89,7 @@ package enum ProxyCommand {
     ]
 }
 
-private struct ProxyStart {
+private struct ProxyStartup {
     let flags: Invocation
     private var log: ServerLog { ServerLog(level: flags.isOn("debug") ? .debug : .info) }
 
@@ -98,9 +98,9 @@ private struct ProxyStart {
         try check()
         let loop = EventLoop()
         let client = try EtcdCaller(clusterSettings(), on: loop)
-        let namespace = Namespace(prefix: Words.bytes(flags["namespace"]))
-        let prefix = flags["resolver-prefix"].isEmpty ? nil : namespace.key(Words.bytes(flags["resolver-prefix"] + "/"))
-        let directory = ProxyDirectory(client, address: flags["advertise-client-url"], prefix: prefix, log)
+        let namespace = Namespace(prefix: ShellWords.bytes(flags["namespace"]))
+        let prefix = flags["resolver-prefix"].isEmpty ? nil : namespace.key(ShellWords.bytes(flags["resolver-prefix"] + "/"))
+        let directory = ProxyDiscovery(client, address: flags["advertise-client-url"], prefix: prefix, log)
         let cache = ReadCache(
             lifetime: flags.duration("cache-ttl"), keepsOrder: flags.isOn("experimental-serializable-ordering"))
         let memory = ClientMemory(limit: max(Int(flags.integer("max-client-memory-bytes")), 16 << 20), on: loop)
@@ -246,7 +246,7 @@ private struct ProxyStart {
                 years: Int(flags.integer("self-signed-cert-validity")), log)
         }
         guard files != TLSFiles() else { return nil }
-        var rules = TLSRules()
+        var rules = TLSPolicy()
         rules.minimumVersion = flags["tls-min-version"] == "TLS1.3" ? .tls13 : .tls12
         rules.maximumVersion = ["TLS1.2": .tls12, "TLS1.3": .tls13][flags["tls-max-version"]]
         rules.cipherSuites = flags.list("listen-cipher-suites")

@@ -22,13 +22,13 @@ internal import Protobuf
 internal import Work
 
 struct ReadCache {
-    fileprivate struct Question: Hashable {
+    fileprivate struct CacheKey: Hashable {
         let caller: Caller
         let range: RangeRequest
     }
 
     final class Entry {
-        fileprivate let question: Question
+        fileprivate let question: CacheKey
         /// On the clock of the event loop.
         fileprivate let askedAt: UInt64
         /// `newest` at that time.
@@ -38,7 +38,7 @@ struct ReadCache {
         fileprivate var revision = Revision.zero
         fileprivate var bytes: Int { question.caller.bytes + question.range.encodedSize + (reply?.count ?? 0) }
 
-        fileprivate init(_ question: Question, at now: UInt64, after revision: Revision) {
+        fileprivate init(_ question: CacheKey, at now: UInt64, after revision: Revision) {
             self.question = question
             askedAt = now
             oldestAllowed = revision
@@ -53,7 +53,7 @@ struct ReadCache {
     private let lifetime: UInt64
     /// Whether no read may return an older revision than an earlier one (`--experimental-serializable-ordering`).
     let keepsOrder: Bool
-    private var entries: [Question: Entry] = [:]
+    private var entries: [CacheKey: Entry] = [:]
     private var bytes = 0
     /// The revision of the latest write that has passed through. With `keepsOrder`, reads count, too.
     private(set) var newest = Revision.zero
@@ -70,7 +70,7 @@ struct ReadCache {
 
     /// If the entry has no reply, the caller sends the read to a member, and then calls `fill`.
     mutating func entry(for range: RangeRequest, of caller: Caller, at now: UInt64) -> Entry {
-        if let entry = entries[Question(caller: caller, range: range)] {
+        if let entry = entries[CacheKey(caller: caller, range: range)] {
             let isFresh = now - entry.askedAt < lifetime
             if isFresh, entry.reply == nil {
                 misses += 1
@@ -86,7 +86,7 @@ struct ReadCache {
         var range = range
         // A slice would keep the whole request in memory, with any number of unknown fields.
         (range.key, range.rangeEnd) = (ByteSlice(copying: range.key.view), ByteSlice(copying: range.rangeEnd.view))
-        let entry = Entry(Question(caller: caller, range: range), at: now, after: newest)
+        let entry = Entry(CacheKey(caller: caller, range: range), at: now, after: newest)
         entries[entry.question] = entry
         grow(by: entry.bytes)
         return entry

@@ -68,7 +68,7 @@ final class RelayedCall: GRPCCallHandler, GRPCClientHandler {
             request = try proxy.namespace.request(ByteSlice(copying: message), of: schema.path)
         } catch { return call.finish(GRPCStatus(malformed: error)) }
         if let problem = proxy.problem(withRequestOf: request.count) { return call.finish(problem) }
-        if schema.path == AuthenticateRequest.path { return proxy.logIns.add(call) { [self] in begin() } }
+        if schema.path == AuthenticateRequest.path { return proxy.loginQueue.add(call) { [self] in begin() } }
         guard hasManyReplies else { return begin() }
         call.exchange.reserve(Self.streamBytes, for: .responses) { [self] in begin() }
     }
@@ -125,14 +125,14 @@ final class RelayedCall: GRPCCallHandler, GRPCClientHandler {
     func callDrained(_ call: GRPCServerCall) { attempt?.releaseMessages() }
 
     func callEnded(_ call: GRPCServerCall, _ status: GRPCStatus) {
-        if schema.path == AuthenticateRequest.path { proxy.logIns.remove(call) }
+        if schema.path == AuthenticateRequest.path { proxy.loginQueue.remove(call) }
         // A reply that has begun can be cancelled at once: a member does not count that as a flood of resets.
         if reservedBytes > 0 { attempt?.cancel() }
         // The member has to learn that the client is gone, or it would keep its place in the queue of a lock.
         guard let attempt else { return }
         let age = proxy.loop.now - attemptedAt
-        guard age < GRPCProxy.shortestCall else { return attempt.cancel() }
-        proxy.loop.deadlines.arm(Deadline { attempt.cancel() }, after: GRPCProxy.shortestCall - age)
+        guard age < GRPCProxy.minimumCallDuration else { return attempt.cancel() }
+        proxy.loop.deadlines.arm(Deadline { attempt.cancel() }, after: GRPCProxy.minimumCallDuration - age)
     }
 
     // MARK: The member's side
@@ -140,7 +140,7 @@ final class RelayedCall: GRPCCallHandler, GRPCClientHandler {
     private func send() {
         guard !call.isEnded else { return }
         attemptedAt = proxy.loop.now
-        let timeLeft = call.deadline.map { max($0, attemptedAt + GRPCProxy.shortestCall) - attemptedAt }
+        let timeLeft = call.deadline.map { max($0, attemptedAt + GRPCProxy.minimumCallDuration) - attemptedAt }
         let fields = Caller(call).fields + (call.requiresLeader ? [("hasleader", "true")] : [])
         if hasManyReplies { ownChannel = proxy.client.channel.duplicate(windowBytes: Self.windowBytes) }
         let attempt = (ownChannel ?? proxy.client.channel).call(
@@ -175,7 +175,7 @@ final class RelayedCall: GRPCCallHandler, GRPCClientHandler {
         reply = nil
         // Only the client can replace a token that is too old.
         let mayRepeat =
-            status.isUnavailable && status.allowsRepeating(schema.path, wasSent: attempt.reachedServer)
+            status.isUnavailable && status.allowsRetry(schema.path, wasSent: attempt.reachedServer)
         guard mayRepeat, !call.exchange.hasStarted, pauses.failures < Self.maxAttempts else {
             return call.finish(status)
         }

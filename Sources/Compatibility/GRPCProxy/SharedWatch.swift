@@ -26,7 +26,7 @@ internal import Identifiers
 internal import Protobuf
 
 /// What watchers must have in common to share a watch.
-struct WatchInterest: Hashable {
+struct SharedWatchKey: Hashable {
     let caller: Caller
     /// Without the fields that concern only one watcher.
     let request: WatchCreateRequest
@@ -47,7 +47,7 @@ struct WatchInterest: Hashable {
 final class SharedWatches {
     let client: EtcdCaller
     /// For each interest, the watch to which others move.
-    fileprivate var leading: [WatchInterest: SharedWatch] = [:]
+    fileprivate var leading: [SharedWatchKey: SharedWatch] = [:]
     /// The number of watchers that need no watch of their own, and of the events that they have received.
     fileprivate(set) var (savedWatches, savedEvents) = (0, 0)
 
@@ -60,7 +60,7 @@ final class SharedWatch {
     private static let outageTimeout: UInt64 = 5_000_000_000
 
     private let all: SharedWatches
-    private let interest: WatchInterest
+    private let interest: SharedWatchKey
     private let namespace: Namespace
     private var upstream: Watcher?
     private var watchers: [ObjectIdentifier: ProxiedWatcher] = [:]
@@ -70,7 +70,7 @@ final class SharedWatch {
     private let outage = Deadline()
 
     private var next: Revision { upstream?.next ?? .zero }
-    private var deadlines: Deadlines { all.client.loop.deadlines }
+    private var deadlines: TimingWheel { all.client.loop.deadlines }
 
     /// Opens a watch for one watcher, from its `next`.
     static func open(for watcher: ProxiedWatcher, in namespace: Namespace, _ all: SharedWatches) {
@@ -89,7 +89,7 @@ final class SharedWatch {
         if watch.watchers.isEmpty { watch.close() }
     }
 
-    private init(_ interest: WatchInterest, _ namespace: Namespace, _ all: SharedWatches) {
+    private init(_ interest: SharedWatchKey, _ namespace: Namespace, _ all: SharedWatches) {
         self.interest = interest
         self.namespace = namespace
         self.all = all
@@ -121,7 +121,7 @@ final class SharedWatch {
         guard let upstream else { return }
         self.upstream = nil
         if isServed { return upstream.cancel() }
-        deadlines.arm(Deadline { upstream.cancel() }, after: GRPCProxy.shortestCall)
+        deadlines.arm(Deadline { upstream.cancel() }, after: GRPCProxy.minimumCallDuration)
     }
 
     /// Moves the watchers to the leading watch if they miss nothing there. Without one, this watch leads, unless it

@@ -76,7 +76,7 @@ final class Gateway {
     private func connect(
         _ client: Socket, toOneOf addresses: [SocketAddress], refused: @escaping (String) -> Void
     ) {
-        _ = ForwardedEnd(to: addresses[0], from: client) { [self] reason in
+        _ = ForwardingSocket(to: addresses[0], from: client) { [self] reason in
             if addresses.count == 1 { return refused(reason) }
             connect(client, toOneOf: Array(addresses.dropFirst()), refused: refused)
         }
@@ -93,14 +93,14 @@ final class Gateway {
 }
 
 /// One side of a forwarded connection, facing either the client or the member. Its socket retains it.
-private final class ForwardedEnd: SocketHandler {
+private final class ForwardingSocket: SocketHandler {
     /// How long to wait for a member to accept, in nanoseconds. The kernel would keep trying for two minutes.
     private static let connectTimeout: UInt64 = 3_000_000_000
     /// Backpressure: we stop reading from the other side once more than this many bytes are waiting to be sent.
     private static let waitingBytes = 256 * 1024
 
     private var socket: Socket!
-    private var other: ForwardedEnd?
+    private var other: ForwardingSocket?
     /// What the other end has received and this one has not sent yet.
     private var waiting = ByteBuffer()
     /// Called with the reason if the member does not accept the connection.
@@ -110,7 +110,7 @@ private final class ForwardedEnd: SocketHandler {
     /// Connects to a member, and then starts to forward.
     init(to member: SocketAddress, from client: Socket, refused: @escaping (String) -> Void) {
         self.refused = refused
-        other = ForwardedEnd(client)
+        other = ForwardingSocket(client)
         socket = Socket.connect(to: member, on: client.loop, handler: self)
         timeout.action = { [unowned self] in socket.close() }
         client.loop.deadlines.arm(timeout, after: Self.connectTimeout)

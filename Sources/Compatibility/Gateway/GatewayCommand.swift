@@ -124,7 +124,7 @@ package struct GatewayCommand {
         var settings = ClientSettings(endpoints: [url])
         settings.tls.trustedCA = self["trusted-ca-file"]
         settings.serverName = self["discovery-srv"]
-        settings.repeatsCalls = false
+        settings.retriesCalls = false
         do {
             guard url.hasPrefix("https://") else { throw Failure(description: "it does not use TLS") }
             let client = try EtcdCaller(settings)

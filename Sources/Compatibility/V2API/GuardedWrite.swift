@@ -7,7 +7,7 @@
 //     the first missing name          is still free
 //     a node that was read            still has the same revision
 //     a directory to delete           is still empty, unless the request is recursive
-//     the key of `FormerAuth`         still has the same revision
+//     the key of `LegacyAuth`         still has the same revision
 //
 // IN-ORDER KEYS are named after the next revision that the lookup expects. Locks and queues rely on the order: a key
 // must never appear before one that a client has already seen. For this, the guard also says that no greater name was
@@ -29,7 +29,7 @@ extension NodeChange {
     /// A full database rejects every transaction with a put, so there a removal does not record its action.
     package func transaction(isRepeated: Bool, isFull: Bool) -> TxnRequest {
         var guards = lookup.nodes.prefix(node.path.depth - 1).map { Compare(exists: $0.key) }
-        guards.append(Compare(FormerAuth.key, isAt: lookup.formerAuth.revision))
+        guards.append(Compare(LegacyAuth.key, isAt: lookup.formerAuth.revision))
         if request.isInOrder, hasParent {
             let choice = inOrder(from: lookup.index.next, count: isRepeated ? offeredNames : 1)
             return TxnRequest(compare: guards, success: [RequestOp(request: .requestTxn(choice))])
@@ -112,7 +112,7 @@ extension NodeChange {
     }
 
     /// The transaction that deletes the orphans of an expired directory, unless it was created again.
-    package static func sweeping(below path: NodePath) -> TxnRequest {
+    package static func orphanCleanup(below path: NodePath) -> TxnRequest {
         TxnRequest(
             compare: [Compare(isMissing: path.key(isDirectory: true))], success: [RequestOp(deleting: path.descendants)]
         )

@@ -11,7 +11,7 @@
 // Indexes have gaps, because v3 writes use revisions, too. The history is only a cache of the store's revisions: after
 // a restart, the server reads it from there again.
 //
-// READ NEXT  FormerAuth.swift
+// READ NEXT  LegacyAuth.swift
 
 package import Bytes
 package import Identifiers

@@ -1,7 +1,7 @@
 // NodeLookup.swift: finding a node, and listing a directory.
 //
 // One read-only transaction asks for every name of the path, as a file and as a directory. All answers are from the
-// same revision. Before the names, it reads the key that can forbid the request (FormerAuth.swift).
+// same revision. Before the names, it reads the key that can forbid the request (LegacyAuth.swift).
 //
 // ORPHANS. When the lease of a directory ends, the store deletes only the directory's own key. Its descendants remain
 // for a moment, until a member deletes them (GuardedWrite.swift). No client sees them, because every lookup and every
@@ -22,11 +22,11 @@ package struct NodeLookup: Sendable {
     package let index: Revision
     /// Whether the directory has children. Known only if the lookup has asked for them.
     let hasChildren: Bool
-    package let formerAuth: FormerAuth
+    package let formerAuth: LegacyAuth
 
     /// Reads the response to one of the transactions below.
     package init(_ path: NodePath, _ response: TxnResponse) {
-        formerAuth = FormerAuth(response.responses.first?.range.kvs.first)
+        formerAuth = LegacyAuth(response.responses.first?.range.kvs.first)
         let ranges = response.responses.dropFirst().map(\.range)
         self.path = path
         index = response.header?.revision ?? .zero
@@ -42,7 +42,7 @@ package struct NodeLookup: Sendable {
         _ path: NodePath, at revision: Revision = .zero, isLocal: Bool = true, with more: RangeRequest? = nil
     ) -> TxnRequest {
         let keys = (0..<path.depth).flatMap { depth in [true, false].map(path.prefix(depth + 1).key(isDirectory:)) }
-        var ranges = ([FormerAuth.key] + keys).map { RangeRequest(key: $0) }
+        var ranges = ([LegacyAuth.key] + keys).map { RangeRequest(key: $0) }
         if let more { ranges.append(more) }
         for position in ranges.indices {
             (ranges[position].revision, ranges[position].serializable) = (revision, isLocal)

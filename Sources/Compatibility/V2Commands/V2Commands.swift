@@ -15,7 +15,7 @@
 //     5   the cluster is unhealthy
 //
 // SHOWN BY  Tests/Processes/Compatibility/test_v2_commands.py, which runs the same command lines with both tools
-// READ NEXT  V2Words.swift
+// READ NEXT  V2Syntax.swift
 
 internal import CommandTree
 internal import EtcdAPI
@@ -36,12 +36,12 @@ package enum V2Commands {
     package static func main() -> Never {
         ThisProcess.prepare()
         do throws(UnknownCommand) {
-            let words = try tool.sorted(ThisProcess.arguments.map { Words.text($0) })
+            let words = try tool.sorted(ThisProcess.arguments.map { ShellWords.text($0) })
             ThisProcess.exit(tool.run(words, environment: ThisProcess.environment))
         } catch {
             StandardStream.error.write("No help topic for '\(error.name)'\n")
             if ["user", "role", "auth"].contains(error.name) {
-                StandardStream.error.write(FormerAuth.replacement + "\n")
+                StandardStream.error.write(LegacyAuth.replacement + "\n")
             } else if StandardStream.error.isTerminal {
                 StandardStream.error.write("ETCDCTL_API=2 selects the v2 commands. `etcdctl --help` lists them.\n")
             }
@@ -86,4 +86,4 @@ extension Command {
     }
 }
 
-func printLines(_ lines: [String]) { Printout.write { output in for line in lines { output.line(line) } } }
+func printLines(_ lines: [String]) { OutputBuffer.write { output in for line in lines { output.line(line) } } }

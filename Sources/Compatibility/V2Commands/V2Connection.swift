@@ -51,7 +51,7 @@ final class V2Connection {
     private var interrupt: SignalWatch?
 
     init(_ invocation: Invocation, syncs: Bool = true) throws(V2Failure) {
-        guard invocation["username"].isEmpty else { throw .plain("--username: " + FormerAuth.replacement) }
+        guard invocation["username"].isEmpty else { throw .plain("--username: " + LegacyAuth.replacement) }
         self.invocation = invocation
         endpoints = try givenEndpoints().map { ClientSettings.split($0).scheme.isEmpty ? "http://" + $0 : $0 }
         if syncs, !invocation.isOn("no-sync") { try sync() }
@@ -84,7 +84,7 @@ final class V2Connection {
 
     private func sync() throws(V2Failure) {
         debug("start to sync cluster using endpoints(\(endpoints.joined(separator: ",")))")
-        switch try attempt(V2Question("GET", "/v2/members")) {
+        switch try attempt(V2ClientRequest("GET", "/v2/members")) {
         case .failure(let failures):
             if failures.areUnreachable { throw .labelled(failures.description, exitCode: 2) }
         case .success(let reply):
@@ -100,7 +100,7 @@ final class V2Connection {
 
     // MARK: Requests
 
-    func send(_ call: V2Question) throws(V2Failure) -> V2Answer {
+    func send(_ call: V2ClientRequest) throws(V2Failure) -> V2ClientResponse {
         switch try attempt(call) {
         case .failure(let failures): throw .request(failures.description)
         case .success(let reply):
@@ -115,7 +115,7 @@ final class V2Connection {
     }
 
     /// Tries one endpoint after another.
-    private func attempt(_ call: V2Question) throws(V2Failure) -> Result<V2Answer, MemberFailures> {
+    private func attempt(_ call: V2ClientRequest) throws(V2Failure) -> Result<V2ClientResponse, MemberFailures> {
         func limit(_ flag: String) -> UInt64 {
             call.waits || invocation.duration(flag) == 0 ? Self.forever : min(invocation.duration(flag), Self.forever)
         }
@@ -127,7 +127,7 @@ final class V2Connection {
             var mayHaveBeenSent = true
             switch try fetch(call, from: url, timeout: min(limit("timeout"), deadline - now)) {
             case .reply(let status, let fields, let body):
-                if status < 500 { return .success(V2Answer(status: status, fields, body)) }
+                if status < 500 { return .success(V2ClientResponse(status: status, fields, body)) }
                 let problem = status == 500 || status == 503 ? "has no leader" : "returns server error [\(status)]"
                 failures.reasons.append("client: etcd member \(url) \(problem)")
                 failures.areUnreachable = false
@@ -142,7 +142,7 @@ final class V2Connection {
     }
 
     /// Sends a request to one member, and waits at most `timeout` nanoseconds.
-    func fetch(_ call: V2Question, from url: String, timeout: UInt64) throws(V2Failure) -> HTTPReply {
+    func fetch(_ call: V2ClientRequest, from url: String, timeout: UInt64) throws(V2Failure) -> HTTPReply {
         let data = call.body.map { " -d " + GoText.quoted($0.text) } ?? ""
         debug("cURL Command: curl -X \(call.method) \(url)\(call.target)\(data)")
         let client = try client(for: url)

@@ -18,7 +18,7 @@ struct V2Event {
     private let index: String
 
     /// Throws the server's error.
-    init(_ answer: V2Answer) throws(V2Failure) {
+    init(_ answer: V2ClientResponse) throws(V2Failure) {
         guard let json = answer.json, json.members != nil else {
             throw .request("client: response is invalid json. The endpoint is probably not valid etcd cluster endpoint")
         }

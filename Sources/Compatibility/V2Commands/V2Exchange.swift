@@ -12,7 +12,7 @@ internal import CommandTree
 internal import HTTP2Session
 internal import JSON
 
-struct V2Question {
+struct V2ClientRequest {
     let method: String
     /// The path and the query.
     let target: String
@@ -49,7 +49,7 @@ struct V2Question {
     }
 
     private static func escaped(_ text: String, keeping other: Character) -> String {
-        Words.bytes(text).array.map { byte in
+        ShellWords.bytes(text).array.map { byte in
             let sign = Character(Unicode.Scalar(byte))
             let isPlain = sign.isASCII && (sign.isLetter || sign.isNumber) || "-._~".contains(sign) || sign == other
             return isPlain ? String(sign) : "%" + hex(UInt32(byte), width: 2).uppercased()
@@ -57,7 +57,7 @@ struct V2Question {
     }
 }
 
-struct V2Answer {
+struct V2ClientResponse {
     let status: Int
     /// The index of the latest change in the store.
     let index: String

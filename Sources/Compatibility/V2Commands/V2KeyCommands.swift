@@ -71,11 +71,11 @@ let keyCommands: [Command] = [
     ) { (invocation) throws(V2Failure) in
         var query = invocation.conditions(value: "with-value", index: "with-index")
         for name in ["dir", "recursive"] where invocation.isOn(name) { query[name] = "true" }
-        try change(V2Question("DELETE", keyPath(invocation.key()), query: query), invocation)
+        try change(V2ClientRequest("DELETE", keyPath(invocation.key()), query: query), invocation)
     },
     .old("rmdir", taking: "<key>", "Deletes an empty directory or a key", example: "rmdir /colors", isForKeys: true) {
         (invocation) throws(V2Failure) in
-        try change(V2Question("DELETE", keyPath(invocation.key()), query: ["dir": "true"]), invocation)
+        try change(V2ClientRequest("DELETE", keyPath(invocation.key()), query: ["dir": "true"]), invocation)
     },
 ]
 
@@ -83,32 +83,32 @@ private func directoryCommand(_ name: String, _ about: String, mustExist: Bool?)
     .old(name, taking: "<key>", about, flags: [ttl], example: "\(name) /colors", isForKeys: true) {
         (invocation) throws(V2Failure) in
         let query = ["dir": "true", "prevExist": mustExist.map { "\($0)" }]
-        let call = V2Question("PUT", keyPath(try invocation.key()), query: query, form: ["ttl": invocation.seconds])
+        let call = V2ClientRequest("PUT", keyPath(try invocation.key()), query: query, form: ["ttl": invocation.seconds])
         let event = try V2Event(V2Connection(invocation).send(call))
         if invocation["output"] != "simple" { event.print(for: invocation) }
     }
 }
 
 /// `..` cannot lead out of the keys, for example to the list of members.
-func keyPath(_ key: String) -> String { "/v2/keys" + V2Question.canonical(key) }
+func keyPath(_ key: String) -> String { "/v2/keys" + V2ClientRequest.canonical(key) }
 
 private func read(_ key: String, _ invocation: Invocation, isRecursive: Bool) throws(V2Failure) -> V2Event {
     let query = ["recursive": isRecursive, "sorted": invocation.isOn("sort"), "quorum": invocation.isOn("quorum")]
     return try V2Event(
-        V2Connection(invocation).send(V2Question("GET", keyPath(key), query: query.mapValues { "\($0)" })))
+        V2Connection(invocation).send(V2ClientRequest("GET", keyPath(key), query: query.mapValues { "\($0)" })))
 }
 
 /// Without a second argument, the value is the input.
 private func write(_ invocation: Invocation, method: String = "PUT", if query: [String: String?]) throws(V2Failure) {
     let key = try invocation.key()
     let given = invocation.arguments.dropFirst().first
-    let value = given ?? Words.text(StandardInput.all())
+    let value = given ?? ShellWords.text(StandardInput.all())
     guard given != nil || !value.isEmpty else { throw .labelled("value required", exitCode: 1) }
     try change(
-        V2Question(method, keyPath(key), query: query, form: ["value": value, "ttl": invocation.seconds]), invocation)
+        V2ClientRequest(method, keyPath(key), query: query, form: ["value": value, "ttl": invocation.seconds]), invocation)
 }
 
-private func change(_ call: V2Question, _ invocation: Invocation) throws(V2Failure) {
+private func change(_ call: V2ClientRequest, _ invocation: Invocation) throws(V2Failure) {
     let event = try V2Event(V2Connection(invocation).send(call))
     if !event.node.isDirectory || invocation["output"] != "simple" { event.print(for: invocation) }
 }

@@ -51,7 +51,7 @@ struct V2Member {
 
 extension V2Connection {
     fileprivate func members() throws(V2Failure) -> [V2Member] {
-        try send(V2Question("GET", "/v2/members")).accepted()["members"]?.elements?.map(V2Member.init) ?? []
+        try send(V2ClientRequest("GET", "/v2/members")).accepted()["members"]?.elements?.map(V2Member.init) ?? []
     }
 }
 
@@ -63,7 +63,7 @@ private func listMembers(_ invocation: Invocation) throws(V2Failure) {
     let members = try connection.members()
     let leader: String
     do throws(V2Failure) {
-        leader = try connection.send(V2Question("GET", "/v2/members/leader")).accepted().text("id")
+        leader = try connection.send(V2ClientRequest("GET", "/v2/members/leader")).accepted().text("id")
     } catch { throw .plain("Failed to get leader:  \(error.text)") }
     printLines(
         members.map { member in
@@ -78,7 +78,7 @@ private func addMember(_ invocation: Invocation) throws(V2Failure) {
     guard invocation.arguments.count == 2 else { throw .plain("Provide a name and a single member peerURL") }
     let (name, body) = (invocation.arguments[0], try peerURLs([invocation.arguments[1]]))
     let connection = try V2Connection(invocation)
-    let id = try connection.send(V2Question("POST", "/v2/members", json: body)).accepted().text("id")
+    let id = try connection.send(V2ClientRequest("POST", "/v2/members", json: body)).accepted().text("id")
     printLines(["Added member named \(name) with ID \(id) to cluster"])
     let cluster = try connection.members().flatMap { member in
         member.peerURLs.map { "\(member.id == id ? name : member.name)=\($0)" }
@@ -100,7 +100,7 @@ private func removeMember(_ invocation: Invocation) throws(V2Failure) {
         throw .plain(advice.joined() + "Couldn't find a member in the cluster with an ID of \(id).")
     }
     do throws(V2Failure) {
-        let answer = try connection.send(V2Question("DELETE", "/v2/members/\(id)"))
+        let answer = try connection.send(V2ClientRequest("DELETE", "/v2/members/\(id)"))
         // 410 means that another client has just removed it.
         if answer.status != 410 { try answer.accepted() }
     } catch { throw .plain("Received an error trying to remove member \(id): \(error.text)") }
@@ -114,7 +114,7 @@ private func updateMember(_ invocation: Invocation) throws(V2Failure) {
     }
     let id = invocation.arguments[0]
     let body = try peerURLs(invocation.arguments[1].split(separator: ",").map(String.init))
-    try V2Connection(invocation).send(V2Question("PUT", "/v2/members/\(id)", json: body)).accepted()
+    try V2Connection(invocation).send(V2ClientRequest("PUT", "/v2/members/\(id)", json: body)).accepted()
     printLines(["Updated member with ID \(id) in cluster"])
 }
 
@@ -152,7 +152,7 @@ private func isHealthy(_ member: V2Member, _ connection: V2Connection) throws(V2
     for url in member.clientURLs {
         var problem = "the response is not JSON"
         // A member without a majority takes several seconds to find that out.
-        switch try connection.fetch(V2Question("GET", "/health"), from: url, timeout: 15_000_000_000) {
+        switch try connection.fetch(V2ClientRequest("GET", "/health"), from: url, timeout: 15_000_000_000) {
         case .failed(let reason, _): problem = "Get \"\(url)/health\": \(reason)"
         case .reply(_, _, let body):
             guard let json = try? JSONValue(parsing: body.view) else { break }

@@ -76,7 +76,7 @@ private struct V2Changes {
     mutating func next() throws(V2Failure) -> V2Event {
         while true {
             let query = ["wait": "true", "waitIndex": "\(index)", "recursive": "\(isRecursive)"]
-            let answer = try connection.send(V2Question("GET", path, query: query))
+            let answer = try connection.send(V2ClientRequest("GET", path, query: query))
             // A server that shuts down ends its watches without a change.
             if answer.status == 200, answer.isEmpty { continue }
             let event = try V2Event(answer)

@@ -4,11 +4,11 @@
 //
 // AUTH. The nodes are keys of the v3 store, so the v2 API must not open a way around v3 auth. Every call to the member
 // carries the client's v3 credentials, a certificate or a token, and never those of the server. The v2 API has no users
-// of its own, and refuses data that such users have protected (FormerAuth.swift).
+// of its own, and refuses data that such users have protected (LegacyAuth.swift).
 //
 // Long forms and long responses are converted on another thread, as in the JSON gateway.
 //
-// READ NEXT  V2Writing.swift
+// READ NEXT  V2Write.swift
 // SHOWN BY   Tests/Processes/Compatibility/test_v2_api.py
 
 internal import Bytes
@@ -77,7 +77,7 @@ final class V2Call: HTTPReceiver {
 
     func exchangeReceivedEnd(_ exchange: HTTPExchange, trailers: HeaderList?) {
         guard !exchange.hasStarted else { return }
-        guard resource != "auth" else { return respond(V2Response(410, message: FormerAuth.replacement)) }
+        guard resource != "auth" else { return respond(V2Response(410, message: LegacyAuth.replacement)) }
         if let allowed = Self.methods[resource], !allowed.contains(method) {
             return respond(V2Response(allowing: allowed))
         }
@@ -125,7 +125,7 @@ final class V2Call: HTTPReceiver {
     /// Calls `proceed` if the client may read the whole tree. Otherwise, the client receives an error.
     private func authorize(then proceed: @escaping () -> Void) {
         ask(.txn, NodeLookup.readingRoot) { [self] response in
-            if NodeLookup(.root, response).formerAuth.isEnabled { deny(FormerAuth.refusal) } else { proceed() }
+            if NodeLookup(.root, response).formerAuth.isEnabled { deny(LegacyAuth.refusal) } else { proceed() }
         }
     }
 
@@ -133,7 +133,7 @@ final class V2Call: HTTPReceiver {
     func ask<Request: UnaryRequest>(
         _ method: Member.Method, _ request: Request, then done: @escaping (Request.Response) -> Void
     ) {
-        server.ask(method, request, as: credentials, for: exchange.connection) { [self] result in
+        server.callMember(method, request, as: credentials, for: exchange.connection) { [self] result in
             switch result {
             case .success(let reply): done(reply.decoded(as: Request.Response.self))
             case .failure(let status): fail(status)
@@ -209,7 +209,7 @@ final class V2Call: HTTPReceiver {
         // As in etcd, a read with `quorum` does not wait.
         guard !request.waits || request.needsQuorum else { return service.watchers.add(self, request) }
         let reading = NodeLookup.reading(for: request, isLocal: !request.needsQuorum)
-        read = server.ask(.txn, reading, as: credentials, for: exchange.connection, charging: exchange) {
+        read = server.callMember(.txn, reading, as: credentials, for: exchange.connection, charging: exchange) {
             [self] result in
             switch result {
             case .failure(let status): fail(status)

@@ -115,7 +115,7 @@ final class V2Feed {
     private func complete(_ event: NodeEvent) {
         let path = event.node.path
         position = event.index.previous
-        server.ask(.txn, NodeLookup.reading(path, at: event.index.previous), as: .server, for: self) { [self] result in
+        server.callMember(.txn, NodeLookup.reading(path, at: event.index.previous), as: .server, for: self) { [self] result in
             guard case .success(let reply) = result else {
                 // A compaction was faster than the feed.
                 watchers.restart(from: event.index.next)
@@ -144,6 +144,6 @@ final class V2Feed {
     private func noteExpiry(_ event: NodeEvent) {
         if event.index >= firstRevision { expiries += 1 }
         guard event.node.isDirectory else { return }
-        server.ask(.txn, NodeChange.sweeping(below: event.node.path), as: .server, for: self) { _ in }
+        server.callMember(.txn, NodeChange.orphanCleanup(below: event.node.path), as: .server, for: self) { _ in }
     }
 }

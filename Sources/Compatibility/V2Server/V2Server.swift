@@ -36,7 +36,7 @@ extension Compatibility {
 final class V2Server: V2Service {
     let watchers: V2Watchers
     let feed: V2Feed
-    let space: V2Space?
+    let space: V2Compactor?
     var requests = StoreCounts()
     var traffic = PeerTraffic()
     /// For each path with a write in progress, the writes that wait for it.
@@ -45,7 +45,7 @@ final class V2Server: V2Service {
     init(_ server: EtcdServer) {
         watchers = V2Watchers(on: server.loop)
         feed = V2Feed(of: server, watchers)
-        space = V2Space(of: server, feed)
+        space = V2Compactor(of: server, feed)
         server.warnAboutFormerAuth()
     }
 
@@ -104,19 +104,19 @@ extension V2Metrics {
 }
 
 extension EtcdServer {
-    /// Warns if the data had v2 authentication enabled (FormerAuth.swift). The server keeps running, because the
+    /// Warns if the data had v2 authentication enabled (LegacyAuth.swift). The server keeps running, because the
     /// operator needs the v3 API to follow the warning's advice.
     fileprivate func warnAboutFormerAuth() {
-        ask(.txn, NodeLookup.readingRoot, as: .server, for: self) { [self] result in
+        callMember(.txn, NodeLookup.readingRoot, as: .server, for: self) { [self] result in
             guard let response = try? result.get().decoded(as: TxnResponse.self) else { return }
-            if NodeLookup(.root, response).formerAuth.isEnabled { log.warn(FormerAuth.refusal) }
+            if NodeLookup(.root, response).formerAuth.isEnabled { log.warn(LegacyAuth.refusal) }
         }
     }
 
     fileprivate func stopIfItHasV2Keys() {
         let request = RangeRequest(
             key: V2Keys.all.lowerBound, rangeEnd: V2Keys.all.upperBound, limit: 1, serializable: true, keysOnly: true)
-        ask(.range, request, as: .server, for: self) { [self] result in
+        callMember(.range, request, as: .server, for: self) { [self] result in
             guard let found = try? result.get().decoded(as: RangeResponse.self), found.count > 0 else { return }
             shutdown.stopNow(
                 "detected disallowed custom content in v2store for stage --v2-deprecation=\(settings.v2Deprecation). "

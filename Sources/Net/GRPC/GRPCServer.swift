@@ -90,10 +90,10 @@ package final class GRPCServer: HTTPService {
 
     /// Receives all requests that are not gRPC. Without a fallback, the response is 404.
     package var fallback: (any HTTPService)?
-    /// Receives the duration of each call that took at least `slowTime`, when it ends.
+    /// Receives the duration of each call that took at least `slowCallThreshold`, when it ends.
     package var reportSlow: ((GRPCServerCall, _ nanoseconds: UInt64) -> Void)?
     /// In nanoseconds. The event loop reads its clock once per turn, so shorter calls may count as 0.
-    package var slowTime = UInt64.max
+    package var slowCallThreshold = UInt64.max
     /// The API versions that clients state in the field `client-api-version`. The first one also stands for clients
     /// that state none, and for all versions beyond the limit.
     package private(set) var clientVersions = ["unknown"]

@@ -265,7 +265,7 @@ package final class GRPCServerCall {
         method.received += UInt64(messages)
         if status.code == .ok { method.succeeded += 1 } else { method.failed[status.code, default: 0] += 1 }
         let time = exchange.connection.loop.now &- startedAt
-        if time >= server.slowTime { server.reportSlow?(self, time) }
+        if time >= server.slowCallThreshold { server.reportSlow?(self, time) }
     }
 }
 

@@ -129,7 +129,7 @@ package struct FrameWriter {
 ///     00                     1       -                  -
 ///     01                     1 + 8   each entry         8, the commit index
 ///     02                     1       the message        -
-private struct FrameExtent {
+private struct FrameScanner {
     private var hasHead = false
     /// The length of the head and of all blocks examined so far.
     private var length = 0
@@ -180,7 +180,7 @@ package struct FrameReader: ~Copyable {
     private var last = LastEntry()
     /// The beginning of a frame that is not complete.
     private var pending = ByteBuffer()
-    private var extent = FrameExtent()
+    private var extent = FrameScanner()
     private var count: UInt64 = 0
 
     /// A frame 01 does not contain the sender and the receiver, so the reader adds them to the message.
@@ -215,7 +215,7 @@ package struct FrameReader: ~Copyable {
         while position < bytes.count {
             let rest = bytes.dropFirst(position)
             guard let length = try extent.length(ofFrameIn: rest, kind) else { break }
-            extent = FrameExtent()
+            extent = FrameScanner()
             position += length
             if kind == .appends, rest[0] == 1, last.term == .zero {
                 throw FrameError("the stream begins with entries, but without the term and index before them")

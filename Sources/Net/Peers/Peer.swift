@@ -63,8 +63,8 @@ final class PeerAddress {
         self.url = url
         client = HTTPClient(to: endpoint, tls: isTLS ? peers.tls : nil, on: peers.loop)
         client.connectTimeout = peers.options.connectTimeout
-        client.maxIdleConnections = peers.options.idleConnections
-        client.source = peers.options.source
+        client.maxIdleConnections = peers.options.maxIdleConnections
+        client.source = peers.options.localAddress
     }
 }
 
@@ -74,7 +74,7 @@ final class Peer {
     let id: MemberID
     /// Whether it is reached with POST requests only.
     let isRemote: Bool
-    unowned let owner: Peers
+    unowned let transport: Peers
     private var addresses: [PeerAddress] = []
     /// The position of the URL to use, modulo the number of URLs.
     private var current = 0
@@ -97,13 +97,13 @@ final class Peer {
     private(set) var connectedSince: UInt64?
     var counters = PeerCounters()
     /// According to its last request, or the last stream that it has accepted.
-    var program: PeerProgram?
+    var implementation: PeerImplementation?
 
     init(_ id: MemberID, at urls: [String], isRemote: Bool, of owner: Peers) {
         self.id = id
         self.isRemote = isRemote
-        self.owner = owner
-        move(to: urls)
+        self.transport = owner
+        updateURLs(to: urls)
         pipeline = Pipeline(to: self)
         guard !isRemote else { return }
         readers = StreamKind.allCases.map { StreamReader($0, from: self) }
@@ -119,7 +119,7 @@ final class Peer {
         pipeline.stop()
         snapshot?.stop()
         for address in addresses { address.client.close() }
-        noteStreams()
+        updateConnectionState()
     }
 
     // MARK: URLs
@@ -128,16 +128,16 @@ final class Peer {
     var address: PeerAddress? { addresses.isEmpty ? nil : addresses[current % addresses.count] }
 
     /// Open streams stay open.
-    func move(to urls: [String]) {
+    func updateURLs(to urls: [String]) {
         let old = addresses
-        addresses = urls.compactMap { url in old.first { $0.url.exact == url.exact } ?? PeerAddress(url, of: owner) }
+        addresses = urls.compactMap { url in old.first { $0.url.exact == url.exact } ?? PeerAddress(url, of: transport) }
         for address in old where !urls.exact.contains(address.url.exact) { address.client.close() }
         current = 0
         if addresses.isEmpty { logOnce("none of its peer URLs can be used: \(urls.joined(separator: ", "))") }
     }
 
     /// Uses the next URL from now on, unless another channel has already changed it.
-    func failed(_ address: PeerAddress?, because reason: String) {
+    func recordFailure(_ address: PeerAddress?, because reason: String) {
         guard !isStopped else { return }
         if let address, address === self.address { current = (current + 1) % addresses.count }
         logOnce(address.map { "\($0.url): \(reason)" } ?? reason)
@@ -145,7 +145,7 @@ final class Peer {
 
     private func logOnce(_ reason: String) {
         guard problems.count < Self.problemLimit, problems.insert(reason).inserted else { return }
-        owner.report(.failing(id, because: reason))
+        transport.report(.failing(id, because: reason))
     }
 
     // MARK: Messages to the peer
@@ -175,7 +175,7 @@ final class Peer {
 
         // If only their own stream has broken, we give the peer a moment to reopen it. Appends that took the other
         // stream would be overtaken by later ones, which the follower would reject and Raft would have to resend.
-        return areMessagesCongested || messages != nil && owner.loop.now < appendsExpectedUntil
+        return areMessagesCongested || messages != nil && transport.loop.now < appendsExpectedUntil
     }
 
     /// Whether the channel for proposals is congested. If so, `drained` will be reported when that ends.
@@ -188,9 +188,9 @@ final class Peer {
     func resumeSending() {
         while !waitingAppends.isEmpty, !mustAppendsWait {
             let (message, event) = waitingAppends.removeFirst()
-            if let name = write(message) { owner.reportDeferredSend?(name, event) }
+            if let name = write(message) { transport.reportDeferredSend?(name, event) }
         }
-        if isDrainAwaited, !checkCongestion() { owner.report(.drained(id)) }
+        if isDrainAwaited, !checkCongestion() { transport.report(.drained(id)) }
     }
 
     private func write(_ message: Message) -> MessageName? {
@@ -212,25 +212,25 @@ final class Peer {
         let sender = SnapshotSender(message, source, to: self, at: address)
         snapshot = sender
         waitingAppends = []
-        sender.begin()
+        sender.start()
         return sender.name
     }
 
     func snapshotEnded(isDelivered: Bool) {
         snapshot = nil
-        owner.report(.snapshotSent(to: id, isDelivered: isDelivered))
-        if !isDelivered { lostMessages() }
+        transport.report(.snapshotSent(to: id, isDelivered: isDelivered))
+        if !isDelivered { reportLostMessages() }
     }
 
     /// Messages were accepted by a channel but probably did not arrive.
-    func lostMessages() {
+    func reportLostMessages() {
         guard !isStopped else { return }
         counters.sendFailures += 1
 
         // The report makes Raft resend every append in flight. While their own stream is open, none of them was lost.
         guard appends == nil else { return }
         waitingAppends = []
-        owner.report(.unreachable(id))
+        transport.report(.unreachable(id))
     }
 
     func sendHeartbeat() {
@@ -245,23 +245,23 @@ final class Peer {
     func attach(_ writer: StreamWriter) {
         if let old = replace(writer.kind, by: nil) {
             old.stop()
-            lostMessages()
+            reportLostMessages()
         }
         _ = replace(writer.kind, by: writer)
-        noteStreams()
+        updateConnectionState()
     }
 
     func detach(_ writer: StreamWriter) {
         guard writer === appends || writer === messages else { return }
-        if writer === appends { appendsExpectedUntil = owner.loop.now + 10 * owner.options.redialInterval }
+        if writer === appends { appendsExpectedUntil = transport.loop.now + 10 * transport.options.redialInterval }
         _ = replace(writer.kind, by: nil)
-        lostMessages()
-        noteStreams()
+        reportLostMessages()
+        updateConnectionState()
     }
 
     /// A stream from the peer has ended because nothing arrived. If no other one is open, its machine may be off.
-    func fellSilent() {
-        snapshot?.suspectPeer()
+    func handleReadTimeout() {
+        snapshot?.shortenTimeout()
         address?.client.closeIdleConnections()
         guard !readers.contains(where: \.isOpen) else { return }
         for writer in [appends, messages].compactMap({ $0 }) {
@@ -280,31 +280,31 @@ final class Peer {
         return old
     }
 
-    var openStreams: Int {
+    var openStreamCount: Int {
         (appends == nil ? 0 : 1) + (messages == nil ? 0 : 1) + readers.count { $0.isOpen }
     }
 
     /// Called after each change of the streams.
-    func noteStreams() {
-        let isConnected = openStreams > 0
+    func updateConnectionState() {
+        let isConnected = openStreamCount > 0
         guard isConnected != (connectedSince != nil) else { return }
-        connectedSince = isConnected ? owner.loop.now : nil
+        connectedSince = isConnected ? transport.loop.now : nil
         if isConnected { problems = [] } else { counters.disconnections += 1 }
-        owner.report(isConnected ? .connected(id) : .disconnected(id))
+        transport.report(isConnected ? .connected(id) : .disconnected(id))
     }
 
     // MARK: Measurements
 
     func probe() {
         let begin = EventLoop.preciseNow
-        owner.fetch("GET", "/raft/probing", from: id, timeout: owner.options.probeInterval) { [weak self] reply in
+        transport.fetch("GET", "/raft/probing", from: id, timeout: transport.options.probeInterval) { [weak self] reply in
             guard let self else { return }
             counters.roundTrip = nil
-            if case .failed = reply { snapshot?.suspectPeer() }
+            if case .failed = reply { snapshot?.shortenTimeout() }
             guard case .reply(200, _, let body) = reply else { return }
             let time = EventLoop.preciseNow - begin
             counters.roundTrip = time
-            owner.reportRoundTrip?(id, time, body)
+            transport.reportRoundTrip?(id, time, body)
         }
     }
 }

@@ -74,23 +74,23 @@ extension Peers {
     func serveCall(_ exchange: HTTPExchange, _ path: String) {
         switch path {
         case "/raft/probing": pass(.probing, exchange)
-        case "/members": if exchange.allows("GET") { pass(.members, exchange) }
-        case "/version": if exchange.allows("GET") { pass(.version, exchange) }
-        case "/downgrade/enabled": if exchange.allows("GET") { pass(.isDowngradeEnabled, exchange) }
+        case "/members": if exchange.requireMethod("GET") { pass(.members, exchange) }
+        case "/version": if exchange.requireMethod("GET") { pass(.version, exchange) }
+        case "/downgrade/enabled": if exchange.requireMethod("GET") { pass(.isDowngradeEnabled, exchange) }
         case "/members/hashkv":
             // Only newer releases of etcd send the ID. With the hash of another cluster, they would report damaged
             // data.
             if let id = exchange.head.text("x-etcd-cluster-id"), id != "\(identity.cluster)" {
-                return exchange.fail(412, "cluster ID mismatch", [clusterField])
+                return exchange.fail(412, "cluster ID mismatch", [clusterIDHeader])
             }
-            if exchange.allows("GET") { passBody(exchange) { .hashKV($0) } }
-        case "/leases": if exchange.allows("POST") { passBody(exchange) { .keepLeaseAlive($0) } }
-        case "/leases/internal": if exchange.allows("POST") { passBody(exchange) { .leaseTimeToLive($0) } }
+            if exchange.requireMethod("GET") { passBody(exchange) { .hashKV($0) } }
+        case "/leases": if exchange.requireMethod("POST") { passBody(exchange) { .keepLeaseAlive($0) } }
+        case "/leases/internal": if exchange.requireMethod("POST") { passBody(exchange) { .leaseTimeToLive($0) } }
         case _ where path.hasPrefix("/members/promote/"):
-            guard exchange.allows("POST") else { return }
+            guard exchange.requireMethod("POST") else { return }
             let text = path.dropFirst("/members/promote/".utf8.count)
             guard let id = UInt64(text) else {
-                return exchange.fail(404, "member \(text) not found in cluster", [clusterField])
+                return exchange.fail(404, "member \(text) not found in cluster", [clusterIDHeader])
             }
             pass(.promote(MemberID(rawValue: id)), exchange)
         default: rejectUnknown(exchange, path)
@@ -116,7 +116,7 @@ extension Peers {
     }
 
     private func passBody(_ exchange: HTTPExchange, _ call: @escaping (ByteSlice) -> PeerCall) {
-        exchange.receiver = WholeBody(upTo: Self.bodyLimit) { [weak self] body in
+        exchange.receiver = BodyCollector(upTo: Self.bodyLimit) { [weak self] body in
             if let self { pass(call(body), exchange) } else { exchange.reset(.cancel) }
         }
     }

@@ -41,7 +41,7 @@ package struct PeerIdentity: Sendable {
     }
 
     /// The header fields of a request.
-    func fields(naming connection: ConnectionID, position: UInt64? = nil) -> [(String, String)] {
+    func requestHeaders(naming connection: ConnectionID, position: UInt64? = nil) -> [(String, String)] {
         var fields = [
             ("X-Etcd-Cluster-ID", "\(cluster)"), ("X-Min-Cluster-Version", Self.minimumVersion),
             ("X-PeerURLs", urls.joined(separator: ",")), ("X-Server-From", "\(member)"), ("X-Server-Version", version),
@@ -54,15 +54,15 @@ package struct PeerIdentity: Sendable {
     /// Whether a member that sent these fields and this one can be in the same cluster. A missing field means version
     /// 2, which did not send it.
     func isCompatible(with head: HeaderList) -> Bool {
-        let theirs = ReleaseNumber(head.text("x-server-version")) ?? .two
-        let theirMinimum = ReleaseNumber(head.text("x-min-cluster-version")) ?? .two
-        guard let own = ReleaseNumber(version), let minimum = ReleaseNumber(Self.minimumVersion) else { return false }
+        let theirs = MajorMinorVersion(head.text("x-server-version")) ?? .two
+        let theirMinimum = MajorMinorVersion(head.text("x-min-cluster-version")) ?? .two
+        guard let own = MajorMinorVersion(version), let minimum = MajorMinorVersion(Self.minimumVersion) else { return false }
         return theirs >= minimum && theirMinimum <= own
     }
 }
 
 /// The program that a peer runs.
-package enum PeerProgram: Hashable, Sendable {
+package enum PeerImplementation: Hashable, Sendable {
     /// With its version, such as `3.6.14`.
     case etcd(String)
     case thisServer
@@ -74,11 +74,11 @@ package enum PeerProgram: Hashable, Sendable {
 }
 
 /// The first two numbers of a version. The third does not affect compatibility.
-private struct ReleaseNumber: Comparable {
+private struct MajorMinorVersion: Comparable {
     let major: Int
     let minor: Int
 
-    static let two = ReleaseNumber(major: 2, minor: 0)
+    static let two = MajorMinorVersion(major: 2, minor: 0)
 
     private init(major: Int, minor: Int) {
         self.major = major
@@ -91,7 +91,7 @@ private struct ReleaseNumber: Comparable {
         self.init(major: major, minor: minor)
     }
 
-    static func < (left: ReleaseNumber, right: ReleaseNumber) -> Bool {
+    static func < (left: MajorMinorVersion, right: MajorMinorVersion) -> Bool {
         (left.major, left.minor) < (right.major, right.minor)
     }
 }

@@ -34,11 +34,11 @@ extension Peers: HTTPService {
         if delegate == nil { return exchange.fail(503, "this member is not ready") }
         let path = exchange.path.lossyText
         if path.hasPrefix("/raft/stream/") {
-            guard exchange.allows("GET") else { return }
+            guard exchange.requireMethod("GET") else { return }
             openStream(exchange, path.dropFirst("/raft/stream/".utf8.count))
         } else if path == "/raft" || path == "/raft/snapshot" {
-            guard exchange.allows("POST") else { return }
-            if let (status, text) = objection(to: exchange.head) { return exchange.fail(status, text, [clusterField]) }
+            guard exchange.requireMethod("POST") else { return }
+            if let (status, text) = rejection(to: exchange.head) { return exchange.fail(status, text, [clusterIDHeader]) }
             addSender(of: exchange)
             if path == "/raft" { receiveMessage(exchange) } else { receiveSnapshot(exchange) }
         } else {
@@ -46,12 +46,12 @@ extension Peers: HTTPService {
         }
     }
 
-    var clusterField: (String, String) { ("x-etcd-cluster-id", "\(identity.cluster)") }
+    var clusterIDHeader: (String, String) { ("x-etcd-cluster-id", "\(identity.cluster)") }
 
-    private func objection(to head: HeaderList) -> (Int, String)? {
+    private func rejection(to head: HeaderList) -> (Int, String)? {
         if !identity.isCompatible(with: head) { return (412, "incompatible version") }
         if head.text("x-etcd-cluster-id") != "\(identity.cluster)" {
-            if let sender = sender(in: head) { compareCluster(of: sender, head) }
+            if let sender = sender(in: head) { checkClusterID(of: sender, head) }
             return (412, "cluster ID mismatch")
         }
         return nil
@@ -63,16 +63,16 @@ extension Peers: HTTPService {
         let parts = path.split(separator: "/", omittingEmptySubsequences: false)
         let kind = StreamKind.allCases.first { $0.name.exact == parts[0].exact }
         let sender = parts.count == 2 ? UInt64(parts[1], radix: 16).map { MemberID(rawValue: $0) } : nil
-        let objection = objection(to: exchange.head) ?? objection(to: exchange.head, kind, sender)
+        let objection = rejection(to: exchange.head) ?? rejection(to: exchange.head, kind, sender)
         if let (status, text) = objection {
-            return exchange.fail(status, text, [clusterField, ("x-server-version", identity.version)])
+            return exchange.fail(status, text, [clusterIDHeader, ("x-server-version", identity.version)])
         }
         guard let kind, let sender, let peer = self[sender] else { return }
-        peer.program = PeerProgram(of: exchange.head)
+        peer.implementation = PeerImplementation(of: exchange.head)
         peer.attach(StreamWriter(kind, to: peer, on: exchange))
     }
 
-    private func objection(to head: HeaderList, _ kind: StreamKind?, _ sender: MemberID?) -> (Int, String)? {
+    private func rejection(to head: HeaderList, _ kind: StreamKind?, _ sender: MemberID?) -> (Int, String)? {
         guard kind != nil else { return (404, "invalid path") }
         guard let sender else { return (404, "invalid from") }
         if isRemoved(sender) { return (410, "removed member") }
@@ -86,7 +86,7 @@ extension Peers: HTTPService {
     private func addSender(of exchange: HTTPExchange) {
         guard let sender = sender(in: exchange.head) else { return }
         addSender(sender, exchange.head)
-        self[sender]?.program = PeerProgram(of: exchange.head)
+        self[sender]?.implementation = PeerImplementation(of: exchange.head)
     }
 
     private func sender(in head: HeaderList) -> MemberID? {
@@ -107,24 +107,24 @@ extension Peers: HTTPService {
     }
 
     private func receiveMessage(_ exchange: HTTPExchange) {
-        exchange.receiver = WholeBody(upTo: FrameReader.byteLimit) { [weak self] body in
+        exchange.receiver = BodyCollector(upTo: FrameReader.byteLimit) { [weak self] body in
             guard let self else { return exchange.reset(.cancel) }
             do throws(WireError) {
                 let message = try Message(decoding: body)
                 // Without its database, a snapshot is useless.
-                if message.type == .snap { return exchange.fail(400, "wrong raft message type", [clusterField]) }
-                if let (status, text) = objection(to: message) { return exchange.fail(status, text, [clusterField]) }
+                if message.type == .snap { return exchange.fail(400, "wrong raft message type", [clusterIDHeader]) }
+                if let (status, text) = rejection(to: message) { return exchange.fail(status, text, [clusterIDHeader]) }
                 self[message.from]?.counters.receivedBytes += UInt64(body.count)
                 receive(message, as: MessageName(in: exchange.head))
-                exchange.respond(204, [clusterField])
+                exchange.respond(204, [clusterIDHeader])
             } catch {
-                exchange.fail(400, "error unmarshalling raft message", [clusterField])
+                exchange.fail(400, "error unmarshalling raft message", [clusterIDHeader])
             }
         }
     }
 
     /// Messages that are only used inside a member pass this check. `receive` ignores them, as etcd does.
-    func objection(to message: Message) -> (Int, String)? {
+    func rejection(to message: Message) -> (Int, String)? {
         if message.isLocal { return nil }
         if isRemoved(message.from) { return (500, "error processing raft message") }
         return message.to == identity.member ? nil : (412, "to field mismatch")
@@ -150,7 +150,7 @@ extension HTTPExchange {
     }
 
     /// Rejects the request if it has another method.
-    func allows(_ method: StaticString) -> Bool {
+    func requireMethod(_ method: StaticString) -> Bool {
         if self.method.equals(method) { return true }
         fail(405, "Method Not Allowed", [("allow", "\(method)")])
         return false

@@ -89,7 +89,7 @@ package final class Peers {
         /// For connecting, including the TLS handshake. etcd uses one second more than the election timeout.
         package var connectTimeout: UInt64 = 2_000_000_000
         /// A stream is closed if nothing has arrived for this time.
-        package var silenceLimit: UInt64 = 5_000_000_000
+        package var readTimeout: UInt64 = 5_000_000_000
         /// How often a heartbeat is sent on each stream. The other end closes the stream after three missing ones.
         package var heartbeatInterval: UInt64 = 5_000_000_000 / 3
         /// How often the round-trip time is measured.
@@ -100,18 +100,18 @@ package final class Peers {
         /// fsync the whole database.
         package var snapshotTimeout: UInt64 = 60_000_000_000
         /// A channel is congested while it has this many unsent bytes.
-        package var congestedBytes = threshold(Socket.flushBytes, atLeast: 1)
+        package var congestionThresholdBytes = threshold(Socket.flushBytes, atLeast: 1)
         /// A stream drops messages while it has this many unsent bytes. This is a last resort for the message types
         /// that bypass backpressure.
-        package var queuedBytes = threshold(32 << 20, atLeast: 1000)
+        package var maxQueuedBytes = threshold(32 << 20, atLeast: 1000)
         /// How many messages wait for a POST request.
-        package var queuedPosts = threshold(64, atLeast: 2)
+        package var maxQueuedPosts = threshold(64, atLeast: 2)
         /// How many POST requests are in progress at the same time.
-        package var parallelPosts = 4
+        package var maxConcurrentPosts = 4
         /// How many idle connections to each peer are kept for reuse.
-        package var idleConnections = 8
+        package var maxIdleConnections = 8
         /// The address from which this member connects to others. Nil lets the system choose.
-        package var source: SocketAddress?
+        package var localAddress: SocketAddress?
 
         /// etcd's values.
         package init() {}
@@ -171,7 +171,7 @@ package final class Peers {
     subscript(_ member: MemberID) -> Peer? { peers[member] }
 
     /// Nil until the peer has opened a stream or posted a message.
-    package func program(of member: MemberID) -> PeerProgram? { peers[member]?.program }
+    package func implementation(of member: MemberID) -> PeerImplementation? { peers[member]?.implementation }
 
     /// Adds a member of the cluster and begins to open streams to it. If it is known already, only its URLs change.
     /// Ignores this member itself and members that were removed.
@@ -180,7 +180,7 @@ package final class Peers {
     /// can process them. Until its streams exist, the others send it single messages with POST requests.
     package func add(_ member: MemberID, at urls: [String]) {
         guard member != identity.member, !removed.contains(member) else { return }
-        if let peer = peers[member], !peer.isRemote { return peer.move(to: urls) }
+        if let peer = peers[member], !peer.isRemote { return peer.updateURLs(to: urls) }
         peers[member]?.stop()
 
         // A joining member receives its snapshot while the leader is still a remote, so keep what we've counted.
@@ -249,7 +249,7 @@ package final class Peers {
     /// Whether proposals for this peer should wait. If so, `drained` will be reported when they can continue.
     package func checkCongestion(of member: MemberID) -> Bool { peers[member]?.checkCongestion() ?? false }
 
-    /// Sends a message of type `snap`, followed by the database that `source` provides. Reports the result later.
+    /// Sends a message of type `snap`, followed by the database that `localAddress` provides. Reports the result later.
     @discardableResult
     package func sendSnapshot(_ message: Message, from source: any SnapshotSource) -> MessageName? {
         let isLost = faults != nil && faults?.delay(.to, message.to) == nil
@@ -297,13 +297,13 @@ package final class Peers {
     package func connectedSince(_ member: MemberID) -> UInt64? { peers[member]?.connectedSince }
 
     /// The open streams in both directions. There are at most four for each peer.
-    package var openStreams: Int { peers.values.reduce(0) { $0 + $1.openStreams } }
+    package var openStreamCount: Int { peers.values.reduce(0) { $0 + $1.openStreamCount } }
 
     /// What was sent to a peer and received from it.
     package func counters(of member: MemberID) -> PeerCounters { peers[member]?.counters ?? PeerCounters() }
 
     /// Compares the cluster in the header of a request or response with that of this member.
-    func compareCluster(of member: MemberID, _ head: HeaderList) {
+    func checkClusterID(of member: MemberID, _ head: HeaderList) {
         guard let id = head.text("x-etcd-cluster-id").flatMap({ UInt64($0, radix: 16) }).map(ClusterID.init(rawValue:)),
             id != identity.cluster, otherClusters.count < Self.peerLimit, otherClusters.insert(id).inserted
         else { return }

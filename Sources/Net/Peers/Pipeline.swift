@@ -44,7 +44,7 @@ final class Pipeline {
     init(to peer: Peer) { self.peer = peer }
 
     var isCongested: Bool {
-        queue.count >= peer.owner.options.queuedPosts / 2 || byteCount >= peer.owner.options.congestedBytes
+        queue.count >= peer.transport.options.maxQueuedPosts / 2 || byteCount >= peer.transport.options.congestionThresholdBytes
     }
 
     func stop() {
@@ -54,7 +54,7 @@ final class Pipeline {
 
     /// Returns nil if too many messages wait already.
     func send(_ message: Message) -> MessageName? {
-        guard queue.count < peer.owner.options.queuedPosts, peer.address != nil else { return nil }
+        guard queue.count < peer.transport.options.maxQueuedPosts, peer.address != nil else { return nil }
         count += 1
         let post = Post(type: message.type, position: count, body: message.encoded())
         byteCount += post.body.count
@@ -70,14 +70,14 @@ final class Pipeline {
     }
 
     private func postNext() {
-        guard !isStopped, !queue.isEmpty, inProgress < peer.owner.options.parallelPosts, let address = peer.address
+        guard !isStopped, !queue.isEmpty, inProgress < peer.transport.options.maxConcurrentPosts, let address = peer.address
         else { return }
         let post = queue.removeFirst()
         inProgress += 1
-        let fields = peer.owner.identity.fields(naming: name, position: post.position)
+        let fields = peer.transport.identity.requestHeaders(naming: name, position: post.position)
         address.client.fetch(
             "POST", "/raft", fields: fields + [("Content-Type", "application/protobuf")], body: post.body,
-            mayRepeat: false, timeout: peer.owner.options.postTimeout
+            mayRepeat: false, timeout: peer.transport.options.postTimeout
         ) { [weak self] reply in
             guard let self, !isStopped else { return }
             inProgress -= 1
@@ -91,15 +91,15 @@ final class Pipeline {
     private func finish(_ post: Post, _ address: PeerAddress, _ reply: HTTPReply) {
         switch reply {
         case .reply(204, _, _): peer.counters.sentBytes += UInt64(post.body.count)
-        case .reply(403, _, _): peer.owner.report(.wasRemoved)
+        case .reply(403, _, _): peer.transport.report(.wasRemoved)
         case .reply(let status, let head, let body):
-            peer.owner.compareCluster(of: peer.id, head)
-            peer.failed(
+            peer.transport.checkClusterID(of: peer.id, head)
+            peer.recordFailure(
                 address, because: "rejected a message with status \(status): \(body.lossyText.prefix { $0 != "\n" })")
-            peer.lostMessages()
+            peer.reportLostMessages()
         case .failed(let reason, _):
-            peer.failed(address, because: reason)
-            peer.lostMessages()
+            peer.recordFailure(address, because: reason)
+            peer.reportLostMessages()
         }
     }
 }

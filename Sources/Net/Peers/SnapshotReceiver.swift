@@ -109,7 +109,7 @@ final class SnapshotReceiver: HTTPReceiver {
         self.message = message
         guard let owner else { return fail(exchange, 500, "failed to process raft message (this member stops)") }
         guard message.type == .snap else { return fail(exchange, 400, "wrong raft message type") }
-        if let (status, text) = owner.objection(to: message) { return fail(exchange, status, text) }
+        if let (status, text) = owner.rejection(to: message) { return fail(exchange, status, text) }
         sink = owner.delegate?.peers(owner, willReceiveSnapshot: message)
         if sink == nil { fail(exchange, 500, "failed to save KV snapshot (this member accepts none now)") }
     }
@@ -143,15 +143,15 @@ final class SnapshotReceiver: HTTPReceiver {
         sink = nil
         guard let owner, let message else { return }
         // The sender may have been removed during the transfer (Peers-D3).
-        if let (status, text) = owner.objection(to: message) { return fail(exchange, status, text) }
+        if let (status, text) = owner.rejection(to: message) { return fail(exchange, status, text) }
         owner.receive(message, as: MessageName(in: exchange.head))
-        exchange.respond(204, [owner.clusterField])
+        exchange.respond(204, [owner.clusterIDHeader])
     }
 
     private func fail(_ exchange: HTTPExchange, _ status: Int, _ text: String) {
         hasFailed = true
         abandon()
-        exchange.fail(status, text, owner.map { [$0.clusterField] } ?? [])
+        exchange.fail(status, text, owner.map { [$0.clusterIDHeader] } ?? [])
     }
 
     private func abandon() {

@@ -62,7 +62,7 @@ final class SnapshotSender: HTTP1ResponseHandler {
         }
     }
 
-    func begin() {
+    func start() {
         noteProgress()
         address.client.connection(fresh: true) { [weak self] result in
             switch result {
@@ -76,7 +76,7 @@ final class SnapshotSender: HTTP1ResponseHandler {
 
     private func request(on connection: HTTP1ClientConnection) {
         self.connection = connection
-        let fields = peer.owner.identity.fields(naming: name.connection, position: name.ordinal)
+        let fields = peer.transport.identity.requestHeaders(naming: name.connection, position: name.ordinal)
         connection.request(
             "POST", "/raft/snapshot", fields: fields + [("Content-Type", "application/octet-stream")],
             body: .parts(length: nil), handler: self)
@@ -85,26 +85,26 @@ final class SnapshotSender: HTTP1ResponseHandler {
         connection.write(head.view)
     }
 
-    private func noteProgress() { expectProgress(within: peer.owner.options.snapshotTimeout) }
+    private func noteProgress() { expectProgress(within: peer.transport.options.snapshotTimeout) }
 
     /// Shortens the timeout until the next sign of progress, because another connection to the peer has gone silent.
     ///
     /// The usual timeout has to allow for a slow disk at the receiver. But if the peer's machine has died, nothing will
     /// ever close this connection, and Raft sends the peer no entries and no other snapshot until we give up.
-    func suspectPeer() {
-        if timeout > peer.owner.options.silenceLimit { expectProgress(within: peer.owner.options.silenceLimit) }
+    func shortenTimeout() {
+        if timeout > peer.transport.options.readTimeout { expectProgress(within: peer.transport.options.readTimeout) }
     }
 
     private func expectProgress(within nanoseconds: UInt64) {
         timeout = nanoseconds
-        peer.owner.loop.deadlines.arm(alarm, after: nanoseconds)
+        peer.transport.loop.deadlines.arm(alarm, after: nanoseconds)
     }
 
     /// Everything was sent so far, so read the next part.
     func requestDrained(_ connection: HTTP1ClientConnection) {
         guard !isEnded, !isReading, let source else { return }
         noteProgress()
-        connection.markAsBetweenMembers()
+        connection.markAsPeerConnection()
         isReading = true
         source.readNext { [self] part in
             isReading = false
@@ -113,7 +113,7 @@ final class SnapshotSender: HTTP1ResponseHandler {
             peer.counters.sentBytes += UInt64(part.count)
             guard part.isEmpty else { return connection.write(part.view) }
             connection.finishBody()
-            expectProgress(within: 5 * peer.owner.options.snapshotTimeout)
+            expectProgress(within: 5 * peer.transport.options.snapshotTimeout)
         }
     }
 
@@ -143,8 +143,8 @@ final class SnapshotSender: HTTP1ResponseHandler {
     /// `failure` is nil if the peer has stored the image.
     private func end(_ failure: String?) {
         guard !isEnded else { return }
-        if status == 403 { peer.owner.report(.wasRemoved) }
-        if let failure { peer.failed(address, because: failure) }
+        if status == 403 { peer.transport.report(.wasRemoved) }
+        if let failure { peer.recordFailure(address, because: failure) }
         finish(isDelivered: failure == nil)
     }
 
@@ -153,7 +153,7 @@ final class SnapshotSender: HTTP1ResponseHandler {
         guard !isEnded else { return }
         isEnded = true
         source = nil
-        peer.owner.loop.deadlines?.cancel(alarm)
+        peer.transport.loop.deadlines?.cancel(alarm)
         connection?.close()
         peer.snapshotEnded(isDelivered: isDelivered)
     }

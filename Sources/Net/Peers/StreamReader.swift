@@ -46,14 +46,14 @@ final class StreamReader: HTTP1ResponseHandler {
     init(_ kind: StreamKind, from peer: Peer) {
         self.kind = kind
         self.peer = peer
-        frames = FrameReader(kind, from: peer.id, to: peer.owner.identity.member)
+        frames = FrameReader(kind, from: peer.id, to: peer.transport.identity.member)
         redial.action = { [unowned self] in dial() }
     }
 
     func stop() {
         isStopped = true
         isOpen = false
-        peer.owner.loop.deadlines?.cancel(redial)
+        peer.transport.loop.deadlines?.cancel(redial)
         connection?.close()
         connection = nil
     }
@@ -62,7 +62,7 @@ final class StreamReader: HTTP1ResponseHandler {
 
     func dial() {
         guard !isStopped else { return }
-        dialedAt = peer.owner.loop.now
+        dialedAt = peer.transport.loop.now
         address = peer.address
         guard let address else { return waitToDial() }
         address.client.connection(fresh: true) { [weak self] result in
@@ -76,21 +76,21 @@ final class StreamReader: HTTP1ResponseHandler {
     }
 
     private func request(on connection: HTTP1ClientConnection) {
-        let identity = peer.owner.identity
+        let identity = peer.transport.identity
         self.connection = connection
         name = .random()
         frames = FrameReader(kind, from: peer.id, to: identity.member)
         status = 0
         explanation = ByteBuffer()
-        connection.silenceLimit = peer.owner.options.silenceLimit
+        connection.inactivityTimeout = peer.transport.options.readTimeout
         connection.request(
             "GET", "/raft/stream/\(kind.name)/\(identity.member)",
-            fields: identity.fields(naming: name) + [("X-Raft-To", "\(peer.id)")], handler: self)
+            fields: identity.requestHeaders(naming: name) + [("X-Raft-To", "\(peer.id)")], handler: self)
     }
 
     private func waitToDial() {
-        let loop = peer.owner.loop
-        let due = dialedAt + peer.owner.options.redialInterval
+        let loop = peer.transport.loop
+        let due = dialedAt + peer.transport.options.redialInterval
         loop.deadlines?.arm(redial, after: due > loop.now ? due - loop.now : 0)
     }
 
@@ -100,10 +100,10 @@ final class StreamReader: HTTP1ResponseHandler {
         peer.counters.receiveFailures += 1
         if isOpen {
             isOpen = false
-            if peer.owner.loop.now - receivedAt >= peer.owner.options.silenceLimit { peer.fellSilent() }
-            peer.noteStreams()
+            if peer.transport.loop.now - receivedAt >= peer.transport.options.readTimeout { peer.handleReadTimeout() }
+            peer.updateConnectionState()
         }
-        peer.failed(address, because: reason)
+        peer.recordFailure(address, because: reason)
         waitToDial()
     }
 
@@ -112,13 +112,13 @@ final class StreamReader: HTTP1ResponseHandler {
     func response(_ connection: HTTP1ClientConnection, head: HeaderList) {
         guard connection === self.connection else { return }
         status = head[":status"]?.decimal ?? 0
-        guard status == 200 else { return peer.owner.compareCluster(of: peer.id, head) }
+        guard status == 200 else { return peer.transport.checkClusterID(of: peer.id, head) }
         // Messages can arrive on this stream before the peer has made a request, and its version decides what it may get.
-        peer.program = PeerProgram(of: head)
+        peer.implementation = PeerImplementation(of: head)
         isOpen = true
-        connection.markAsBetweenMembers()
-        receivedAt = peer.owner.loop.now
-        peer.noteStreams()
+        connection.markAsPeerConnection()
+        receivedAt = peer.transport.loop.now
+        peer.updateConnectionState()
     }
 
     func response(_ connection: HTTP1ClientConnection, body bytes: ByteView) {
@@ -128,12 +128,12 @@ final class StreamReader: HTTP1ResponseHandler {
             return
         }
         peer.counters.receivedBytes += UInt64(bytes.count)
-        receivedAt = peer.owner.loop.now
+        receivedAt = peer.transport.loop.now
         do throws(FrameError) {
             try frames.read(bytes) { message, position in
                 // The owner may have removed the peer because of an earlier message. Without its database, a snapshot
                 // is useless.
-                if !isStopped, message.type != .snap { peer.owner.receive(message, as: MessageName(name, position)) }
+                if !isStopped, message.type != .snap { peer.transport.receive(message, as: MessageName(name, position)) }
             }
         } catch {
             ended("the \(kind.name) stream is malformed: \(error)")
@@ -146,7 +146,7 @@ final class StreamReader: HTTP1ResponseHandler {
         connection.close()
         if status == 200 { return ended("the peer ended the \(kind.name) stream") }
         if status == 410 {
-            peer.owner.report(.wasRemoved)
+            peer.transport.report(.wasRemoved)
             return stop()
         }
         ended(

@@ -27,7 +27,7 @@ final class StreamWriter: HTTPReceiver {
     private var isStopped = false
 
     var kind: StreamKind { frames.kind }
-    var isCongested: Bool { exchange.outgoingBytes >= peer.owner.options.congestedBytes }
+    var isCongested: Bool { exchange.outgoingBytes >= peer.transport.options.congestionThresholdBytes }
 
     /// Accepts the request. `peer` must `attach` the writer.
     init(_ kind: StreamKind, to peer: Peer, on exchange: HTTPExchange) {
@@ -38,12 +38,12 @@ final class StreamWriter: HTTPReceiver {
         name = ConnectionID(in: exchange.head) ?? .random()
         frames = FrameWriter(kind)
         exchange.receiver = self
-        exchange.connection.markAsBetweenMembers()
+        exchange.connection.markAsPeerConnection()
         let head = HeaderList()
         head.append(":status", number: 200)
-        head.append("x-etcd-cluster-id", "\(peer.owner.identity.cluster)")
-        head.append("x-server-version", peer.owner.identity.version)
-        // Repeating the number tells another member of this server that we are one, too (`PeerProgram`).
+        head.append("x-etcd-cluster-id", "\(peer.transport.identity.cluster)")
+        head.append("x-server-version", peer.transport.identity.version)
+        // Repeating the number tells another member of this server that we are one, too (`PeerImplementation`).
         if let number = exchange.head.text("x-trace-connection") { head.append("x-trace-connection", number) }
         exchange.start(head)
     }
@@ -57,7 +57,7 @@ final class StreamWriter: HTTPReceiver {
 
     /// Returns nil if the message is dropped, because the buffer has reached its hard limit.
     func send(_ message: Message) -> MessageName? {
-        guard exchange.outgoingBytes < peer.owner.options.queuedBytes else { return nil }
+        guard exchange.outgoingBytes < peer.transport.options.maxQueuedBytes else { return nil }
         exchange.send { buffer in
             let before = buffer.count
             frames.write(message, into: &buffer)
@@ -68,7 +68,7 @@ final class StreamWriter: HTTPReceiver {
 
     /// Tells the peer that the connection still works, even if there are no messages.
     func sendHeartbeat() {
-        guard exchange.outgoingBytes < peer.owner.options.queuedBytes else { return }
+        guard exchange.outgoingBytes < peer.transport.options.maxQueuedBytes else { return }
         exchange.send { frames.writeHeartbeat(into: &$0) }
     }
 

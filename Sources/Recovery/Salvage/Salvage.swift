@@ -64,7 +64,7 @@ package enum SalvageError: Error {
 
 package final class Salvage {
     /// Operations that the caller provides, because this module is pure and does no I/O.
-    package struct Tools {
+    package struct Environment {
         /// Creates a temporary database, to which the log is applied.
         let makeDatabase: () throws -> any DatabaseOutput
         /// Needed because etcd 3.4 writes passwords to its WAL in plain text.
@@ -76,27 +76,27 @@ package final class Salvage {
         package init(makeDatabase: @escaping () throws -> any DatabaseOutput) { self.makeDatabase = makeDatabase }
     }
 
-    let tools: Tools
+    let environment: Environment
     let log: SalvagedLog
-    let databases: [DatabasePieces]
+    let databases: [SalvagedDatabase]
     /// The member that wrote the first WAL among the sources. The recovered member replaces it.
     let firstOwner: Metadata?
-    lazy var digest = LogDigest(log)
+    lazy var logSummary = LogSummary(log)
     /// The last entry that any database contains.
-    lazy var lastInDatabase = databases.compactMap { $0.images.first?.position.index }.max() ?? .zero
+    lazy var lastDatabaseIndex = databases.compactMap { $0.images.first?.position.index }.max() ?? .zero
     /// Keeps alive any memory outside the source files that recovered rows (stored changes to keys) point into.
-    var owners: [Any] = []
+    var retainedStorage: [Any] = []
     /// The highest revision that any source shows. A client may have seen it.
     private(set) var highestRevision: Int64 = 1
 
-    package init(_ sources: [SalvageSource], _ tools: Tools) throws {
-        self.tools = tools
-        var (logs, databases): ([MemberLog], [DatabasePieces]) = ([], [])
+    package init(_ sources: [SalvageSource], _ tools: Environment) throws {
+        self.environment = tools
+        var (logs, databases): ([MemberLog], [SalvagedDatabase]) = ([], [])
         for source in sources {
             var log = try MemberLog(source, tools)
-            for file in source.files where !MemberLog.reads(file.name) {
-                let database = DatabasePieces(file.bytes, named: file.name, in: source, beside: log, tools)
-                if let image = database.images.first { log.noteApplied(image.position) }
+            for file in source.files where !MemberLog.isLogFile(file.name) {
+                let database = SalvagedDatabase(file.bytes, named: file.name, in: source, beside: log, tools)
+                if let image = database.images.first { log.markApplied(image.position) }
                 databases.append(database)
             }
             logs.append(log)
@@ -107,30 +107,30 @@ package final class Salvage {
     }
 
     /// Recovers the latest state of the store or, if `limit` is given, the keys it had at that revision.
-    package func run(until limit: Revision? = nil) throws -> Salvaged {
-        let unmatched = try checkSourcesBelongTogether()
+    package func run(until limit: Revision? = nil) throws -> SalvageResult {
+        let unmatched = try checkSourcesShareHistory()
         var newest = try replay(try bestImage(until: nil) ?? withoutDatabase(), crossingHoles: true)
         addLaterRows(to: &newest)
         highestRevision = databases.flatMap(\.images).reduce(newest.revision) { max($0, $1.revision) }
         highestRevision = max(highestRevision, newest.rows.last?.main ?? 0)
         guard let limit = limit?.rawValue else {
-            return Salvaged(newest, end: end(of: newest), unmatched: unmatched, by: self)
+            return SalvageResult(newest, end: end(of: newest), unmatched: unmatched, by: self)
         }
         let found = try bestImage(until: limit)
         guard var past = found, past.revision == limit else { throw unreachable(limit, found) }
-        past.takeAccounts(of: newest)
-        return Salvaged(past, end: .chosen, unmatched: unmatched, by: self)
+        past.copyUnversionedState(of: newest)
+        return SalvageResult(past, end: .chosen, unmatched: unmatched, by: self)
     }
 
     /// Steps 1 and 2.
     private func bestImage(until limit: Int64?) throws -> StoreImage? {
         var images = databases.flatMap(\.images)
-        images += databases.filter(\.images.isEmpty).compactMap(imageOfStrays)
+        images += databases.filter(\.images.isEmpty).compactMap(imageFromOrphanLeaves)
         images.removeAll { $0.completeAfter > limit ?? .max }
         images.sort { $0.position.index > $1.position.index }
-        var sure = log.beginsEmpty ? try replay(.empty, until: limit) : nil
+        var sure = log.startsFromEmptyStore ? try replay(.empty, until: limit) : nil
         for backup in images.reversed() where backup.isVerified && sure?.replaces(backup, until: limit) != true {
-            sure = try replay(backup.cut(to: limit), until: limit)
+            sure = try replay(backup.truncated(to: limit), until: limit)
         }
         if let sure, limit == nil { try checkDatabases(against: sure) }
         var best = sure
@@ -143,28 +143,28 @@ package final class Salvage {
 
     /// The image to start from when there's no usable database and the WAL doesn't go back to an empty store.
     private func withoutDatabase() throws(SalvageError) -> StoreImage {
-        guard !log.slots.isEmpty else { throw .nothingFound }
+        guard !log.entries.isEmpty else { throw .nothingFound }
         var image = StoreImage.empty
         // If the first entries are missing, the replay reports them.
-        if log.slots[0].index == 1 { image.doubts.noteHole(nil, at: image.revision) }
+        if log.entries[0].index == 1 { image.warnings.recordHole(nil, at: image.revision) }
         return image
     }
 
-    private func end(of image: StoreImage) -> Findings.End {
+    private func end(of image: StoreImage) -> SalvageFindings.LogTail {
         let last = image.position.index
-        if log.reaches > last { return .lost(last.next...log.reaches) }
-        if log.members.contains(where: { $0.owner != nil || !$0.slots.isEmpty }) {
-            let reached = log.members.reduce(log.lastIndex) { max($0, $1.commit) }
+        if log.highestCommitIndex > last { return .lost(last.next...log.highestCommitIndex) }
+        if log.memberLogs.contains(where: { $0.owner != nil || !$0.entries.isEmpty }) {
+            let reached = log.memberLogs.reduce(log.lastIndex) { max($0, $1.commit) }
             if reached < last { return .unknown }
             if log.isTorn { return .torn }
-            return log.interrupted == nil ? .intact : .interrupted
+            return log.interruptedEntries == nil ? .intact : .interrupted
         }
         // A backup promises nothing about later writes.
         return databases.allSatisfy(\.isVerified) && !log.isTorn ? .intact : .unknown
     }
 
     private func unreachable(_ limit: Int64, _ before: StoreImage?) -> SalvageError {
-        let starts = databases.flatMap(\.images).map { max(1, $0.completeAfter) } + (log.beginsEmpty ? [1] : [])
+        let starts = databases.flatMap(\.images).map { max(1, $0.completeAfter) } + (log.startsFromEmptyStore ? [1] : [])
         return .unreachable(
             before: before.map { Revision(rawValue: $0.revision) },
             after: starts.filter { $0 > limit }.min().map(Revision.init(rawValue:)),
@@ -176,12 +176,12 @@ extension StoreImage {
     /// Whether the other image has nothing to add to this one.
     fileprivate func replaces(_ other: StoreImage, until limit: Int64?) -> Bool {
         let isLater = position.index >= other.position.index || (revision > other.revision && other.gaps.isEmpty)
-        return doubts.isEmpty && (isLater || revision == limit)
+        return warnings.isEmpty && (isLater || revision == limit)
     }
 
     fileprivate func isBetter(than other: StoreImage, until limit: Int64?) -> Bool {
         if limit != nil, revision != other.revision { return revision > other.revision }
         if limit == nil, position.index != other.position.index { return position.index > other.position.index }
-        return doubts.weight < other.doubts.weight
+        return warnings.severity < other.warnings.severity
     }
 }

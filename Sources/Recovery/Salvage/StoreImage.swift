@@ -10,7 +10,7 @@
 // An image therefore lists its GAPS, the ranges of revisions in which rows may be missing. After the last compaction
 // they are easy to find, because each revision has a row. Before it, only the tree can tell that a page is missing.
 //
-// READ NEXT  LogPieces.swift
+// READ NEXT  WALScanner.swift
 
 internal import Backend
 internal import Bytes
@@ -40,7 +40,7 @@ struct Row {
     var offsetInSector: UInt16 = 0
 
     /// Higher numbers can only be corruption, and could overflow.
-    static let highestNumber: Int64 = 1 << 61
+    static let maxPlausibleNumber: Int64 = 1 << 61
 
     /// Nil unless this is what a member writes. A put repeats its revision, which exposes most misplaced bytes.
     init?(_ stored: StoredKey, _ bytes: ByteView) {
@@ -48,9 +48,9 @@ struct Row {
         let main = stored.revision.main
         let isPut =
             keyValue.modRevision == main && keyValue.createRevision > .zero && keyValue.createRevision <= main
-            && 1..<Self.highestNumber ~= keyValue.version
+            && 1..<Self.maxPlausibleNumber ~= keyValue.version
         let isDeletion = keyValue.version == 0 && keyValue.value.isEmpty
-        guard 2..<Self.highestNumber ~= main.rawValue, stored.isTombstone ? isDeletion : isPut else { return nil }
+        guard 2..<Self.maxPlausibleNumber ~= main.rawValue, stored.isTombstone ? isDeletion : isPut else { return nil }
         self.stored = stored
         self.bytes = bytes
         key = keyValue.key
@@ -66,7 +66,7 @@ struct Row {
 
 typealias Gap = Range<KeyRevision>
 /// The content of a bucket other than `key`.
-typealias SmallBucket = [ByteSlice: ByteSlice]
+typealias BucketContents = [ByteSlice: ByteSlice]
 
 struct StoreImage {
     var source: String
@@ -79,21 +79,21 @@ struct StoreImage {
     /// The rows of pages from before the compaction, which may have deleted them.
     var staleRows: Set<KeyRevision> = []
     /// The revision of the last compaction, and of the last one that has deleted all its rows.
-    var compacted: Int64 = -1
-    var finished: Int64 = -1
+    var scheduledCompaction: Int64 = -1
+    var finishedCompaction: Int64 = -1
     /// Each later revision has its rows, except in the gaps.
     var completeAfter: Int64 = -1
-    var buckets: [BackendBucket: SmallBucket] = [:]
+    var buckets: [BackendBucket: BucketContents] = [:]
     var corruptBuckets: Set<BackendBucket> = []
     var version: ClusterVersion?
     /// Whether checksums cover all of it.
     var isVerified = false
-    var doubts = Doubts()
+    var warnings = DataLossWarnings()
 
     static var empty: StoreImage { StoreImage(source: "the WAL", isVerified: true) }
     static let userBuckets: [BackendBucket] = [.auth, .authUsers, .authRoles]
 
-    subscript(bucket: BackendBucket) -> SmallBucket {
+    subscript(bucket: BackendBucket) -> BucketContents {
         get { buckets[bucket] ?? [:] }
         _modify { yield &buckets[bucket, default: [:]] }
     }
@@ -105,29 +105,29 @@ struct StoreImage {
     }
 
     /// For each key, the position of its newest row.
-    func newest() -> [ByteView: Int] {
+    func newestRowIndexes() -> [ByteView: Int] {
         var positions: [ByteView: Int] = [:]
         for position in rows.indices { positions[rows[position].key] = position }
         return positions
     }
 
     /// The newest row of each key, in the order of their revisions.
-    func newestRows() -> [Row] { newest().values.sorted().map { rows[$0] } }
+    func newestRows() -> [Row] { newestRowIndexes().values.sorted().map { rows[$0] } }
 
     func rowIndex(of revision: KeyRevision) -> Int? {
-        let position = rows.countLeading { $0.revision < revision }
+        let position = rows.partitionPoint { $0.revision < revision }
         return position < rows.count && rows[position].revision == revision ? position : nil
     }
 
     func row(at revision: KeyRevision) -> Row? { rowIndex(of: revision).map { rows[$0] } }
 
     func gap(at revision: KeyRevision) -> Gap? {
-        let position = gaps.countLeading { $0.upperBound <= revision }
+        let position = gaps.partitionPoint { $0.upperBound <= revision }
         return position < gaps.count && gaps[position].contains(revision) ? gaps[position] : nil
     }
 
     func hasGap(in range: Gap) -> Bool {
-        let position = gaps.countLeading { $0.upperBound <= range.lowerBound }
+        let position = gaps.partitionPoint { $0.upperBound <= range.lowerBound }
         return position < gaps.count && gaps[position].overlaps(range)
     }
 
@@ -153,7 +153,7 @@ struct StoreImage {
         let first = KeyRevision(first: max(1, completeAfter) + 1)
         var missing: [Gap] = []
         var previous: KeyRevision?
-        for row in rows.dropFirst(rows.countLeading { $0.revision < first }) {
+        for row in rows.dropFirst(rows.partitionPoint { $0.revision < first }) {
             if previous.map({ !row.revision.follows($0) }) ?? (row.revision != first) {
                 missing.append((previous?.successor ?? first)..<row.revision)
             }
@@ -163,20 +163,20 @@ struct StoreImage {
     }
 
     /// The image without the changes after a revision. It keeps its position, which no longer fits.
-    func cut(to limit: Int64?) -> StoreImage {
+    func truncated(to limit: Int64?) -> StoreImage {
         guard let limit, limit < revision || gaps.last?.upperBound == .end else { return self }
         var image = self
         let end = KeyRevision(first: limit + 1)
-        image.rows.removeLast(rows.count - rows.countLeading { $0.revision < end })
+        image.rows.removeLast(rows.count - rows.partitionPoint { $0.revision < end })
         image.gaps = gaps.filter { $0.lowerBound < end }
         image.revision = min(limit, revision)
         return image
     }
 
     /// Leases, users and roles have no revisions, so there is only their newest state.
-    mutating func takeAccounts(of newest: StoreImage) {
+    mutating func copyUnversionedState(of newest: StoreImage) {
         (buckets, version, isVerified) = (newest.buckets, newest.version, newest.isVerified)
-        (doubts.hasLostLeases, doubts.hasLostUsers) = (newest.doubts.hasLostLeases, newest.doubts.hasLostUsers)
+        (warnings.hasLostLeases, warnings.hasLostUsers) = (newest.warnings.hasLostLeases, newest.warnings.hasLostUsers)
     }
 }
 
@@ -201,7 +201,7 @@ extension KeyRevision {
 
 extension Array {
     /// A binary search. `isBefore` must be true for the first elements, and false for all others.
-    func countLeading(where isBefore: (Element) -> Bool) -> Int {
+    func partitionPoint(where isBefore: (Element) -> Bool) -> Int {
         var (low, high) = (0, count)
         while low < high {
             let middle = (low + high) / 2

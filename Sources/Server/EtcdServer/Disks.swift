@@ -26,8 +26,8 @@ final class Disks {
     /// Replaced when the member adopts a leader's snapshot.
     var database: DatabaseFile<FileSystem>
     /// Database files and in-memory states that a leader's snapshot made obsolete, waiting to be freed.
-    var replacedFiles = Disposal<MappedFile>()
-    var replacedStates = Disposal<RestoredState>()
+    var replacedFiles = BackgroundReleaser<MappedFile>()
+    var replacedStates = BackgroundReleaser<RestoredState>()
     let pageThread: PageThread
     /// WAL records that haven't been handed to the log thread yet.
     var logWrites = LogWrites()

@@ -61,7 +61,7 @@ package final class EtcdServer {
     /// turns.
     var turnBegan: UInt64 = 0
     /// The value of `now` at the latest `prepareForInput`, or nil if no call to `finishTurn` is scheduled.
-    var enteredAt: Int64?
+    var lastInputTime: Int64?
     /// Replies sent in this turn, for the trace.
     var replied = (count: 0, bytes: 0)
 
@@ -72,7 +72,7 @@ package final class EtcdServer {
     package let peers: Peers
     let grpc: GRPCServer
     /// Calls that are waiting for a reply from the member.
-    var calls = Calls()
+    var calls = PendingCalls()
     /// Pending requests that the server made itself (InternalCalls.swift).
     var internalCalls: [RequestID: InternalCall] = [:]
     /// The handlers for streams, backups and large replies.
@@ -89,14 +89,14 @@ package final class EtcdServer {
     private(set) var peerMessages: PeerMessages!
     private(set) var longReplies: LongReplies!
     private(set) var timers: Timers!
-    private(set) var jobs: Jobs!
-    private(set) var slowRequests: SlowRequests!
+    private(set) var jobThread: JobThread!
+    private(set) var latencyMonitor: LatencyMonitor!
     package private(set) var shutdown: Shutdown!
     /// Nil unless the server was started with `--enable-fault-injection`.
     private(set) var faultPage: FaultPage?
 
     init(
-        _ parts: consuming StartedParts, _ tokens: Authenticator.Kind, _ compatibility: Compatibility,
+        _ parts: consuming ServerComponents, _ tokens: Authenticator.Kind, _ compatibility: Compatibility,
         settings: Settings,
         log: ServerLog, loop: EventLoop
     ) {
@@ -116,8 +116,8 @@ package final class EtcdServer {
         peerMessages = PeerMessages(of: self)
         longReplies = LongReplies(of: self)
         timers = Timers(of: self)
-        jobs = Jobs(of: self)
-        slowRequests = SlowRequests(of: self)
+        jobThread = JobThread(of: self)
+        latencyMonitor = LatencyMonitor(of: self)
         shutdown = Shutdown(of: self)
         faultPage = peers.faults.map { FaultPage($0, of: self) }
     }

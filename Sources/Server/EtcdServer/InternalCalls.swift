@@ -2,7 +2,7 @@
 //
 // A LocalCall is tied to a client connection, but some of the v2 API's work has no connection, such as following
 // changes to its keys. An internal call delivers its reply to a closure instead. To the member it's an ordinary
-// request: its ID comes from the same table (Calls.swift), and its credentials are checked as usual.
+// request: its ID comes from the same table (PendingCalls.swift), and its credentials are checked as usual.
 //
 // READ NEXT  Metrics.swift
 
@@ -52,7 +52,7 @@ extension EtcdServer {
     /// `owner` identifies the client, so the member can share its queues fairly. It's the client's connection if there
     /// is one, or any object that stands in for it.
     @discardableResult
-    package func ask(
+    package func callMember(
         _ method: Member.Method, _ request: some WireMessage, as credentials: Credentials, for owner: AnyObject,
         charging exchange: HTTPExchange? = nil, then done: @escaping (Result<InternalReply, GRPCStatus>) -> Void
     ) -> RequestID {

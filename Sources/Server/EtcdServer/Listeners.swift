@@ -4,7 +4,7 @@
 // use the peer port. Both are opened before the data is read, so that a server whose address is already in use exits
 // without having changed any data.
 //
-// Until the member is ready, connections to the client port wait in the kernel (`HTTPServer.isHolding`), so an early
+// Until the member is ready, connections to the client port wait in the kernel (`HTTPServer.isAcceptPaused`), so an early
 // client gets no error. The peer port rejects requests until the member has started.
 //
 // TWO MORE SERVERS for clients listen only if a flag names addresses for them:
@@ -13,7 +13,7 @@
 //     --listen-metrics-urls        only health checks and metrics, for probes of a supervisor such as Kubernetes. They
 //                                  get a response as soon as the member runs, even if it has no leader yet
 //
-// READ NEXT  RejectedConnections.swift
+// READ NEXT  RejectionLogThrottle.swift
 
 internal import EventLoop
 internal import Faults
@@ -31,7 +31,7 @@ internal import TLS
 struct Listeners {
     let loop: EventLoop
     let clients: HTTPServer
-    let pagesOnly: HTTPServer
+    let httpOnly: HTTPServer
     let monitoring: HTTPServer
     let peerPort: HTTPServer
     let peers: Peers
@@ -42,16 +42,16 @@ struct Listeners {
     private let monitoringPages = ClientPages(isForMonitoring: true)
 
     /// All servers for clients, including those for the URLs that serve only HTTP or only metrics.
-    var clientPorts: [HTTPServer] { [clients, pagesOnly, monitoring] }
+    var clientPorts: [HTTPServer] { [clients, httpOnly, monitoring] }
     /// How many connections the open-file limit leaves for forwarding lease renewals to the leader.
     let renewalConnections: Int
 
-    init(_ settings: Settings, _ log: ServerLog, on loop: EventLoop) throws(StartFailure) {
+    init(_ settings: Settings, _ log: ServerLog, on loop: EventLoop) throws(StartupError) {
         self.loop = loop
         var options = GRPCServer.Options()
         options.maxReceiveBytes = Int(settings.maxRequestBytes) + 512 * 1024
         grpc = GRPCServer(options)
-        let shares = FileShares(of: ThisProcess.raiseFileLimit(), settings)
+        let shares = FileDescriptorBudget(of: ThisProcess.raiseFileLimit(), settings)
         var limits = settings.clientLimits
         limits.widenWindow(forRequestsOf: options.maxReceiveBytes)
         memory = ClientMemory(limit: settings.clientMemoryBytes, on: loop)
@@ -59,7 +59,7 @@ struct Listeners {
         let pages = PacedService(clientPages)
         if settings.listenHTTP.isEmpty { grpc.fallback = pages }
         clients = HTTPServer(on: loop, limits: limits.within(files: shares.clients), memory: memory, service: grpc)
-        pagesOnly = HTTPServer(on: loop, limits: limits.within(files: shares.pagesOnly), memory: memory, service: pages)
+        httpOnly = HTTPServer(on: loop, limits: limits.within(files: shares.httpOnly), memory: memory, service: pages)
         monitoring = HTTPServer(
             on: loop, limits: limits.within(files: shares.monitoring), memory: memory,
             service: PacedService(monitoringPages))
@@ -69,17 +69,17 @@ struct Listeners {
             urls: settings.advertisePeers.map(\.description))
         var peerOptions = settings.peerOptions
         renewalConnections = shares.renewals
-        peerOptions.idleConnections += shares.renewals
+        peerOptions.maxIdleConnections += shares.renewals
         peers = Peers(identity, options: peerOptions, tls: try Self.peerContext(.client, settings), on: loop)
         peers.faults = settings.injectsFaults ? Faults() : nil
         var peerLimits = HTTPLimits.peers.within(files: shares.peers)
         peerLimits.writeTime = max(peerLimits.writeTime, UInt64(max(0, settings.peerWriteTimeout)))
         peerPort = HTTPServer(on: loop, limits: peerLimits, service: peers)
         peerPort.checksAddresses = !settings.peerTLS.acceptsAnyAddress
-        for server in [clients, pagesOnly, monitoring] { server.isHolding = true }
-        for server in [clients, pagesOnly, monitoring, peerPort] {
+        for server in [clients, httpOnly, monitoring] { server.isAcceptPaused = true }
+        for server in [clients, httpOnly, monitoring, peerPort] {
             let endpoint = server === peerPort ? "peer" : "client"
-            var rejected = RejectedConnections()
+            var rejected = RejectionLogThrottle()
             server.report = { [unowned loop] event in
                 let error = "\(event.limit.rawValue): \(event.explanation)"
                 guard let attempts = rejected.add(from: event.peer.host ?? "", error, at: loop.now) else { return }
@@ -105,7 +105,7 @@ struct Listeners {
         let tls = try Self.context(settings)
         if let tls { Self.warnAboutNames(of: tls, advertising: settings.advertiseClients, to: "clients", log) }
         try Self.listen(clients, at: settings.listenClients, tls, settings)
-        try Self.listen(pagesOnly, at: settings.listenHTTP, tls, settings)
+        try Self.listen(httpOnly, at: settings.listenHTTP, tls, settings)
         try Self.listen(monitoring, at: settings.listenMetrics, tls, settings)
     }
 
@@ -113,12 +113,12 @@ struct Listeners {
     func connect(to server: EtcdServer) {
         clientPages.server = server
         monitoringPages.server = server
-        monitoring.isHolding = false
+        monitoring.isAcceptPaused = false
     }
 
     private static func listen(
         _ server: HTTPServer, at urls: [MemberURL], _ tls: TLSContext?, _ settings: Settings
-    ) throws(StartFailure) {
+    ) throws(StartupError) {
         for url in urls {
             // The same port can be listed twice, as http and as https. One listener then accepts both.
             let isShared = urls.contains { $0.isTLS != url.isTLS && $0.endpoint == url.endpoint }
@@ -130,9 +130,9 @@ struct Listeners {
 
     private static func listen(
         _ server: HTTPServer, at url: MemberURL, _ tls: TLSContext?, acceptsPlain: Bool, sharesPort: Bool
-    ) throws(StartFailure) {
+    ) throws(StartupError) {
         guard let endpoint = url.endpoint else {
-            throw StartFailure("\(url) is not an address this server can listen on")
+            throw StartupError("\(url) is not an address this server can listen on")
         }
         do throws(SystemError) {
             let addresses = try endpoint.resolve()
@@ -142,7 +142,7 @@ struct Listeners {
             }
             try server.listen(at: address, sharesPort: sharesPort, tls: tls, acceptsPlain: acceptsPlain)
         } catch {
-            throw StartFailure("listen tcp \(url.address): \(error)")
+            throw StartupError("listen tcp \(url.address): \(error)")
         }
     }
 
@@ -156,7 +156,7 @@ struct Listeners {
     }
 
     /// Returns nil if no address uses TLS. Loading certificates would take most of the startup time of an empty server.
-    private static func context(_ settings: Settings) throws(StartFailure) -> TLSContext? {
+    private static func context(_ settings: Settings) throws(StartupError) -> TLSContext? {
         let urls = settings.listenClients + settings.listenHTTP + settings.listenMetrics
         guard urls.contains(where: \.isTLS) else { return nil }
         var rules = settings.tlsRules
@@ -172,7 +172,7 @@ struct Listeners {
     /// For connections that other members open (`server`), or this one (`client`). Nil if the members do not use TLS.
     private static func peerContext(
         _ side: TLSContext.Side, _ settings: Settings
-    ) throws(StartFailure) -> TLSContext? {
+    ) throws(StartupError) -> TLSContext? {
         let peer = settings.peerTLS
         guard settings.listenPeers.contains(where: \.isTLS) || !peer.certificate.isEmpty || !peer.trustedCA.isEmpty
         else { return nil }
@@ -195,17 +195,17 @@ struct Listeners {
     }
 
     private static func context(
-        _ side: TLSContext.Side, _ files: TLSFiles, _ rules: TLSRules
-    ) throws(StartFailure) -> TLSContext {
+        _ side: TLSContext.Side, _ files: TLSFiles, _ rules: TLSPolicy
+    ) throws(StartupError) -> TLSContext {
         do throws(TLSError) {
             return try TLSContext(side, files: files, rules: rules)
-        } catch { throw StartFailure("\(error)") }
+        } catch { throw StartupError("\(error)") }
     }
 }
 
 /// Divides the files that the process may open among its ports, because each connection takes one. Every port has a
 /// share of its own, so that clients cannot keep other members or a supervisor's probes out.
-private struct FileShares {
+private struct FileDescriptorBudget {
     /// For the data, and for the connections that this member opens. Without them, it would stop when it begins the
     /// next file of its log. The number is etcd's.
     private static let reserved = 150
@@ -214,7 +214,7 @@ private struct FileShares {
     /// Outgoing connections to one peer, for lease renewals.
     let renewals: Int
     let monitoring: Int
-    let pagesOnly: Int
+    let httpOnly: Int
     let clients: Int
 
     init(of limit: Int, _ settings: Settings) {
@@ -222,10 +222,10 @@ private struct FileShares {
         // However low the limit is, a cluster needs a few connections from each member.
         peers = max(32, available / 4)
         monitoring = settings.listenMetrics.isEmpty ? 0 : available / 16
-        pagesOnly = settings.listenHTTP.isEmpty ? 0 : available / 4
+        httpOnly = settings.listenHTTP.isEmpty ? 0 : available / 4
         // Connections to former leaders stay open for a while, so we allow for four peers. `reserved` covers a few.
         renewals = min(max(0, available / 20), Member.Options().renewalConnections)
-        clients = available - peers - 4 * max(0, renewals - 8) - monitoring - pagesOnly
+        clients = available - peers - 4 * max(0, renewals - 8) - monitoring - httpOnly
     }
 }
 
@@ -239,8 +239,8 @@ extension HTTPLimits {
 
 extension Settings {
     /// The rules that are the same for clients and members.
-    fileprivate var tlsRules: TLSRules {
-        var rules = TLSRules()
+    fileprivate var tlsRules: TLSPolicy {
+        var rules = TLSPolicy()
         rules.minimumVersion = tlsMinimum == "TLS1.3" ? .tls13 : .tls12
         rules.maximumVersion = tlsMaximum.isEmpty ? nil : tlsMaximum == "TLS1.3" ? .tls13 : .tls12
         rules.cipherSuites = cipherSuites
@@ -251,12 +251,12 @@ extension Settings {
     fileprivate var peerOptions: Peers.Options {
         var options = Peers.Options()
         options.connectTimeout = (1_000 + electionMilliseconds) * 1_000_000
-        options.silenceLimit = max(options.silenceLimit, UInt64(max(0, peerReadTimeout)))
+        options.readTimeout = max(options.readTimeout, UInt64(max(0, peerReadTimeout)))
         // With TLS, other members compare the address of a connection with the certificate. On a machine with several
         // addresses, the system may choose another one than the advertised one.
         if isOn(.setMemberLocalAddr) {
             let hosts = advertisePeers.filter { !$0.isLoopback && !["", "0.0.0.0", "::"].contains($0.host) }.map(\.host)
-            options.source = hosts.compactMap { Endpoint.tcp(host: $0, port: 0).numericAddress }.first
+            options.localAddress = hosts.compactMap { Endpoint.tcp(host: $0, port: 0).numericAddress }.first
         }
         return options
     }

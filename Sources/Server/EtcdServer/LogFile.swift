@@ -33,7 +33,7 @@ final class LogFile: Sendable {
         self.path = path
         self.rotation = rotation
         do throws(DiskError) { file = Mutex(try FileSystem().openForAppending(path)) } catch {
-            throw SettingsError("couldn't open sink \"\(path)\": \(error.asInGo)")
+            throw SettingsError("couldn't open sink \"\(path)\": \(error.goErrorText)")
         }
     }
 
@@ -121,6 +121,6 @@ final class LogFile: Sendable {
 
     /// For example `2026-11-20T13-24-23.955`.
     private static func stamp(_ nanoseconds: Int64) -> String {
-        String(Moment.text(nanoseconds).prefix(23).map { $0 == ":" ? "-" : $0 })
+        String(RFC3339Time.text(nanoseconds).prefix(23).map { $0 == ":" ? "-" : $0 })
     }
 }

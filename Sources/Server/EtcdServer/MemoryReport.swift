@@ -24,7 +24,7 @@ package enum MemoryReport {
             let labels = "{remote_addr=\"\(account.peer.host == nil ? "local" : "\(account.peer)")\"}"
             if !largest.contains(where: { $0.labels == labels }) { largest.append((labels, account.total)) }
         }
-        let measures = ClientMemory.Measure.allCases.map { ("{measure=\"\($0)\"}", memory.counts[$0] ?? 0) }
+        let measures = ClientMemory.PressureAction.allCases.map { ("{measure=\"\($0)\"}", memory.counts[$0] ?? 0) }
         return metric("bytes", "gauge", "Memory held for clients.", uses + [("{use=\"member\"}", memory.sharedBytes)])
             + metric("largest_bytes", "gauge", "The connections that hold the most, if it is over 1 %.", largest)
             + metric("limit_bytes", "gauge", "The memory limit for clients.", [("", memory.limit)])

@@ -54,14 +54,14 @@ package struct Metrics {
     var leaderChanges = 0
     /// Since when this member has known the current leader (`EventLoop.preciseNow`).
     package var leaderSince: UInt64 = 0
-    var healthy = 0
-    var unhealthy = 0
+    var healthSuccesses = 0
+    var healthFailures = 0
     /// Total size of the data in all records written to the write-ahead log.
-    var logBytes = 0
+    var walBytes = 0
     /// Durations of write-ahead log writes, without the syncs.
-    var logWrites = Histogram()
+    var walWrites = Histogram()
     /// Durations of write-ahead log syncs.
-    var logSyncs = Histogram()
+    var walFsyncs = Histogram()
     /// Durations of database commits.
     var commits = Histogram()
     /// Durations of compactions.
@@ -413,11 +413,11 @@ private struct Metric {
                 $0.member.isDefragmenting ? 1 : 0
             },
             .histogram("etcd_disk_wal_fsync_duration_seconds", "Latency of WAL fsyncs, including their writes.") {
-                $0.metrics.logSyncs
+                $0.metrics.walFsyncs
             },
-            .gauge("etcd_disk_wal_write_bytes_total", "Bytes written to the write-ahead log.") { $0.metrics.logBytes },
+            .gauge("etcd_disk_wal_write_bytes_total", "Bytes written to the write-ahead log.") { $0.metrics.walBytes },
             .histogram("etcd_disk_wal_write_duration_seconds", "Latency of WAL writes, excluding fsync.") {
-                $0.metrics.logWrites
+                $0.metrics.walWrites
             },
             .gauge("etcd_mvcc_db_open_read_transactions", "Versions of the database that are kept for readers.") {
                 $0.member.pinnedVersionCount
@@ -508,8 +508,8 @@ private struct Metric {
             .gauge("etcd_server_has_leader", "Whether this member knows a leader.") {
                 $0.member.leader == .none ? 0 : 1
             },
-            .counter("etcd_server_health_failures", "Failed checks of /health.") { $0.metrics.unhealthy },
-            .counter("etcd_server_health_success", "Successful checks of /health.") { $0.metrics.healthy },
+            .counter("etcd_server_health_failures", "Failed checks of /health.") { $0.metrics.healthFailures },
+            .counter("etcd_server_health_success", "Successful checks of /health.") { $0.metrics.healthSuccesses },
             Metric(name: "etcd_server_healthcheck", type: "gauge", help: "Whether the last check succeeded.") {
                 $0.metrics.checksByName.map { Sample($1.succeeds ? 1 : 0, "", [("name", $0.name), ("type", $0.type)]) }
             },

@@ -107,7 +107,7 @@ package struct ServerLog: Sendable {
         let time = SystemClock.wallNanoseconds
         var text =
             isForPeople
-            ? Self.lineForPeople(level, message, at: time, caller: caller, members)
+            ? Self.consoleLine(level, message, at: time, caller: caller, members)
             : Self.line(level, message, at: time, caller: caller, members)
         text.append(UInt8(ascii: "\n"))
         for output in outputs {
@@ -124,11 +124,11 @@ package struct ServerLog: Sendable {
     }
 
     /// Returns one line in the format `console`, without the newline character. `members` is a JSON object.
-    static func lineForPeople(
+    static func consoleLine(
         _ level: Level, _ message: String, at nanoseconds: Int64, caller: String, _ members: borrowing ByteBuffer
     ) -> ByteBuffer {
         var line = ByteBuffer()
-        let words = [Moment.localText(nanoseconds), level.rawValue, caller, message].joined(separator: "\t")
+        let words = [RFC3339Time.localText(nanoseconds), level.rawValue, caller, message].joined(separator: "\t")
         line.append(words)
         if members.count > 2 {
             line.append(UInt8(ascii: "\t"))
@@ -143,7 +143,7 @@ package struct ServerLog: Sendable {
     ) -> ByteBuffer {
         var fields = LogFields()
         fields.text("level", level.rawValue)
-        fields.text("ts", Moment.localText(nanoseconds))
+        fields.text("ts", RFC3339Time.localText(nanoseconds))
         fields.text("caller", caller)
         fields.text("msg", message)
         var line = fields.finish()
@@ -204,7 +204,7 @@ package struct LogFields: ~Copyable {
 }
 
 /// Formats wall-clock times, given in nanoseconds since 1970 in UTC.
-package enum Moment {
+package enum RFC3339Time {
     /// With microseconds, such as `2026-11-20T13:24:23.955291Z`.
     package static func text(_ nanoseconds: Int64) -> String { wallClockText(nanoseconds).prefix(26) + "Z" }
 

@@ -2,7 +2,7 @@
 //
 //     1  listeners     opened first, so that an address in use is reported before the data changes
 //     2  cluster       only if there is no log yet: finds the other members (DNSDiscovery.swift), and requests their
-//                      list of members (AskingMembers.swift)
+//                      list of members (BootstrapQueries.swift)
 //     3  database      opened, locked and mapped; waits here while another server uses the same directory
 //     4  log           read, if it exists
 //     5  member        restores the index of the keys from the database. All checks have passed after this step
@@ -15,7 +15,7 @@
 //     a hole in the synced log            acknowledged entries may be missing (WriteAheadLog/Recovery.swift)
 //     a database without its log          with a new log, the member could vote twice in the same term
 //     a later cluster version             than it supports, or than --cluster-version: the cluster may rely on it
-//     other data than a majority has      only with the gate InitialCorruptCheck (CorruptionChecks.swift)
+//     other data than a majority has      only with the gate InitialCorruptCheck (InitialCorruptionCheck.swift)
 //
 // THE FIRST START IS FAST, because it syncs little: the directories, an empty database, the log with the cluster's
 // first entries, and then the first entry of the leader's term, the member's name and the cluster version. Certificates
@@ -52,7 +52,7 @@ internal import Watch
 internal import Work
 
 /// Why a server does not start.
-package struct StartFailure: Error, CustomStringConvertible {
+package struct StartupError: Error, CustomStringConvertible {
     /// What happened, what it means, what to do.
     package let description: String
 
@@ -60,7 +60,7 @@ package struct StartFailure: Error, CustomStringConvertible {
 }
 
 /// Everything that has to be opened or created before the server.
-struct StartedParts: ~Copyable {
+struct ServerComponents: ~Copyable {
     var member: Member
     let disks: Disks
     let listeners: Listeners
@@ -72,12 +72,12 @@ struct StartedParts: ~Copyable {
 extension EtcdServer {
     /// Starts a server. Call `run` to serve clients.
     package static func start(_ settings: Settings, log: ServerLog, with compatibility: Compatibility)
-        throws(StartFailure) -> EtcdServer
+        throws(StartupError) -> EtcdServer
     {
         var settings = settings
-        try settings.useOwnCertificates(log)
+        try settings.configureAutoTLS(log)
         if settings.locksMemory, !ThisProcess.lockMemory() {
-            throw StartFailure(
+            throw StartupError(
                 "--memory-mlock: the system does not allow this process to lock its memory. Raise the limit with LimitMEMLOCK= in "
                     + "the unit file, or with `ulimit -l unlimited`")
         }
@@ -109,7 +109,7 @@ extension EtcdServer {
     private static func restoreMember(
         _ directory: DataDirectory<FileSystem>, _ settings: Settings, _ log: ServerLog, _ listeners: Listeners,
         _ reports: Mailbox<StorageReport>
-    ) throws(StartFailure) -> StartedParts {
+    ) throws(StartupError) -> ServerComponents {
         log.warnAboutOtherFiles(in: settings.directory)
         let isNew = try starting(in: settings) { try !directory.hasLog() }
         // The flags for the first members are used only if there is no log yet. Otherwise, errors in them are ignored.
@@ -117,9 +117,9 @@ extension EtcdServer {
         var settings = settings
         do throws(SettingsError) {
             if isNew { try settings.discoverCluster(log) }
-            let running = isNew ? try listeners.peers.runningMembers(settings) : RunningMembers()
+            let running = isNew ? try listeners.peers.queryRunningMembers(settings) : RunningMembers()
             bootstrap = try settings.bootstrap(with: running) { Digest.sha1.of($0) }
-        } catch { if isNew { throw StartFailure(error.description + directory.missingWALHint) } }
+        } catch { if isNew { throw StartupError(error.description + directory.missingWALHint) } }
         log.announceStart(settings, isInitialized: !isNew)
         return try starting(in: settings) { () throws in
             try directory.prepare()
@@ -151,7 +151,7 @@ extension EtcdServer {
     private static func assemble(
         _ storage: inout MemberStorage<FileSystem>, _ directory: DataDirectory<FileSystem>, _ settings: Settings,
         _ log: ServerLog, _ listeners: Listeners, _ reports: Mailbox<StorageReport>
-    ) throws -> StartedParts {
+    ) throws -> ServerComponents {
         let (id, cluster) = (storage.owner.nodeID, storage.owner.clusterID)
         log.info("starting local member") {
             $0.text("local-member-id", "\(id)")
@@ -171,13 +171,13 @@ extension EtcdServer {
         ) { count in log.info("restoring the key index") { $0.number("revisions", count) } }
         if settings.isOn(.initialCorruptCheck) {
             let peers = members.after(storage.persistentState.entries).peers
-            try listeners.peers.compareData(of: &member, with: peers, settings, log)
+            try listeners.peers.runInitialCorruptionCheck(of: &member, with: peers, settings, log)
         }
         let writer = try storage.beginWriting(report: log.report)
         let logThread = LogThread(writer, faults: listeners.peers.faults) { reports.post($0) }
         let pageThread = PageThread(database, in: directory, faults: listeners.peers.faults) { reports.post($0) }
         let disks = Disks(directory, database, logThread, pageThread, reportingTo: reports)
-        return StartedParts(member: member, disks: disks, listeners: listeners, trace: trace)
+        return ServerComponents(member: member, disks: disks, listeners: listeners, trace: trace)
     }
 
     /// Plans entries for the log that remove all other members from the cluster (Member/Cluster/ForcedCluster.swift).
@@ -190,7 +190,7 @@ extension EtcdServer {
             storage.persistentState, members,
             peerURLs: settings.advertisePeers.map(\.description), database: try storage.database.backend().applied)
         guard let forced else {
-            throw StartFailure(
+            throw StartupError(
                 "--force-new-cluster cannot be used, because member \(storage.owner.nodeID) was removed from its cluster and may "
                     + "lack later writes. Use it on a member that was not removed, or restore a snapshot of the database."
             )
@@ -218,16 +218,16 @@ extension EtcdServer {
 
     private static func starting<Result: ~Copyable>(
         in settings: Settings, _ body: () throws -> Result
-    ) throws(StartFailure) -> Result {
+    ) throws(StartupError) -> Result {
         do { return try body() } catch {
             var text = "\(error)"
             guard let fault = (error as? StorageError)?.fault ?? (error as? StopReason)?.fault else {
-                throw StartFailure(text)
+                throw StartupError(text)
             }
             if fault == .databaseCorrupt { text = joinPath(settings.directory, "member/snap/db: ") + text }
             if !text.hasSuffix(".") { text += "." }
             // The usual advice for damage is to replace the member, which needs healthy others.
-            throw StartFailure(
+            throw StartupError(
                 text + " If no healthy member is left, `etcdutl salvage` recovers what the files still contain.")
         }
     }
@@ -237,7 +237,7 @@ extension EtcdServer {
     /// Registers the services, starts the timers, and runs the member's first turn.
     private func begin() {
         Services(of: self).register()
-        slowRequests.begin()
+        latencyMonitor.start()
         trace.spans?.name = { [unowned self] in name(of: $0) }
         if faultPage != nil { log.warn("clients can inject faults into this member (--enable-fault-injection)") }
         timers.start()
@@ -281,7 +281,7 @@ extension EtcdServer {
             ) { $0.text("address", url.address) }
         }
         v2Service = compatibility.startV2Service(self)
-        for port in listeners.clientPorts { port.isHolding = false }
+        for port in listeners.clientPorts { port.isAcceptPaused = false }
         ThisProcess.reportReady()
     }
 }

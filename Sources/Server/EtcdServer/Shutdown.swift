@@ -82,7 +82,7 @@ package final class Shutdown {
     private func closeMember() {
         guard !isClosing else { return }
         isClosing = true
-        server.trace.exportRest { [unowned self] in
+        server.trace.flushSpans { [unowned self] in
             server.prepareForInput()
             server.member.stop()
         }
@@ -100,7 +100,7 @@ package final class Shutdown {
     /// Runs after the last turn. Waits until both storage threads have finished the work already submitted.
     func finish() -> Signal {
         server.disks.stop()
-        server.jobs.stop()
+        server.jobThread.stop()
         log.info("closed etcd server") {
             $0.text("name", settings.name)
             $0.text("data-dir", settings.directory)

@@ -7,7 +7,7 @@
 //     purge    Every 30 seconds. Deletes old WAL segments and snapshot files.
 //     wake     On demand. Starts a turn (an event loop iteration) when the member has a deadline or leftover work.
 //
-// READ NEXT  Jobs.swift
+// READ NEXT  JobThread.swift
 
 internal import EtcdAPI
 internal import EventLoop
@@ -37,8 +37,8 @@ final class Timers {
     private func tick() {
         if server.isPaused { return }
         server.prepareForInput()
-        server.slowRequests.reportLateHeartbeat()
-        server.peerMessages.firstContact.askPeers()
+        server.latencyMonitor.reportLateHeartbeat()
+        server.peerMessages.wipedMemberCheck.queryPeers()
         server.peerMessages.versions.reportPossibleUpgrade()
 
         // Raft measures time in ticks. This is what makes a leader send heartbeats, and what eventually makes a
@@ -54,7 +54,7 @@ final class Timers {
         // A member without a leader gets no new writes, so its watches go silent. Track how long that has lasted, so we
         // can warn the operator and let clients fail over.
         leaderlessTicks = server.member.leader == .none ? leaderlessTicks + 1 : 0
-        server.slowRequests.reportMissingLeader()
+        server.latencyMonitor.reportMissingLeader()
         endStreamsWithoutLeader()
         DebugAccess(server: server).endForbiddenTraces()
     }

@@ -40,7 +40,7 @@ struct TraceOutputs {
     }
 
     /// Exports the spans of all requests that have ended, and then calls `done`.
-    func exportRest(_ done: @escaping () -> Void) { if let spans { spans.close(done) } else { done() } }
+    func flushSpans(_ done: @escaping () -> Void) { if let spans { spans.close(done) } else { done() } }
 
     /// Call this after the last event.
     func close() { files?.close() }

@@ -23,7 +23,7 @@
 //
 // A turn with no input for the member skips all of this and costs nothing.
 //
-// READ NEXT  Calls.swift
+// READ NEXT  PendingCalls.swift
 
 internal import Backend
 internal import Bytes
@@ -53,10 +53,10 @@ extension EtcdServer: TurnParticipant {
         // The clock can advance during a turn, so telling the member the time once per turn isn't enough. It must never
         // handle an input using a time from before that input arrived (EventLoop-L6).
         let now = now
-        guard enteredAt != now else { return }
+        guard lastInputTime != now else { return }
 
         // Only the first input schedules `finishTurn`. Later ones join the same batch.
-        if exchange(&enteredAt, with: now) == nil {
+        if exchange(&lastInputTime, with: now) == nil {
             turnBegan = EventLoop.preciseNow
             loop.atEndOfTurn(self)
         }
@@ -65,11 +65,11 @@ extension EtcdServer: TurnParticipant {
 
     /// Executes the member's effects. The event loop calls this at the end of any turn that called `prepareForInput`.
     func finishTurn() {
-        enteredAt = nil
+        lastInputTime = nil
         if isPaused { return }
 
         // Let the member act on the input it has collected, for example by proposing this turn's writes as one batch.
-        peerMessages.describeLeaderConnection()
+        peerMessages.updateLeaderConnection()
         member.finishTurn(into: &output)
 
         // Account for the work and memory it used. The member gets a fresh work budget on every call, and a turn can
@@ -83,7 +83,7 @@ extension EtcdServer: TurnParticipant {
         // write to. The loop will call us again for it, in this turn if there's budget left, or else in the next.
         swap(&output, &inFlight)
         for effect in inFlight.effects { execute(effect) }
-        slowRequests.reportTurn(applying: inFlight.applied, compacting: inFlight.hasCompacted, since: turnBegan)
+        latencyMonitor.reportTurn(applying: inFlight.applied, compacting: inFlight.hasCompacted, since: turnBegan)
         inFlight.removeAll()
 
         // Hand the collected WAL records to the log thread together, so they share an fsync (LogWriter.swift). The
@@ -119,7 +119,7 @@ extension EtcdServer: TurnParticipant {
         case .malformedWatch(let stream, let error):
             handlers.watches[stream.rawValue]?.fail(.malformed(error))
         case .rejectWatch(let stream, let error): handlers.watches[stream.rawValue]?.fail(error.status)
-        case .job(let job): jobs.run(job)
+        case .job(let job): jobThread.run(job)
         case .saveSnapshot(let snapshot): save(snapshot)
         case .pinned(let id, let version): SnapshotCall.begin(id, version, on: self)
         case .releaseLog: removeOldFiles()
@@ -132,7 +132,7 @@ extension EtcdServer: TurnParticipant {
         case .sendSnapshot(let offer): peerMessages.snapshots.send(offer)
         case .membership: peerMessages.updatePeers()
         case .requestVersions: peerMessages.requestVersions()
-        case .compareHash(let own): peerMessages.compare(own)
+        case .compareHash(let own): peerMessages.requestHashes(own)
         case .forwardPromotion(let id, let learner): peerMessages.forwardPromotion(id, of: learner)
         case .compacted(let revision, let milliseconds): reportCompaction(at: revision, milliseconds)
         case .defragmented(let before, let after, let milliseconds):
@@ -285,12 +285,12 @@ extension EtcdServer: TurnParticipant {
     }
 
     /// Tells the member what a WAL fsync has made durable.
-    private func handle(_ writes: DurableWrites, _ times: LogTimes) {
-        metrics.logBytes += writes.bytes
-        metrics.logWrites.add(times.writing)
-        metrics.logSyncs.add(times.syncing)
+    private func handle(_ writes: DurableWrites, _ times: GroupCommitDurations) {
+        metrics.walBytes += writes.bytes
+        metrics.walWrites.add(times.writing)
+        metrics.walFsyncs.add(times.syncing)
         if times.snapshotFiles > 0 { metrics.snapshotFiles.add(times.snapshotFiles) }
-        slowRequests.reportSync(times.syncing)
+        latencyMonitor.reportSync(times.syncing)
 
         // A ticket is a WAL write's sequence number, and reporting one covers all earlier writes too. Raft can now send
         // the messages it deferred until this fsync, such as votes and append acknowledgments.
@@ -329,7 +329,7 @@ extension EtcdServer: TurnParticipant {
         guard let state = restored.take() else { return }
 
         // Adopting is a swap, so `state` ends up holding whichever state we no longer need. Freeing that is too slow
-        // for the event loop, and so is closing the unneeded file (Disposal.swift).
+        // for the event loop, and so is closing the unneeded file (BackgroundReleaser.swift).
         disks.replacedStates.add(state)
 
         // Raft kept running during the rebuild and may have accepted a newer snapshot. The Raft log then no longer

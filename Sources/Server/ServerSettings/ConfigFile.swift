@@ -33,7 +33,7 @@ struct ConfigFile {
         do throws(DiskError) {
             text = try FileSystem().contents(of: path, limit: 1 << 20)
         } catch {
-            throw SettingsError(error.asInGo)
+            throw SettingsError(error.goErrorText)
         }
         warnings.append(
             "loaded server configuration, other configuration command line flags and environment variables will be ignored if "
@@ -146,7 +146,7 @@ struct ConfigFile {
 
 extension DiskError {
     /// The text of the most common error is that of Go, and so of etcd.
-    package var asInGo: String {
+    package var goErrorText: String {
         kind == .notFound ? "\(call.rawValue) \(path): no such file or directory" : description
     }
 }

@@ -5,7 +5,7 @@
 //
 //     etcd 3.7 has removed --experimental-memory-mlock. Use --memory-mlock instead.
 //
-// READ NEXT  FlagReading.swift
+// READ NEXT  FlagParser.swift
 // SHOWN BY   FlagTests
 
 enum RemovedFlags {

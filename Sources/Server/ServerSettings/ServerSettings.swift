@@ -150,7 +150,7 @@ package struct Settings: Sendable {
     /// The file with the list of revoked client certificates.
     package var revocationList = ""
     package var clientCertAuth = false
-    /// Whether the server creates a certificate if none is given (OwnCertificates.swift).
+    /// Whether the server creates a certificate if none is given (AutoTLS.swift).
     package var autoTLS = false
     /// How many years the certificates are valid that this member creates.
     package var selfSignedYears: UInt64 = 1
@@ -291,7 +291,7 @@ package struct PeerTLS: Sendable {
     package var allowedCommonNames: [String] = []
     /// If not empty, the certificate of another member must contain one of these names.
     package var allowedHostNames: [String] = []
-    /// Whether this member creates a certificate if none is given (OwnCertificates.swift).
+    /// Whether this member creates a certificate if none is given (AutoTLS.swift).
     package var isAutomatic = false
     /// Whether the certificates of other members are not verified, because each member has created its own.
     package var acceptsAnyMember = false

@@ -132,7 +132,7 @@ extension Settings {
 
     /// What automatic compactions keep. As in etcd, a number without a unit means hours in the mode `periodic`, and a
     /// duration in the mode `revision` means as many revisions as it has nanoseconds.
-    package func retention() throws(SettingsError) -> KeptHistory {
+    package func retention() throws(SettingsError) -> HistoryRetention {
         let text = compactionRetention.isEmpty ? "0" : compactionRetention
         var amount: Int64
         if let number = Int64(text), number >= 0 {
@@ -240,7 +240,7 @@ extension Settings {
 }
 
 /// What automatic compactions keep.
-package enum KeptHistory: Hashable, Sendable {
+package enum HistoryRetention: Hashable, Sendable {
     case everything
     /// The newest revisions.
     case revisions(Int64)

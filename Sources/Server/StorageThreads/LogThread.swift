@@ -117,7 +117,7 @@ private final class LogWork: Sendable {
 
     /// Performs one group commit: appends `writes` to the WAL and, if they need it, fsyncs and reports them.
     private func write(_ writes: inout LogWrites, to log: inout LogWriter<FileSystem>) throws {
-        var times = LogTimes()
+        var times = GroupCommitDurations()
         var start = SystemClock.monotonicNanoseconds
         /// Returns the nanoseconds since the previous lap.
         func lap() -> UInt64 {

@@ -30,7 +30,7 @@ package import MemberStorage
 package import RaftMessages
 
 /// How long the steps of a group commit took, in nanoseconds.
-package struct LogTimes: Sendable {
+package struct GroupCommitDurations: Sendable {
     /// Writing and fsyncing snapshot files, or 0 if there were none.
     package internal(set) var snapshotFiles: UInt64 = 0
     /// Appending the records to the WAL.
@@ -44,7 +44,7 @@ package struct LogTimes: Sendable {
 /// What a storage thread reports back to the event loop.
 package enum StorageReport: Sendable {
     /// A WAL fsync has finished.
-    case logDurable(DurableWrites, LogTimes)
+    case logDurable(DurableWrites, GroupCommitDurations)
     /// These files were deleted.
     case purged([String])
     /// A database commit is durable.

@@ -1,13 +1,13 @@
 // ClientChecker.swift: the requests of clients, and whether the replies are true.
 //
-// As in Truth.swift, no search for a linearization is needed, because the committed log is the order of the writes.
+// As in ReferenceHistory.swift, no search for a linearization is needed, because the committed log is the order of the writes.
 // Each put writes a value of its own, so a value tells which write a read has seen. A read is linearizable if that
 // write is committed, and is not older than one that any client knew of when the read was sent.
 //
 // From stage 9 on, a put names its client and its sequence number. A client may send copies of it, and only the first
 // copy that is committed counts.
 //
-// READ NEXT  Stories.swift
+// READ NEXT  ScriptedRuns.swift
 
 import JSON
 import Simulation
@@ -53,12 +53,12 @@ final class ClientChecker {
     subscript(id: Int) -> Request? { requests.indices.contains(id - 1) ? requests[id - 1] : nil }
 
     /// Returns the input for a new request.
-    func send(_ call: Call, to member: Int, voters: [Int], firstMessage: Int, applied: Int) -> JSONValue {
+    func send(_ call: ClientCall, to member: Int, voters: [Int], firstMessage: Int, applied: Int) -> JSONValue {
         func revision(_ back: Int) -> Int { back == 0 ? 0 : max(1, puts.count + 2 - back) }
         var request =
             switch call {
             case .put(let key): newPut(key, at: member)
-            case .again(let back): copy(of: original(back: back)!, at: member)
+            case .retryPut(let back): copy(of: original(back: back)!, at: member)
             case .get(let key, let back): Request(kind: .get, member: member, key: key, revision: revision(back))
             case .watch(let key, let back): Request(kind: .watch, member: member, key: key, revision: revision(back))
             case .addOrRemove(let other):
@@ -121,27 +121,27 @@ final class ClientChecker {
         }
     }
 
-    func commit(_ id: Int) throws(BrokenRule) {
+    func commit(_ id: Int) throws(CourseViolation) {
         guard let request = self[id], request.kind == .put || request.kind == .change else { return }
         if request.client > 0, execution(of: request) != nil { return }
         if request.isCommitted {
-            throw BrokenRule(cluster: .requestsAreAppliedOnce, "request \(id) is committed twice.")
+            throw CourseViolation(cluster: .requestsAreAppliedOnce, "request \(id) is committed twice.")
         }
         if request.ok == false { throw refusal(id) }
         requests[id - 1].isCommitted = true
         if request.kind == .put { puts.append((puts.count + 2, request.key, "v\(request.original)")) }
     }
 
-    private func refusal(_ id: Int) -> BrokenRule {
-        BrokenRule(
+    private func refusal(_ id: Int) -> CourseViolation {
+        CourseViolation(
             .refusedWritesHaveNoEffect,
             "request \(id) was refused, but is committed. Once a write is in a log, another leader may commit it: if "
                 + "you do not know, do not reply.")
     }
 
-    func receiveReply(to id: Int, from member: Int, ok: Bool, value: String, revision: Int) throws(BrokenRule) {
+    func receiveReply(to id: Int, from member: Int, ok: Bool, value: String, revision: Int) throws(CourseViolation) {
         guard let request = self[id], request.member == member, request.ok == nil, request.kind != .watch else {
-            throw BrokenRule(
+            throw CourseViolation(
                 .answersFollowTheProtocol,
                 "n\(member) replies to request \(id), but no such client is waiting there. Only the member that "
                     + "received a request replies, and only once.")
@@ -154,7 +154,7 @@ final class ClientChecker {
         }
         if request.kind == .get { return try read(request, id: id, value: value) }
         guard request.isCommitted || execution(of: request) != nil else {
-            throw BrokenRule(
+            throw CourseViolation(
                 cluster: .acknowledgedWritesAreKept,
                 "n\(member) acknowledges request \(id), which is not committed. Reply after `apply`, and only if the "
                     + "entry still holds this request.")
@@ -163,7 +163,7 @@ final class ClientChecker {
         let isAwaited = !requests.contains { $0.client == request.client && $0.sequence > request.sequence }
         guard let put = execution(of: request), isAwaited else { return }
         if request.original != id, revision != put.revision {
-            throw BrokenRule(
+            throw CourseViolation(
                 cluster: .requestsAreAppliedOnce,
                 "put \(id) repeats put \(request.original), which has revision \(put.revision), but n\(member) replies "
                     + "with revision \(revision). Remember each client's last put and its reply, and include them in "
@@ -172,25 +172,25 @@ final class ClientChecker {
         known[put.key] = max(known[put.key] ?? 0, put.revision)
         try expect(value, of: put.key, at: put.revision - 1, "n\(member) says that put \(id) has replaced")
         guard stage < .store || revision == put.revision else {
-            throw BrokenRule(cluster: .revisionsHaveNoGaps, "put \(id) has revision \(put.revision), not \(revision).")
+            throw CourseViolation(cluster: .revisionsHaveNoGaps, "put \(id) has revision \(put.revision), not \(revision).")
         }
     }
 
-    private func expect(_ value: String, of key: String, at revision: Int, _ claim: String) throws(BrokenRule) {
+    private func expect(_ value: String, of key: String, at revision: Int, _ claim: String) throws(CourseViolation) {
         let expected = puts.last { $0.key == key && $0.revision <= revision }?.value ?? ""
         guard value != expected else { return }
-        throw BrokenRule(cluster: .readsAreCorrect, "\(claim) \"\(value)\", but the key \(key) had \"\(expected)\".")
+        throw CourseViolation(cluster: .readsAreCorrect, "\(claim) \"\(value)\", but the key \(key) had \"\(expected)\".")
     }
 
-    private func read(_ request: Request, id: Int, value: String) throws(BrokenRule) {
+    private func read(_ request: Request, id: Int, value: String) throws(CourseViolation) {
         let (key, claim) = (request.key, "n\(request.member) answers get \(id) with")
         if request.revision > 0 { return try expect(value, of: key, at: request.revision, claim) }
         guard let seen = value.isEmpty ? 0 : puts.last(where: { $0.key == key && $0.value == value })?.revision else {
-            throw BrokenRule(
+            throw CourseViolation(
                 cluster: .readsAreCorrect, "\(claim) \"\(value)\", which no committed put wrote to \(key).")
         }
         guard seen >= request.floor else {
-            throw BrokenRule(
+            throw CourseViolation(
                 cluster: .linearizableResponsesAreCurrent,
                 "\(claim) \"\(value)\", but a client knew of \"\(puts[request.floor - 2].value)\" before the get was "
                     + "sent. A leader may have been replaced, and a new one may not know yet what is committed.")
@@ -204,11 +204,11 @@ final class ClientChecker {
         return puts.first { $0.key == watch.key && $0.revision >= watch.revision }
     }
 
-    func receiveEvent(of id: Int, from member: Int, value: String, revision: Int) throws(BrokenRule) {
+    func receiveEvent(of id: Int, from member: Int, value: String, revision: Int) throws(CourseViolation) {
         let next = self[id].flatMap { $0.member == member ? nextEvent(of: $0) : nil }
         guard let next, (next.revision, next.value) == (revision, value) else {
             let expected = next.map { "\"\($0.value)\" at revision \($0.revision)" } ?? "nothing"
-            throw BrokenRule(
+            throw CourseViolation(
                 cluster: .watchersMissNothing,
                 "n\(member) sends watch \(id) \"\(value)\" at revision \(revision), but \(expected) is expected.")
         }

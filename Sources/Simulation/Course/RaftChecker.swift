@@ -7,15 +7,15 @@
 // A rule is checked at the first effect that breaks it, which is usually long before a client would notice. The run is
 // then short, and its last step is the one with the mistake.
 //
-// READ NEXT  Majorities.swift
+// READ NEXT  QuorumChecks.swift
 
 import JSON
 import Raft
 import Simulation
 
 /// What is known of one member.
-struct Seat {
-    var role = Answer.Role.follower
+struct ObservedMember {
+    var role = StudentAnswer.Role.follower
     var term = 0
     var applied = 0
     /// The members whose votes for this term have arrived.
@@ -42,11 +42,11 @@ final class RaftChecker {
     struct Turn {
         let id: Int
         /// The message that was the input.
-        let cause: Mail?
+        let cause: StudentMessage?
         /// A leader that removes itself acts and steps down in one answer.
         let leads: Bool
         let lastApplied: Int
-        let effects: [Answer.Effect]
+        let effects: [StudentAnswer.Effect]
     }
 
     let clients: ClientChecker
@@ -54,29 +54,29 @@ final class RaftChecker {
     private(set) var committed: [(entry: StudentEntry, inTerm: Int)] = []
     let stage: Stage
     let ids: [Int]
-    let firstVoters: [Int]
-    /// When the program may put a membership change into effect, judged by the run so far (Majorities.swift).
-    var moments = ChangeMoment.allCases
+    let initialVoters: [Int]
+    /// When the program may put a membership change into effect, judged by the run so far (QuorumChecks.swift).
+    var possibleActivations = MembershipActivation.allCases
     /// For each sender, the number of its newest message that has arrived anywhere.
-    var newestArrived: [Int: Int] = [:]
+    var newestDelivered: [Int: Int] = [:]
     private let trace: StudentTrace?
-    private var seats: [Seat]
+    private var seats: [ObservedMember]
     private var leaders: [Int: Int] = [:]
     /// The candidate of each pair of voter and term.
-    private(set) var ballots: [[Int]: Int] = [:]
+    private(set) var votesCast: [[Int]: Int] = [:]
     /// For each pair of index and term, the entry that the leader created, and the term of the one before it.
     private var created: [[Int]: (entry: StudentEntry, after: Int)] = [:]
 
     init(_ stage: Stage, ids: [Int], voters: [Int], trace: StudentTrace?) {
         self.stage = stage
         self.ids = ids
-        firstVoters = voters
+        initialVoters = voters
         self.trace = trace
         clients = ClientChecker(stage, trace: trace)
-        seats = ids.map { _ in Seat(snapshot: StudentSnapshot(members: voters)) }
+        seats = ids.map { _ in ObservedMember(snapshot: StudentSnapshot(members: voters)) }
     }
 
-    private(set) subscript(id: Int) -> Seat {
+    private(set) subscript(id: Int) -> ObservedMember {
         get { seats[id - 1] }
         _modify { yield &seats[id - 1] }
     }
@@ -95,10 +95,10 @@ final class RaftChecker {
 
     // MARK: Roles
 
-    func begin(_ id: Int, _ answer: Answer, cause: Mail?) throws(BrokenRule) -> Turn {
+    func begin(_ id: Int, _ answer: StudentAnswer, cause: StudentMessage?) throws(CourseViolation) -> Turn {
         let (term, led) = (self[id].term, self[id].role == .leader && self[id].term == answer.term)
         guard answer.term >= term else {
-            throw BrokenRule(raft: .termNeverFalls, "n\(id) was in term \(term), and is now in term \(answer.term).")
+            throw CourseViolation(raft: .termNeverFalls, "n\(id) was in term \(term), and is now in term \(answer.term).")
         }
         if answer.term > term { (self[id].votes, self[id].acknowledged) = ([], [:]) }
         if let cause, cause.ok, cause.term == answer.term {
@@ -119,28 +119,28 @@ final class RaftChecker {
             effects: answer.effects)
     }
 
-    private func elect(_ id: Int) throws(BrokenRule) {
-        let (term, voters) = (self[id].term, voters(of: id, moments[0]))
+    private func elect(_ id: Int) throws(CourseViolation) {
+        let (term, voters) = (self[id].term, voters(of: id, possibleActivations[0]))
         let supporters = ids.filter { $0 == id || self[id].votes.contains($0) }
-        guard explains({ supporters.isMajority(of: self.voters(of: id, $0)) }) else {
-            throw BrokenRule(
+        guard narrowActivations({ supporters.isMajority(of: self.voters(of: id, $0)) }) else {
+            throw CourseViolation(
                 cluster: .leadersHaveDurableVotes,
                 "n\(id) is the leader in term \(term), but of the members \(voters) only "
                     + "\(supporters.filter(voters.contains)) gave it a vote in this term. A reply can arrive twice, or "
-                    + "in a later term.\(adviceOnMembers)")
+                    + "in a later term.\(membershipHint)")
         }
         if let other = leaders.updateValue(id, forKey: term), other != id {
-            throw BrokenRule(raft: .oneLeaderPerTerm, "n\(other) and n\(id) are both leaders in term \(term).")
+            throw CourseViolation(raft: .oneLeaderPerTerm, "n\(other) and n\(id) are both leaders in term \(term).")
         }
         for index in committed.indices where committed[index].inTerm < term && !hasCommitted(id, at: index + 1) {
-            throw BrokenRule(
+            throw CourseViolation(
                 raft: .leadersAreComplete,
                 "n\(id) is the leader in term \(term) without entry \(index + 1), which was committed in term "
                     + "\(committed[index].inTerm). A voter must reject a candidate whose log is older than its own.")
         }
     }
 
-    func execute(_ effect: Answer.Effect, in turn: Turn) throws(BrokenRule) {
+    func execute(_ effect: StudentAnswer.Effect, in turn: Turn) throws(CourseViolation) {
         switch effect {
         case .resetTimer: break
         case .send(let mail): try send(mail, in: turn)
@@ -151,7 +151,7 @@ final class RaftChecker {
         case .apply(let index): try apply(index, in: turn)
         case .reply(let id, let ok, let value, let revision):
             try clients.receiveReply(to: id, from: turn.id, ok: ok, value: value, revision: revision)
-            if ok { try checkConfirmation(of: id, by: turn.id) }
+            if ok { try checkReadQuorum(of: id, by: turn.id) }
         case .event(let id, let value, let revision):
             try clients.receiveEvent(of: id, from: turn.id, value: value, revision: revision)
         }
@@ -159,10 +159,10 @@ final class RaftChecker {
 
     // MARK: Messages
 
-    private func send(_ mail: Mail, in turn: Turn) throws(BrokenRule) {
+    private func send(_ mail: StudentMessage, in turn: Turn) throws(CourseViolation) {
         let (id, term) = (turn.id, self[turn.id].term)
         guard mail.term == term || !mail.kind.isChecked else {
-            throw BrokenRule(
+            throw CourseViolation(
                 raft: .stateFitsRole,
                 "n\(id) is in term \(term), but its message has term \(mail.term)."
                     + (mail.term > term ? " To ask before a new term begins, send `preVote`." : ""))
@@ -173,7 +173,7 @@ final class RaftChecker {
             try vote(id, for: id)
             let log = self[id].log
             guard mail.index == log.count, mail.logTerm == log.last?.term ?? 0 else {
-                throw BrokenRule(
+                throw CourseViolation(
                     raft: .stateFitsRole,
                     "n\(id) says that its log ends at index \(mail.index) with term \(mail.logTerm). On its disk it "
                         + "ends at index \(log.count) with term \(log.last?.term ?? 0).")
@@ -181,7 +181,7 @@ final class RaftChecker {
         case .voteReply: if mail.ok { try vote(id, for: mail.to) }
         case .append, .snapshot:
             guard turn.leads else {
-                throw BrokenRule(
+                throw CourseViolation(
                     raft: .stateFitsRole, "n\(id) sends `\(mail.kind)`, but is not the leader in term \(term).")
             }
             try learnUnwritten(from: mail, in: turn)
@@ -192,16 +192,16 @@ final class RaftChecker {
         }
     }
 
-    private func vote(_ id: Int, for candidate: Int) throws(BrokenRule) {
+    private func vote(_ id: Int, for candidate: Int) throws(CourseViolation) {
         let seat = self[id]
-        if let other = ballots.updateValue(candidate, forKey: [id, seat.term]), other != candidate {
-            throw BrokenRule(
+        if let other = votesCast.updateValue(candidate, forKey: [id, seat.term]), other != candidate {
+            throw CourseViolation(
                 raft: .oneVotePerTerm,
                 "n\(id) votes for n\(candidate) in term \(seat.term), but has already voted for n\(other) in the same "
                     + "term. Only a higher term frees a vote; a restart or a new role does not.")
         }
         guard stage < .persistence || (seat.savedTerm, seat.savedVote) == (seat.term, candidate) else {
-            throw BrokenRule(
+            throw CourseViolation(
                 raft: .noReplyBeforeDurable,
                 "n\(id) votes for n\(candidate) in term \(seat.term), but its disk has term \(seat.savedTerm) and vote "
                     + "\(seat.savedVote). After a crash it could vote again. `save` must come before the message.")
@@ -210,8 +210,8 @@ final class RaftChecker {
 
     /// Records the entries that a leader has sent but not written yet. A leader may write its entries while the
     /// followers do (10.2.1 of the dissertation).
-    private func learnUnwritten(from mail: Mail, in turn: Turn) throws(BrokenRule) {
-        func learn(_ entries: [StudentEntry], from first: Int) throws(BrokenRule) {
+    private func learnUnwritten(from mail: StudentMessage, in turn: Turn) throws(CourseViolation) {
+        func learn(_ entries: [StudentEntry], from first: Int) throws(CourseViolation) {
             for (index, entry) in zip(first..., entries)
             where index == self[turn.id].log.count + 1 && index <= mail.index + mail.entries.count {
                 try append(entry, in: turn)
@@ -222,49 +222,49 @@ final class RaftChecker {
         try learn(mail.entries, from: mail.index + 1)
     }
 
-    private func checkEntries(of mail: Mail) throws(BrokenRule) {
+    private func checkEntries(of mail: StudentMessage) throws(CourseViolation) {
         let (seat, end) = (self[mail.from], mail.index + mail.entries.count)
         guard end <= seat.log.count else {
-            throw BrokenRule(
+            throw CourseViolation(
                 raft: .logIsConsecutive,
                 "the message from n\(mail.from) follows index \(mail.index), but the entries that it has written or "
                     + "sent end at \(seat.log.count). The first index is 1.")
         }
         guard seat.term(at: mail.index) == mail.logTerm, seat.log[mail.index..<end].elementsEqual(mail.entries) else {
-            throw BrokenRule(
+            throw CourseViolation(
                 raft: .logsMatch,
                 "n\(mail.from) sends the terms \([mail.logTerm] + mail.entries.map(\.term)) for the indexes from "
                     + "\(mail.index) on, but these are not its entries there. Its log has \(seat.log.map(\.term)).")
         }
     }
 
-    private func acknowledge(_ reply: Mail, cause: Mail?) throws(BrokenRule) {
+    private func acknowledge(_ reply: StudentMessage, cause: StudentMessage?) throws(CourseViolation) {
         let (id, index, seat) = (reply.from, reply.index, self[reply.from])
         if let cause, cause.term < reply.term {
-            throw BrokenRule(
+            throw CourseViolation(
                 .oldLeadersAreRejected,
                 "n\(id) is in term \(reply.term), but accepts a message from term \(cause.term).")
         }
         guard stage < .persistence || seat.savedTerm == seat.term else {
-            throw BrokenRule(
+            throw CourseViolation(
                 raft: .noReplyBeforeDurable,
                 "n\(id) accepts the leader of term \(seat.term), but its disk has term \(seat.savedTerm).")
         }
         if index > seat.durable, index <= seat.log.count {
-            throw BrokenRule(raft: .noReplyBeforeDurable, "n\(id) acknowledges entry \(index) before it writes it.")
+            throw CourseViolation(raft: .noReplyBeforeDurable, "n\(id) acknowledges entry \(index) before it writes it.")
         }
         self[id].promised =
             seat.promised.term == seat.term ? (seat.term, max(index, seat.promised.index)) : (seat.term, index)
         if seat.term(at: index) == reply.term || hasCommitted(id, at: index) { return }
         guard let cause, (cause.index...(cause.index + cause.entries.count)).contains(index) else {
-            throw BrokenRule(
+            throw CourseViolation(
                 raft: .matchIsAcknowledged,
                 "n\(id) acknowledges index \(index), but the leader's message does not cover that entry.")
         }
         let isNew = index > cause.index
         let term = isNew ? cause.entries[index - cause.index - 1].term : cause.logTerm
         guard seat.term(at: index) != term else { return }
-        throw BrokenRule(
+        throw CourseViolation(
             raft: isNew || cause.kind == .snapshot ? .noReplyBeforeDurable : .logsMatch,
             "n\(id) acknowledges entry \(index) of term \(term), but the log on its disk has the terms "
                 + "\(seat.log.map(\.term)). Compare prevIndex and prevTerm, write, and only then reply.")
@@ -272,10 +272,10 @@ final class RaftChecker {
 
     // MARK: Disks
 
-    private func write(_ entries: [StudentEntry], from index: Int, in turn: Turn) throws(BrokenRule) {
+    private func write(_ entries: [StudentEntry], from index: Int, in turn: Turn) throws(CourseViolation) {
         let (id, old) = (turn.id, self[turn.id])
         guard index > old.snapshot.index, index <= old.durable + 1 else {
-            throw BrokenRule(
+            throw CourseViolation(
                 raft: .logIsConsecutive,
                 "n\(id) writes at index \(index). Its log allows \(old.snapshot.index + 1) to \(old.durable + 1).")
         }
@@ -297,45 +297,45 @@ final class RaftChecker {
     }
 
     /// Checks that a member may remove its entries from `first` on. A follower may, unless a leader relies on them.
-    private func checkRemoval(from first: Int, in turn: Turn) throws(BrokenRule) {
+    private func checkRemoval(from first: Int, in turn: Turn) throws(CourseViolation) {
         let (id, seat) = (turn.id, self[turn.id])
-        guard !turn.leads else { throw BrokenRule(raft: .leaderOnlyAppends, "leader n\(id) removes entry \(first).") }
+        guard !turn.leads else { throw CourseViolation(raft: .leaderOnlyAppends, "leader n\(id) removes entry \(first).") }
         if seat.promised.term == seat.term, first <= seat.promised.index {
-            throw BrokenRule(
+            throw CourseViolation(
                 .onlyConflictsAreRemoved,
                 "n\(id) removes entry \(first), which it has acknowledged in this term. The leader may have counted "
                     + "it. An append can be late, so remove entries only from the first one whose term differs.")
         }
         // A member that has missed the term of the commit may still obey an earlier leader (figure 8).
         if hasCommitted(id, at: first), committed[first - 1].inTerm <= seat.term {
-            throw BrokenRule(raft: .committedNeverChanges, "n\(id) removes entry \(first), which is committed.")
+            throw CourseViolation(raft: .committedNeverChanges, "n\(id) removes entry \(first), which is committed.")
         }
     }
 
-    private func append(_ entry: StudentEntry, in turn: Turn) throws(BrokenRule) {
+    private func append(_ entry: StudentEntry, in turn: Turn) throws(CourseViolation) {
         let (id, index, after) = (turn.id, self[turn.id].log.count + 1, self[turn.id].log.last?.term ?? 0)
         defer { self[id].log.append(entry) }
         if turn.leads, entry.term == self[id].term {
-            if isChange(entry) { try checkChange(by: id) }
+            if isMembershipChange(entry) { try checkMembershipChange(by: id) }
             created[[index, entry.term]] = (entry, after)
         }
         guard let original = created[[index, entry.term]], original == (entry, after) else {
-            throw BrokenRule(
+            throw CourseViolation(
                 raft: .logsMatch,
                 "n\(id) writes an entry of term \(entry.term) at index \(index), after one of term \(after). The "
                     + "leader of term \(entry.term) had no such log. Compare prevIndex and prevTerm before you write.")
         }
     }
 
-    private func save(_ snapshot: StudentSnapshot, _ id: Int) throws(BrokenRule) {
+    private func save(_ snapshot: StudentSnapshot, _ id: Int) throws(CourseViolation) {
         let (index, old) = (snapshot.index, self[id].snapshot.index)
         trace?.saveSnapshot(id, snapshot, keepsLog: index >= old && self[id].term(at: index) == snapshot.term)
         guard index >= old else {
-            throw BrokenRule(raft: .indexesNeverFall, "n\(id) replaces its snapshot at \(old) with one at \(index).")
+            throw CourseViolation(raft: .indexesNeverFall, "n\(id) replaces its snapshot at \(old) with one at \(index).")
         }
         guard index > 0 else { return }
         guard index <= committed.count, committed[index - 1].entry.term == snapshot.term else {
-            throw BrokenRule(
+            throw CourseViolation(
                 raft: .stateMachinesAgree,
                 "n\(id)'s snapshot ends with entry \(index) of term \(snapshot.term), which is not committed.")
         }
@@ -347,10 +347,10 @@ final class RaftChecker {
 
     /// Checks that a snapshot has the members of its index, and no later value. A snapshot that was right when it was
     /// saved can be wrong when it is sent, if it shares memory with its member.
-    private func checkContents(of snapshot: StudentSnapshot, _ id: Int) throws(BrokenRule) {
+    private func checkContents(of snapshot: StudentSnapshot, _ id: Int) throws(CourseViolation) {
         let (index, voters) = (snapshot.index, voters(of: id, upTo: snapshot.index))
         guard snapshot.members.sorted() == voters else {
-            throw BrokenRule(
+            throw CourseViolation(
                 raft: .configurationIsValid,
                 "n\(id)'s snapshot has the members \(snapshot.members). At index \(index) they were \(voters).")
         }
@@ -359,7 +359,7 @@ final class RaftChecker {
         for position in committed.indices.dropFirst(index) {
             guard let value = clients.value(writtenBy: committed[position].entry.request), strings.contains(value)
             else { continue }
-            throw BrokenRule(
+            throw CourseViolation(
                 .snapshotsEndAtTheirIndex,
                 "n\(id)'s snapshot ends at index \(index), but has the value \"\(value)\" of entry \(position + 1). A "
                     + "member that restores it applies that entry twice. Copy the data when you take a snapshot and "
@@ -370,28 +370,28 @@ final class RaftChecker {
     // MARK: Commits
 
     /// Checks and records a leader's commit. A leader shows its commit index in its messages, and by applying entries.
-    private func commit(upTo index: Int, by id: Int) throws(BrokenRule) {
+    private func commit(upTo index: Int, by id: Int) throws(CourseViolation) {
         guard index > committed.count else { return }
         var isAllowed = false
-        defer { if !isAllowed { trace?.commitWrongly(id, index, self[id]) } }
-        let (seat, voters) = (self[id], voters(of: id, moments[0]))
-        guard explains({ mayCommit(index, leader: id, $0) }) else {
-            let holders = holders(of: index, leader: id).filter(voters.contains)
-            throw BrokenRule(
+        defer { if !isAllowed { trace?.recordInvalidCommit(id, index, self[id]) } }
+        let (seat, voters) = (self[id], voters(of: id, possibleActivations[0]))
+        guard narrowActivations({ mayCommit(index, leader: id, $0) }) else {
+            let holders = durableReplicas(of: index, leader: id).filter(voters.contains)
+            throw CourseViolation(
                 cluster: .commitsAreDurable,
                 "n\(id) commits entry \(index), but of the members \(voters) only \(holders) have it on disk "
                     + "and have acknowledged it in this term. A reply can arrive twice, or in a later term."
-                    + adviceOnMembers
+                    + membershipHint
             )
         }
         guard stage < .repair || seat.term(at: index) == seat.term else {
-            throw BrokenRule(
+            throw CourseViolation(
                 raft: .leaderCommitsOwnTerm,
                 "n\(id) is the leader in term \(seat.term), and commits entry \(index) of term "
                     + "\(seat.log[index - 1].term) by counting replicas. Another leader could still replace it.")
         }
         guard hasCommitted(id, at: committed.count) else {
-            throw BrokenRule(raft: .stateMachinesAgree, "n\(id) commits a different entry at index \(committed.count).")
+            throw CourseViolation(raft: .stateMachinesAgree, "n\(id) commits a different entry at index \(committed.count).")
         }
         isAllowed = true
         for entry in seat.log[committed.count..<index] {
@@ -400,19 +400,19 @@ final class RaftChecker {
         }
     }
 
-    private func apply(_ index: Int, in turn: Turn) throws(BrokenRule) {
+    private func apply(_ index: Int, in turn: Turn) throws(CourseViolation) {
         let (id, applied) = (turn.id, self[turn.id].applied)
         guard index > applied else {
-            throw BrokenRule(raft: .indexesNeverFall, "n\(id) applies entry \(index), but was already at \(applied).")
+            throw CourseViolation(raft: .indexesNeverFall, "n\(id) applies entry \(index), but was already at \(applied).")
         }
         if turn.leads { try commit(upTo: turn.lastApplied, by: id) }
         if index == turn.lastApplied || !hasCommitted(id, at: index) { trace?.apply(id, index, self[id]) }
         guard index == applied + 1, index <= committed.count else {
             let fault = index == applied + 1 ? "no leader has committed it" : "the last one was \(applied)"
-            throw BrokenRule(.committedIsAppliedInOrder, "n\(id) applies entry \(index), but \(fault).")
+            throw CourseViolation(.committedIsAppliedInOrder, "n\(id) applies entry \(index), but \(fault).")
         }
         guard hasCommitted(id, at: index) else {
-            throw BrokenRule(
+            throw CourseViolation(
                 raft: .stateMachinesAgree,
                 "n\(id) applies entry \(index), but its log does not have the committed one, which is of term "
                     + "\(committed[index - 1].entry.term). The leader's commit index covers only entries that match.")

@@ -7,7 +7,7 @@
 // a spare process instead, which gets `start` with the contents of the disk. What the member had in memory stays in
 // the process that it has left.
 //
-// READ NEXT  BrokenRule.swift
+// READ NEXT  CourseViolation.swift
 
 import JSON
 
@@ -18,12 +18,12 @@ package final class StudentCluster {
         package let input: String
         package var answer = ""
         /// What the program wrote to standard error.
-        package var notes = ""
+        package var standardError = ""
     }
 
     package let seed: UInt64
     /// The first rule that was broken. It ends the run.
-    package internal(set) var finding: BrokenRule?
+    package internal(set) var violation: CourseViolation?
     package private(set) var transcript: [Exchange] = []
     package let trace: StudentTrace?
     /// The steps that have happened.
@@ -33,16 +33,16 @@ package final class StudentCluster {
     let stage: Stage
     let ids: [Int]
     let checker: RaftChecker
-    private(set) var sent: [Mail] = []
+    private(set) var sent: [StudentMessage] = []
     /// The messages before this one have arrived or are lost, as far as `settle` is concerned.
-    var settled = 0
-    private(set) var arrived: Set<Int> = []
+    var nextToDeliver = 0
+    private(set) var delivered: Set<Int> = []
     private(set) var partitioned: [Int] = []
-    /// Heartbeat intervals since each member's election timer was reset. They pass only in Calm.swift.
-    var silence: [Int: Int] = [:]
+    /// Heartbeat intervals since each member's election timer was reset. They pass only in LivenessPhase.swift.
+    var electionElapsed: [Int: Int] = [:]
     /// The term in which a wait has sent its last request.
     var probedTerm = 0
-    private let programs: Programs
+    private let programs: StudentProgram
     /// The process of each member. The spare one is at position 0.
     private var processes: [Int]
 
@@ -55,20 +55,20 @@ package final class StudentCluster {
         ids = Array(1...count)
         processes = (0...count).map { ($0 + firstProcess) % (count + 1) }
         checker = RaftChecker(stage, ids: ids, voters: Array(1...voters), trace: trace)
-        checking { () throws(BrokenRule) in for id in ids { try start(id) } }
+        checking { () throws(CourseViolation) in for id in ids { try start(id) } }
     }
 
     func perform(_ step: Step) {
-        guard finding == nil, isPossible(step) else { return }
+        guard violation == nil, isPossible(step) else { return }
         steps.append(step)
-        checking { () throws(BrokenRule) in try execute(step) }
+        checking { () throws(CourseViolation) in try execute(step) }
     }
 
-    private func checking(_ body: () throws(BrokenRule) -> Void) {
+    private func checking(_ body: () throws(CourseViolation) -> Void) {
         do { try body() } catch {
-            finding = error
+            violation = error
             if error.needsNewProcesses { programs.end() }
-            trace?.stop(transcript.last?.member ?? 1, error)
+            trace?.recordViolation(transcript.last?.member ?? 1, error)
         }
     }
 
@@ -86,17 +86,17 @@ package final class StudentCluster {
             return canReach(from, to) && position(of: kind, from: from, to: to, age: age) != nil
                 && (crashAfter == nil || isPossible(.crash(to)))
         case .request(.addOrRemove(let other), let id): return checker.voters(of: id).count { $0 != other } >= 2
-        case .request(.again(let back), _): return checker.clients.original(back: back) != nil
-        case .next: return settled < sent.count
-        case .lose: return settled < sent.count
+        case .request(.retryPut(let back), _): return checker.clients.original(back: back) != nil
+        case .deliverNext: return nextToDeliver < sent.count
+        case .holdMessages: return nextToDeliver < sent.count
         // Before the stage of repair, only the newest leader gets requests.
         case .request(_, let id): return stage >= .repair || ids.allSatisfy { checker[$0].term <= checker[id].term }
-        case .wait: return workingSide != nil
-        case .compact, .split, .settle, .calm: return true
+        case .requireProgress: return quorumPartition != nil
+        case .compact, .partition, .deliverAll, .livenessPhase: return true
         }
     }
 
-    func execute(_ step: Step) throws(BrokenRule) {
+    func execute(_ step: Step) throws(CourseViolation) {
         switch step {
         case .timeout(let id):
             trace?.timeout(id, checker[id])
@@ -109,18 +109,18 @@ package final class StudentCluster {
             let input = checker.clients.send(
                 call, to: id, voters: checker.voters(of: id), firstMessage: sent.count, applied: checker[id].applied)
             try feed(id, input, isRequest: true)
-        case .next: try deliverNext()
-        case .lose: settled = sent.count
+        case .deliverNext: try deliverNext()
+        case .holdMessages: nextToDeliver = sent.count
         case .crash(let id):
             trace?.crash(id)
             processes.swapAt(0, id)
             try start(id)
-        case .split(let members):
-            if members != partitioned { trace?.split(members, among: ids) }
+        case .partition(let members):
+            if members != partitioned { trace?.partition(members, among: ids) }
             partitioned = members
-        case .settle: try settle()
-        case .wait: try wait(for: workingSide!)
-        case .calm: try calm()
+        case .deliverAll: try settle()
+        case .requireProgress: try requireProgress(for: quorumPartition!)
+        case .livenessPhase: try runLivenessPhase()
         }
     }
 
@@ -128,7 +128,7 @@ package final class StudentCluster {
 
     func canReach(_ from: Int, _ to: Int) -> Bool { partitioned.contains(from) == partitioned.contains(to) }
 
-    private func position(of kind: Mail.Kind, from: Int, to: Int, age: Int) -> Int? {
+    private func position(of kind: StudentMessage.Kind, from: Int, to: Int, age: Int) -> Int? {
         sent.indices.reversed().lazy.filter { self.sent[$0].goes(kind, from, to) }.dropFirst(age).first { _ in true }
     }
 
@@ -139,23 +139,23 @@ package final class StudentCluster {
         return .deliver(mail.kind, from: mail.from, to: mail.to, age: age, crashAfter: crashAfter)
     }
 
-    private func deliver(_ position: Int, crashAfter: Int? = nil) throws(BrokenRule) {
+    private func deliver(_ position: Int, crashAfter: Int? = nil) throws(CourseViolation) {
         let mail = sent[position]
         trace?.receive(mail, number: position, checker[mail.to])
-        arrived.insert(position)
-        checker.newestArrived.merge([mail.from: position], uniquingKeysWith: max)
+        delivered.insert(position)
+        checker.newestDelivered.merge([mail.from: position], uniquingKeysWith: max)
         try feed(mail.to, mail.input, cause: mail, effects: crashAfter ?? .max)
         guard let crashAfter else { return }
-        transcript[transcript.count - 1].notes += "\n(the member crashes after \(crashAfter) effects of this answer)"
+        transcript[transcript.count - 1].standardError += "\n(the member crashes after \(crashAfter) effects of this answer)"
         try execute(.crash(mail.to))
     }
 
-    private func settle() throws(BrokenRule) {
+    private func settle() throws(CourseViolation) {
         // A follower may catch up one entry at a time, which takes many messages after a long run.
-        let (first, limit) = (settled, 1000 + 20 * checker.committed.count)
-        while settled < sent.count {
-            guard settled < first + limit else {
-                throw BrokenRule(
+        let (first, limit) = (nextToDeliver, 1000 + 20 * checker.committed.count)
+        while nextToDeliver < sent.count {
+            guard nextToDeliver < first + limit else {
+                throw CourseViolation(
                     .messagesComeToAnEnd,
                     "\(limit) messages were exchanged without a pause. Answer a reply with another append only if "
                         + "there is something new to send, and change the next index after a rejection.")
@@ -164,14 +164,14 @@ package final class StudentCluster {
         }
     }
 
-    private func deliverNext() throws(BrokenRule) {
-        settled += 1
-        if canReach(sent[settled - 1].from, sent[settled - 1].to) { try deliver(settled - 1) }
+    private func deliverNext() throws(CourseViolation) {
+        nextToDeliver += 1
+        if canReach(sent[nextToDeliver - 1].from, sent[nextToDeliver - 1].to) { try deliver(nextToDeliver - 1) }
     }
 
     // MARK: The processes
 
-    private func start(_ id: Int) throws(BrokenRule) {
+    private func start(_ id: Int) throws(CourseViolation) {
         checker.restart(id)
         let disk = checker[id]
         let known = JSONValue.fields([
@@ -185,21 +185,21 @@ package final class StudentCluster {
     }
 
     private func feed(
-        _ id: Int, _ input: JSONValue, cause: Mail? = nil, isRequest: Bool = false, effects limit: Int = .max
-    ) throws(BrokenRule) {
+        _ id: Int, _ input: JSONValue, cause: StudentMessage? = nil, isRequest: Bool = false, effects limit: Int = .max
+    ) throws(CourseViolation) {
         let line = input.line
         transcript.append(Exchange(member: id, input: line))
         let (text, notes) = try programs.ask(processes[id], line)
-        transcript[transcript.count - 1] = Exchange(member: id, input: line, answer: text, notes: notes)
-        let answer = try Answer(text, of: id)
+        transcript[transcript.count - 1] = Exchange(member: id, input: line, answer: text, standardError: notes)
+        let answer = try StudentAnswer(text, of: id)
         try checker.checkTermAndTimer(of: id, answer, cause: cause, isRequest: isRequest)
         let turn = try checker.begin(id, answer, cause: cause)
         for effect in answer.effects.prefix(limit) {
-            if case .resetTimer = effect { silence[id] = 0 }
+            if case .resetTimer = effect { electionElapsed[id] = 0 }
             if case .send(var mail) = effect {
-                mail.rejected = cause?.index ?? 0
+                mail.rejectedIndex = cause?.index ?? 0
                 guard ids.contains(mail.to), mail.to != id else {
-                    throw BrokenRule(
+                    throw CourseViolation(
                         .answersFollowTheProtocol, "n\(id) sent a message to \(mail.to), not another member.")
                 }
                 trace?.send(mail, number: sent.count, checker[id])
@@ -211,7 +211,7 @@ package final class StudentCluster {
     }
 }
 
-extension Mail {
+extension StudentMessage {
     fileprivate func goes(_ kind: Kind, _ from: Int, _ to: Int) -> Bool {
         self.kind == kind && self.from == from && self.to == to
     }

@@ -19,7 +19,7 @@ package final class StudentTrace {
     private var requests: [Int: EventSequence] = [:]
     private var shownVoters: [Int: [Int]] = [:]
     /// The number of the event with the checker's message, counted from 1.
-    package private(set) var offence: Int?
+    package private(set) var violationEventNumber: Int?
     /// The number of events before the last wait.
     package private(set) var eventsBeforeWait = 0
     /// For each leader and follower, the entry after the last one that was sent.
@@ -45,7 +45,7 @@ package final class StudentTrace {
 
     // MARK: Faults and roles
 
-    func start(_ id: Int, _ seat: Seat, voters: [Int]) {
+    func start(_ id: Int, _ seat: ObservedMember, voters: [Int]) {
         positions[id] = ((positions[id]?.epoch ?? 0) + 1, 0)
         shownVoters[id] = voters
         let base = seat.snapshot.index
@@ -59,9 +59,9 @@ package final class StudentTrace {
 
     func crash(_ id: Int) { record(id, .faultInjected(FaultInjected(.crash))) }
 
-    func stop(_ id: Int, _ finding: BrokenRule) {
-        note(id, "breaks \(finding.label): \(finding.what.split(separator: ". ")[0].prefix(200))")
-        offence = records.count
+    func recordViolation(_ id: Int, _ finding: CourseViolation) {
+        note(id, "breaks \(finding.label): \(finding.explanation.split(separator: ". ")[0].prefix(200))")
+        violationEventNumber = records.count
     }
 
     /// Adds a remark to the diagram. It is recorded as a fault, the only event that can carry any text without stopping
@@ -72,23 +72,23 @@ package final class StudentTrace {
 
     /// Extends the traces by two seconds. The visualizer takes a message for lost only if the trace of its receiver
     /// continues for a while without it.
-    func end(_ seats: [(id: Int, seat: Seat)]) {
+    func end(_ seats: [(id: Int, seat: ObservedMember)]) {
         milliseconds += 2000
         for (id, seat) in seats where positions[id] != nil {
             record(id, .entriesApplied(EntriesApplied(applied: seat.applied.index)))
         }
     }
 
-    func split(_ side: [Int], among ids: [Int]) {
+    func partition(_ side: [Int], among ids: [Int]) {
         for id in ids {
             let others = ids.filter { side.contains($0) != side.contains(id) }.map(\.member)
             record(id, .faultInjected(FaultInjected(side.isEmpty ? .linksHealed : .linksCut, unreachable: others)))
         }
     }
 
-    func timeout(_ id: Int, _ seat: Seat) { record(id, .timeoutFired(TimeoutFired(term: seat.term.term))) }
+    func timeout(_ id: Int, _ seat: ObservedMember) { record(id, .timeoutFired(TimeoutFired(term: seat.term.term))) }
 
-    func changeRole(_ id: Int, _ seat: Seat) {
+    func changeRole(_ id: Int, _ seat: ObservedMember) {
         let role: TraceRole = seat.role == .leader ? .leader : seat.role == .candidate ? .candidate : .follower
         let changed = RoleChanged(
             role: role, term: seat.term.term, vote: role == .follower ? .none : id.member,
@@ -98,7 +98,7 @@ package final class StudentTrace {
 
     // MARK: Messages
 
-    func send(_ mail: Mail, number: Int, _ seat: Seat) {
+    func send(_ mail: StudentMessage, number: Int, _ seat: ObservedMember) {
         if mail.kind == .voteReply, mail.ok, (seat.savedTerm, seat.savedVote) == (mail.term, mail.to) {
             let vote = VoteDecided(candidate: mail.to.member, term: mail.term.term, vote: mail.to.member, granted: true)
             record(mail.from, .voteDecided(vote))
@@ -113,7 +113,7 @@ package final class StudentTrace {
     }
 
     /// Records what a leader knows of a follower's log, as far as the messages show it.
-    func progress(of peer: Int, leader id: Int, _ seat: Seat) {
+    func progress(of peer: Int, leader id: Int, _ seat: ObservedMember) {
         let match = seat.acknowledged[peer] ?? 0
         let view = ProgressChanged(
             peer: peer.member, mode: match == 0 ? .probe : .replicate, match: match.index,
@@ -122,7 +122,7 @@ package final class StudentTrace {
         record(id, .progressChanged(view))
     }
 
-    func receive(_ mail: Mail, number: Int, _ seat: Seat) {
+    func receive(_ mail: StudentMessage, number: Int, _ seat: ObservedMember) {
         record(mail.to, .raftMessageReceived(RaftMessageReceived(message: mail.traced)), message: names[number])
         // Pictures do not show the term of a reply, so add a remark if it differs from the receiver's.
         guard [.voteReply, .appendReply].contains(mail.kind), mail.term != seat.term else { return }
@@ -131,16 +131,16 @@ package final class StudentTrace {
 
     // MARK: Logs
 
-    func truncate(_ id: Int, _ seat: Seat, from first: Int) {
+    func truncate(_ id: Int, _ seat: ObservedMember, from first: Int) {
         let term = (seat.term(at: first - 1) ?? 0).term
         record(id, .entriesTruncated(EntriesTruncated(first: first.index, last: (first - 1).index, lastTerm: term)))
     }
 
-    func durable(_ id: Int, _ seat: Seat) {
+    func durable(_ id: Int, _ seat: ObservedMember) {
         record(id, .writeDurable(WriteDurable(ticket: UInt64(records.count), index: seat.durable.index)))
     }
 
-    func append(_ id: Int, _ seat: Seat, from first: Int, voters: [Int], _ clients: ClientChecker) {
+    func append(_ id: Int, _ seat: ObservedMember, from first: Int, voters: [Int], _ clients: ClientChecker) {
         let last = seat.log.count
         guard first <= last else { return }
         for (index, entry) in zip(first..., seat.log[(first - 1)...]) where clients[entry.request]?.member == id {
@@ -170,16 +170,16 @@ package final class StudentTrace {
     }
 
     /// The diagram of the logs ends with the commit, so it needs a remark before it.
-    func commitWrongly(_ id: Int, _ index: Int, _ seat: Seat) {
+    func recordInvalidCommit(_ id: Int, _ index: Int, _ seat: ObservedMember) {
         note(id, "breaks a rule: it may not commit entry \(index)")
         commit(id, index, seat)
     }
 
-    private func commit(_ id: Int, _ index: Int, _ seat: Seat) {
+    private func commit(_ id: Int, _ index: Int, _ seat: ObservedMember) {
         record(id, .commitAdvanced(CommitAdvanced(commit: index.index, term: seat.term.term)))
     }
 
-    func apply(_ id: Int, _ index: Int, _ seat: Seat) {
+    func apply(_ id: Int, _ index: Int, _ seat: ObservedMember) {
         commit(id, index, seat)
         record(id, .entriesApplied(EntriesApplied(applied: index.index)))
     }
@@ -228,7 +228,7 @@ extension StudentEntry {
     }
 }
 
-extension Mail {
+extension StudentMessage {
     fileprivate var traced: TraceMessage {
         let types: [Kind: TraceMessageType] = [
             .vote: .vote, .voteReply: .voteResp, .append: .app, .snapshot: .snap, .preVote: .preVote,
@@ -239,7 +239,7 @@ extension Mail {
         (message.term, message.logTerm, message.index) = (term.term, logTerm.term, index.index)
         (message.entries, message.commit, message.reject) = (entries.count, commit.index, !ok)
         if kind == .snapshot { message.snapshotIndex = index.index }
-        if kind == .appendReply, !ok { (message.index, message.rejectHint) = (rejected.index, index.index) }
+        if kind == .appendReply, !ok { (message.index, message.rejectHint) = (rejectedIndex.index, index.index) }
         return message
     }
 }

@@ -14,11 +14,11 @@ import Raft
 extension RaftChecker {
     /// Checks how an answer changes the term and the election timer. Call this before the answer changes the member's
     /// seat.
-    func checkTermAndTimer(of id: Int, _ answer: Answer, cause: Mail?, isRequest: Bool) throws(BrokenRule) {
+    func checkTermAndTimer(of id: Int, _ answer: StudentAnswer, cause: StudentMessage?, isRequest: Bool) throws(CourseViolation) {
         let resets = answer.effects.contains { if case .resetTimer = $0 { true } else { false } }
-        func forbidReset(_ input: String) throws(BrokenRule) {
+        func forbidReset(_ input: String) throws(CourseViolation) {
             guard resets, answer.role != .leader, self[id].role != .leader, answer.term == self[id].term else { return }
-            throw BrokenRule(
+            throw CourseViolation(
                 .timersFollowTheLeader,
                 "n\(id) resets its timer for \(input). A member that cannot win could then keep n\(id) from ever "
                     + "campaigning. Reset it for the current leader, and when you grant a vote.")
@@ -27,9 +27,9 @@ extension RaftChecker {
         guard let cause, cause.kind.isChecked else { return }
         if cause.term < self[id].term { return try forbidReset("a message from the earlier term \(cause.term)") }
         // A member may ignore candidates while it has a leader, and members that it does not know.
-        let isKnown = ChangeMoment.allCases.allSatisfy { voters(of: id, $0).contains(cause.from) }
+        let isKnown = MembershipActivation.allCases.allSatisfy { voters(of: id, $0).contains(cause.from) }
         if answer.term < cause.term, cause.kind != .vote, isKnown {
-            throw BrokenRule(
+            throw CourseViolation(
                 .higherTermsAreAdopted,
                 "n\(id) stays in term \(answer.term), although the `\(cause.kind)` from n\(cause.from) has term "
                     + "\(cause.term). A higher term makes a member step down to follower, even in a reply.")
@@ -39,12 +39,12 @@ extension RaftChecker {
         if cause.kind == .vote, !grants { return try forbidReset("a candidate that it refuses") }
         let isFromLeader = [.append, .snapshot].contains(cause.kind) && answer.term == cause.term
         if isFromLeader, answer.role != .follower {
-            throw BrokenRule(
+            throw CourseViolation(
                 raft: .stateFitsRole,
                 "n\(id) remains a \(answer.role), although n\(cause.from) is the leader of its term.")
         }
-        guard !resets, isFromLeader || cause.kind == .vote && ballots[[id, answer.term]] == nil else { return }
-        throw BrokenRule(
+        guard !resets, isFromLeader || cause.kind == .vote && votesCast[[id, answer.term]] == nil else { return }
+        throw CourseViolation(
             .timersFollowTheLeader,
             "n\(id) \(isFromLeader ? "receives the `\(cause.kind)` from its leader" : "gives its vote to") "
                 + "n\(cause.from) without `resetTimer`. Its timer could fire immediately and depose a working leader.")

@@ -10,9 +10,9 @@
 // committed something, and no other member knows it.
 //
 // Most runs are the same with the rule and without it, and cannot end badly. The adversary keeps the beginnings of
-// those that differ, and spends half of its runs on continuing them (Search.swift).
+// those that differ, and spends half of its runs on continuing them (PrefixSearch.swift).
 //
-// READ NEXT  Shrinking.swift
+// READ NEXT  DisasterShrinker.swift
 
 import Identifiers
 import Raft
@@ -25,7 +25,7 @@ struct Adversary {
     private let size: Int
     private var random: RandomGenerator
     /// Beginnings of runs in which the rule has made a difference.
-    private var search = Search<RunStep>()
+    private var search = PrefixSearch<RunStep>()
 
     init(_ rule: SafetyRule, size: Int, seed: UInt64) {
         self.rule = rule
@@ -42,7 +42,7 @@ struct Adversary {
     }
 
     private mutating func tryRun() -> Disaster? {
-        let beginning = search.beginning(using: &random)
+        let beginning = search.randomPrefix(using: &random)
         let cluster = SteppedCluster(rule, isKept: false, size: size, after: beginning)
         var episodeEnds: [Int] = []
         for _ in 0..<random.roll(beginning.isEmpty ? 2...5 : 1...3) {
@@ -52,11 +52,11 @@ struct Adversary {
         if beginning.isEmpty {
             let correct = SteppedCluster(rule, isKept: true, size: size, after: cluster.steps)
             guard let fork = cluster.firstDifference(from: correct) else { return nil }
-            search.keep(Array(cluster.steps.prefix(episodeEnds.first { $0 > fork } ?? 0)))
+            search.addPrefix(Array(cluster.steps.prefix(episodeEnds.first { $0 > fork } ?? 0)))
         }
-        guard cluster.client.hasPromise else { return nil }
+        guard cluster.client.hasAcknowledgedWrite else { return nil }
         cluster.perform(.end)
-        return cluster.client.harm == nil ? nil : Disaster(rule, size: size, steps: cluster.steps)
+        return cluster.client.anomaly == nil ? nil : Disaster(rule, size: size, steps: cluster.steps)
     }
 
     // MARK: Episodes
@@ -67,7 +67,7 @@ struct Adversary {
         let others = cluster.members.map(\.id).filter { $0 != member.id }
         // One partner is the most interesting group, because two of three members are just a majority.
         let partners = others.isEmpty || random.happens(perMille: 250) ? others : [random.pick(others)]
-        let network = Connection(cluster: cluster, group: [member.id] + partners, firstMessage: cluster.sentCount)
+        let network = ConnectedGroup(cluster: cluster, group: [member.id] + partners, firstMessage: cluster.sentCount)
         // A leader that was replaced may act before it learns of that.
         if member.role != .leader || random.happens(perMille: 700) { elect(member, over: network) }
         guard member.role == .leader else { return }
@@ -94,7 +94,7 @@ struct Adversary {
     }
 
     /// Lets a member campaign until it leads the highest term of its group. It may need an attempt to learn that term.
-    private func elect(_ member: BareMember, over network: Connection) {
+    private func elect(_ member: SteppedMember, over network: ConnectedGroup) {
         let cluster = network.cluster
         func leads() -> Bool { member.role == .leader && network.group.allSatisfy { cluster[$0].term <= member.term } }
         for _ in 0..<3 where !leads() {
@@ -103,7 +103,7 @@ struct Adversary {
         }
     }
 
-    private mutating func sendRequests(to member: BareMember, in cluster: SteppedCluster) {
+    private mutating func sendRequests(to member: SteppedMember, in cluster: SteppedCluster) {
         func send(_ call: RunStep.Call) { cluster.perform(.request(call, at: member.id)) }
         for other in member.voters where other != member.id && chooses(.removals, perMille: 400) {
             send(.remove(other))
@@ -118,13 +118,13 @@ struct Adversary {
         }
     }
 
-    private mutating func chooses(_ ingredient: SafetyRule.Ingredient, perMille: Int) -> Bool {
+    private mutating func chooses(_ ingredient: SafetyRule.SearchFeature, perMille: Int) -> Bool {
         rule.allows(ingredient) && random.happens(perMille: perMille)
     }
 }
 
 /// The part of the network that works during an episode.
-private struct Connection {
+private struct ConnectedGroup {
     let cluster: SteppedCluster
     let group: [MemberID]
     /// Messages of earlier episodes do not arrive.

@@ -10,7 +10,7 @@
 //
 // A run is a list of steps (RunStep.swift), and the cluster stands still between them (SteppedCluster.swift). Its
 // members run the same code as the real server. Bad internal state isn't enough for a disaster: the client has to be
-// able to tell from its replies that something went wrong (TrustingClient.swift).
+// able to tell from its replies that something went wrong (VerifyingClient.swift).
 //
 // The result is a local minimum. You can't delete any one or two of its steps, but a shorter disaster may still exist.
 // The search is limited by a number of runs instead of a timeout, so a seed finds the same disaster on every machine.
@@ -28,8 +28,8 @@ package struct Disaster {
     /// The last one is `RunStep.end`.
     let steps: [RunStep]
     /// The index of the first step whose outcome depends on whether the rule is on.
-    package let fork: Int
-    let harm: Harm
+    package let divergenceStep: Int
+    let anomaly: ClientAnomaly
 
     package var stepCount: Int { steps.count }
 
@@ -38,35 +38,35 @@ package struct Disaster {
     /// with and without the rule diverge, and every election.
     init?(_ rule: SafetyRule, size: Int, steps: [RunStep]) {
         let flawed = SteppedCluster(rule, isKept: false, size: size, after: steps)
-        guard let harm = flawed.client.harm, harm.promisedAt < steps.count - 1, !flawed.hasJustElected
+        guard let harm = flawed.client.anomaly, harm.promisedAt < steps.count - 1, !flawed.hasJustElected
         else { return nil }
         let correct = SteppedCluster(rule, isKept: true, size: size, after: steps)
-        if correct.client.harm != nil {
+        if correct.client.anomaly != nil {
             fatalError("these steps deceive the client although all rules are on: \(steps)")
         }
         guard let fork = flawed.firstDifference(from: correct), fork < steps.count - 1 else { return nil }
         self.rule = rule
         self.size = size
         self.steps = steps
-        self.fork = fork
-        self.harm = harm
+        self.divergenceStep = fork
+        self.anomaly = harm
     }
 
     /// Searches clusters of one, two and three members, in this order. Nil if no run harms the client.
     package static func search(without rule: SafetyRule, seed: UInt64) -> Disaster? {
         for (size, maxRuns) in [(1, 40), (2, 150), (3, 20_000)] {
             var adversary = Adversary(rule, size: size, seed: seed)
-            guard var best = adversary.findDisaster(within: maxRuns)?.shortened() else { continue }
+            guard var best = adversary.findDisaster(within: maxRuns)?.shrunk() else { continue }
 
             // Shrinking only finds a local minimum, so try other disasters too. The more steps our best one has, the
             // more attempts we make.
             var attempts = 0
             while attempts < best.stepCount - 4 {
                 attempts += 1
-                guard let other = adversary.findDisaster(within: 120)?.shortened() else { continue }
+                guard let other = adversary.findDisaster(within: 120)?.shrunk() else { continue }
                 if other.cost < best.cost { best = other }
             }
-            return best.polished()
+            return best.minimized()
         }
         return nil
     }

@@ -12,7 +12,7 @@ package import Raft
 /// A rule of Raft, or of the member around it.
 package struct SafetyRule: Sendable {
     /// What a run may contain.
-    enum Ingredient {
+    enum SearchFeature {
         case crashes, hangingDisks, gets, removals, jointChanges, leases, watches, time
         /// A leader sends one entry per message, as it does with large values.
         case smallMessages
@@ -25,11 +25,11 @@ package struct SafetyRule: Sendable {
     /// For the command line.
     package let name: String
     package let sentence: String
-    let ingredients: [Ingredient]
+    let ingredients: [SearchFeature]
     package private(set) var raftFlaws: Raft.Flaws = []
     private(set) var memberFlaws: Member.Flaws = []
 
-    func allows(_ ingredient: Ingredient) -> Bool { ingredients.contains(ingredient) }
+    func allows(_ ingredient: SearchFeature) -> Bool { ingredients.contains(ingredient) }
 
     package static let all = [
         SafetyRule(

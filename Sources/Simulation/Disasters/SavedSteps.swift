@@ -10,7 +10,7 @@
 //
 // Only the inputs are saved. A replay runs the real members again, and fails if the client is no longer deceived.
 //
-// READ NEXT  Storytelling.swift
+// READ NEXT  DisasterReport.swift
 
 import Identifiers
 import RaftMessages
@@ -26,7 +26,7 @@ extension Disaster {
         guard steps.count == lines.count - 1, steps.firstIndex(of: .end) == steps.count - 1 else { return nil }
 
         // The search treats harm with every rule on as a bug in the server. For an edited file, it's just bad input.
-        guard SteppedCluster(rule, isKept: true, size: size, after: steps).client.harm == nil else { return nil }
+        guard SteppedCluster(rule, isKept: true, size: size, after: steps).client.anomaly == nil else { return nil }
         self.init(rule, size: size, steps: steps)
     }
 }

@@ -6,7 +6,7 @@
 // The members elect as in the paper, without pre-votes and without ignoring candidates (Elections.swift). Both only
 // delay an election until the leader has been silent for long enough, and would add steps that explain nothing.
 //
-// READ NEXT  BareMember.swift
+// READ NEXT  SteppedMember.swift
 
 import Backend
 import Bytes
@@ -25,11 +25,11 @@ import Watch
 final class SteppedCluster {
     static let waitSeconds = 3
 
-    let members: [BareMember]
-    let client: TrustingClient
+    let members: [SteppedMember]
+    let client: VerifyingClient
     private(set) var results: [StepResult] = []
     /// The members before the first step.
-    private(set) var beginning: [MemberState] = []
+    private(set) var initialStates: [MemberState] = []
     /// Oldest first.
     private(set) var inFlight: [Envelope] = []
     private(set) var sentCount = 0
@@ -58,11 +58,11 @@ final class SteppedCluster {
         let peers = (1...UInt64(size)).map {
             ClusterPeer(id: MemberID(rawValue: $0), name: "n\($0)", peerURLs: ["http://10.0.0.\($0):2380"])
         }
-        let client = TrustingClient()
+        let client = VerifyingClient()
         members = peers.map { peer in
             options.name = peer.name
             let bootstrap = Bootstrap(own: peer.id, of: MemoryShell.cluster, peers: peers)
-            return BareMember(bootstrap, options: options, limits: limits, client: client, trace: trace)
+            return SteppedMember(bootstrap, options: options, limits: limits, client: client, trace: trace)
         }
         self.rule = rule
         self.client = client
@@ -70,7 +70,7 @@ final class SteppedCluster {
         for member in members { member.start(at: now) }
         turn(members[0]) { $0.operate(.campaign, into: &$1) }
         deliverAll(since: 0)
-        beginning = states
+        initialStates = states
         for step in steps { perform(step) }
     }
 
@@ -85,21 +85,21 @@ final class SteppedCluster {
         return (options, limits)
     }
 
-    subscript(id: MemberID) -> BareMember { members[Int(id.rawValue) - 1] }
+    subscript(id: MemberID) -> SteppedMember { members[Int(id.rawValue) - 1] }
 
     var steps: [RunStep] { results.map(\.step) }
 
     /// The leader with the highest term.
-    var leader: BareMember? { members.filter { $0.role == .leader }.max { $0.term < $1.term } }
+    var leader: SteppedMember? { members.filter { $0.role == .leader }.max { $0.term < $1.term } }
 
     /// The last entry before the first step: one for each member, and the first leader's empty one.
-    var start: LogIndex { LogIndex(rawValue: UInt64(members.count + 1)) }
+    var lastSetupIndex: LogIndex { LogIndex(rawValue: UInt64(members.count + 1)) }
 
-    var states: [MemberState] { members.map { $0.state(after: start) } }
+    var states: [MemberState] { members.map { $0.state(after: lastSetupIndex) } }
 
     /// Whether a member became a leader in the last step.
     var hasJustElected: Bool {
-        zip(results.dropLast().last?.members ?? beginning, states).contains { old, new in
+        zip(results.dropLast().last?.members ?? initialStates, states).contains { old, new in
             new.role == .leader && (old.role != .leader || old.term != new.term)
         }
     }
@@ -138,7 +138,7 @@ final class SteppedCluster {
         case .hang(let id):
             guard !members.contains(where: \.diskHangs) else { return false }
             self[id].diskHangs = true
-            self[id].note(.diskHangs)
+            self[id].traceFault(.diskHangs)
         case .crash(let id):
             guard self[id].role != nil else { return false }
             if client.watchedMember == id { client.watchedMember = nil }
@@ -150,10 +150,10 @@ final class SteppedCluster {
         return true
     }
 
-    private func turn(_ member: BareMember, _ input: (inout Member, inout Member.Output) -> Void) {
+    private func turn(_ member: SteppedMember, _ input: (inout Member, inout Member.Output) -> Void) {
         member.turn(at: now, input)
         for var envelope in member.outbox {
-            (envelope.name, envelope.number) = (trace?.name(envelope.message), sentCount)
+            (envelope.name, envelope.number) = (trace?.assignName(envelope.message), sentCount)
             sentCount += 1
             inFlight.append(envelope)
             result.sent.append(envelope.message)
@@ -181,9 +181,9 @@ final class SteppedCluster {
         guard receiver.accepts(message) else { return false }
         if let database = envelope.database { (receiver.disks.receivedDatabase, lastSnapshot) = (database, envelope) }
         result.arrived = message
-        trace?.arriving = envelope.name
+        trace?.incomingMessage = envelope.name
         turn(receiver) { $0.received(message, into: &$1) }
-        trace?.arriving = nil
+        trace?.incomingMessage = nil
         return true
     }
 
@@ -200,7 +200,7 @@ final class SteppedCluster {
 
     // MARK: Requests
 
-    private func request(_ call: RunStep.Call, at member: BareMember) -> Bool {
+    private func request(_ call: RunStep.Call, at member: SteppedMember) -> Bool {
         let key = call == .put || call == .lease ? takeKey() : ""
         guard member.role != nil else { return false }
         switch call {
@@ -229,17 +229,17 @@ final class SteppedCluster {
         return result.key
     }
 
-    private func propose(_ change: Raft.Change, at member: BareMember) {
+    private func propose(_ change: Raft.Change, at member: SteppedMember) {
         turn(member) { $0.operate(.proposeChange(change), into: &$1) }
     }
 
     // MARK: Time
 
     private func wait(paused: MemberID?) {
-        if let paused { self[paused].note(.pause) }
+        if let paused { self[paused].traceFault(.pause) }
         let first = sentCount
         for _ in 0..<Self.waitSeconds * 10 { tick(deliveringSince: first, except: paused) }
-        if let paused { self[paused].note(.resume) }
+        if let paused { self[paused].traceFault(.resume) }
     }
 
     /// Lets 100 ms pass. The member with the highest term ticks first.
@@ -256,7 +256,7 @@ final class SteppedCluster {
         if rule.allows(.deadDisk) { return endWithPut() }
         for member in members where member.diskHangs {
             member.diskHangs = false
-            member.note(.diskNormal)
+            member.traceFault(.diskNormal)
             turn(member) { _, _ in }
         }
         // Until there is a leader that has not been removed, and its heartbeats change nothing.
@@ -269,7 +269,7 @@ final class SteppedCluster {
             _ = request(.get, at: member)
             deliverAll(since: 0)
             if !client.replies.contains(where: { $0.member == member.id && $0.isForGet }) {
-                client.replies.append(ClientReply(member: member.id, content: .silence))
+                client.replies.append(ClientReply(member: member.id, content: .noReply))
             }
         }
     }
@@ -280,7 +280,7 @@ final class SteppedCluster {
         guard members.count > 2 else { return }
         wait(paused: nil)
         let key = takeKey()
-        for attempt in 1...2 where !client.wasPromised(key) {
+        for attempt in 1...2 where !client.wasAcknowledged(key) {
             guard let leader else { return }
             turn(leader) { client.send(.put, key: key, to: &$0, into: &$1) }
             wait(paused: nil)

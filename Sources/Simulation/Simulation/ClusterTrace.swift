@@ -38,7 +38,7 @@ package final class ClusterTrace: TraceSink {
     private var ordinals: [UInt64: UInt64] = [:]
     private var epochs: [MemberID: BootEpoch] = [:]
     /// The name of the message that a member is receiving.
-    package var arriving: MessageName?
+    package var incomingMessage: MessageName?
     /// The time in milliseconds, for members that do not belong to a `Cluster`.
     package var now = 0
     private weak var cluster: Cluster?
@@ -69,16 +69,16 @@ package final class ClusterTrace: TraceSink {
             unposted[origin.member] = []
         case .raftMessageSent(let sent): unposted[origin.member, default: []].append((records.count, sent.message))
         case .raftMessageReceived:
-            record.message = arriving
+            record.message = incomingMessage
             // Each arriving message is reported once.
-            arriving = nil
+            incomingMessage = nil
         default: break
         }
         records.append(record)
     }
 
     /// Returns the name of a message that is being sent, and adds it to the event that reported the message.
-    package func name(_ message: Message) -> MessageName? {
+    package func assignName(_ message: Message) -> MessageName? {
         let described = TraceMessage(message)
         guard let epoch = epochs[message.from],
             let report = unposted[message.from]?.firstIndex(where: { isSame($0.message, described) })
@@ -100,7 +100,7 @@ package final class ClusterTrace: TraceSink {
     }
 
     /// Removes the records for which `isKept`, which has an element for each, is false.
-    package func keep(_ isKept: [Bool]) {
+    package func filterRecords(_ isKept: [Bool]) {
         let kept = records.indices.filter { isKept[$0] }
         let positions = Dictionary(uniqueKeysWithValues: zip(kept, 0...))
         unposted = unposted.mapValues {

@@ -25,7 +25,7 @@ package struct EventQueue<Event> {
     package var isEmpty: Bool { events.isEmpty }
 
     /// Adds an event, `delay` milliseconds from now.
-    package mutating func plan(_ event: Event, after delay: Int) {
+    package mutating func schedule(_ event: Event, after delay: Int) {
         precondition(delay >= 0, "Simulation-G1: planned \(-delay) before now")
         let time = now + delay
         let position = events.firstIndex { $0.time <= time } ?? events.endIndex
@@ -34,7 +34,7 @@ package struct EventQueue<Event> {
 
     /// Removes and returns the next event, and sets the time to that of the event. If the next event is after `limit`,
     /// returns nil and sets the time to `limit`.
-    package mutating func take(until limit: Int) -> Event? {
+    package mutating func popNext(until limit: Int) -> Event? {
         guard let next = events.last, next.time <= limit else {
             now = max(now, limit)
             return nil

@@ -21,7 +21,7 @@ import Trace
 
 extension Cluster {
     /// The member that is on a machine now.
-    package func occupant(of name: String) -> SimulatedMember? {
+    package func currentMember(of name: String) -> SimulatedMember? {
         ids.map { member($0) }.first { !$0.wasRemoved && self.name(of: $0.id) == name }
     }
 
@@ -35,8 +35,8 @@ extension Cluster {
     /// starts again. Links that are cut stay cut.
     package func install(_ bootstrap: Bootstrap, on name: String, with disk: SimulatedDisk) {
         let id = bootstrap.membership.ownID
-        if let old = occupant(of: name) {
-            dismiss(old.id)
+        if let old = currentMember(of: name) {
+            uninstall(old.id)
             for link in network.cutLinks where link.from == old.id || link.to == old.id {
                 network.cut(Link(from: link.from == old.id ? id : link.from, to: link.to == old.id ? id : link.to))
             }
@@ -48,29 +48,29 @@ extension Cluster {
     }
 
     /// Takes a member that is down off its machine.
-    package func dismiss(_ id: MemberID) {
+    package func uninstall(_ id: MemberID) {
         precondition(!member(id).isUp, "member \(id) is still running")
         member(id).wasRemoved = true
     }
 
     /// Records the name of a member that has not started yet in the trace of one that runs.
-    package func note(_ name: String, of id: MemberID, on witness: MemberID) {
+    package func traceName(_ name: String, of id: MemberID, on witness: MemberID) {
         guard settings.names.updateValue(name, forKey: id) == nil else { return }
         member(witness).member?.trace.emit(MemberNamed(peer: id, name: name))
     }
 
     /// Why a member stops at a message over this link: its log is new, but the sender has seen it run before. This is
-    /// the check of FirstContact.swift.
-    package func objection(toContact link: Link) -> String? {
+    /// the check of WipedMemberCheck.swift.
+    package func rejoinError(toContact link: Link) -> String? {
         guard let receiver = members[link.to], receiver.hasNewLog, let own = receiver.membership?.own,
             let sender = members[link.from]
         else { return nil }
-        return objection(of: sender, toReturnOf: own, allHaveRun: false)
+        return rejoinError(of: sender, toReturnOf: own, allHaveRun: false)
     }
 
     /// What a member with a new log concludes from the reply of `asked` to GET /members. Unlike a server, the simulator
     /// knows which other disks are lost. It lists their members as not started, so the advice does not count on them.
-    func objection(of asked: SimulatedMember, toReturnOf own: ClusterPeer, allHaveRun: Bool) -> String? {
+    func rejoinError(of asked: SimulatedMember, toReturnOf own: ClusterPeer, allHaveRun: Bool) -> String? {
         let peers = (asked.member?.announcedMembers.peers ?? []).map {
             ClusterPeer(
                 id: $0.id, name: members[$0.id]?.hasData == true ? $0.name : "", peerURLs: $0.peerURLs,

@@ -15,7 +15,7 @@
 //
 // DELIBERATE BUGS (`Flaws`) can be switched on. The tests check that a random run finds each of them.
 //
-// READ NEXT  Processes.swift
+// READ NEXT  MemberLifecycle.swift
 
 import Backend
 import BoltFile
@@ -95,7 +95,7 @@ package final class SimulatedMember {
     /// The range for the duration of a sync, in milliseconds.
     package internal(set) var syncTime = 1...3
     /// The value of `syncTime` for a disk that hangs: no sync begins until it has another value.
-    package static let hangs = Int.max...Int.max
+    package static let infiniteSyncTime = Int.max...Int.max
     /// Whether the WAL's writer or the database's is stalled. Unlike a hanging fsync, a stalled WAL writer doesn't even
     /// append, so the records of several turns end up in one write (SnapshotStalls.swift).
     var isLogStalled = false
@@ -110,10 +110,10 @@ package final class SimulatedMember {
     var synced = SyncedState()
     private(set) var lastSyncs = LastSyncs()
     /// The time of the next planned turn, if there is one.
-    var turnPlannedFor: Int?
-    /// Whether the process is paused, as by SIGSTOP. `missed` contains the events since then.
+    var nextTurnTime: Int?
+    /// Whether the process is paused, as by SIGSTOP. `bufferedEvents` contains the events since then.
     package internal(set) var isPaused = false
-    var missed: [Cluster.QueuedEvent] = []
+    var bufferedEvents: [Cluster.QueuedEvent] = []
     var pausedAt = 0
     /// The members that this one cannot reach, as last recorded in its trace.
     var unreachable: [MemberID] = []
@@ -124,9 +124,9 @@ package final class SimulatedMember {
     /// Why the last process has refused to start, or has stopped by itself.
     package internal(set) var failure: String?
     /// What the last start has reported about a torn write, as in the server's log.
-    package private(set) var repair: String?
+    package private(set) var repairMessage: String?
     /// The last entry after which the state was compared with that of other members (ClusterChecks.swift).
-    var checkedState = LogIndex.zero
+    var lastCheckedIndex = LogIndex.zero
 
     private var log: LogWriter<SimulatedDisk>?
     var writes = LogWrites()
@@ -185,8 +185,8 @@ package final class SimulatedMember {
     // MARK: Starting and stopping
 
     /// Opens the files on the disk, as the server does. Then the member can be started.
-    func startProcess(_ options: Member.Options, requestSeed: UInt64, trace: Tracer) throws(StorageStop) {
-        (failure, repair) = (nil, nil)
+    func startProcess(_ options: Member.Options, requestSeed: UInt64, trace: Tracer) throws(FatalStorageError) {
+        (failure, repairMessage) = (nil, nil)
         var options = options
         if flaws.contains(.worksWithoutPause) { (options.work.turn, options.work.slice) = (1 << 28, 1 << 28) }
         let own = bootstrap.membership
@@ -207,7 +207,7 @@ package final class SimulatedMember {
             // A member begins its trace when it is created, and a crash before that must not appear in it.
             log = try storage.beginWriting {
                 guard case .removedTornWrite(let offset, let reason, _) = $0 else { return }
-                repair = "repaired WAL, removed from byte \(offset). \(reason)"
+                repairMessage = "repaired WAL, removed from byte \(offset). \(reason)"
             }
             database = storage.database
             do throws(StopReason) {
@@ -244,7 +244,7 @@ package final class SimulatedMember {
     }
 
     /// Ends the process. Only the data on the disk are left.
-    func endProcess(_ survival: Survival, random: inout RandomGenerator) {
+    func endProcess(_ survival: CrashMode, random: inout RandomGenerator) {
         member = nil
         generation += 1
         log = nil
@@ -255,7 +255,7 @@ package final class SimulatedMember {
         pageWork = []
         steps = CommitStep.allCases[...]
         isWritingPages = false
-        turnPlannedFor = nil
+        nextTurnTime = nil
         wasKilled = survival == .killed
         disk = disk.afterCrash(survival, random: &random)
     }
@@ -279,17 +279,17 @@ package final class SimulatedMember {
     /// `suffixes` have no effect.
     private func storing<Result>(
         ignoringSyncsOf suffixes: [String] = [], _ body: () throws(StorageError) -> Result
-    ) throws(StorageStop) -> Result {
+    ) throws(FatalStorageError) -> Result {
         disk.settings.ignoresSyncsOf = suffixes
         defer { disk.settings.ignoresSyncsOf = [] }
         do { return try body() } catch {
-            throw StorageStop(reason: (error.fault == .databaseCorrupt ? "member/snap/db: " : "") + error.description)
+            throw FatalStorageError(reason: (error.fault == .databaseCorrupt ? "member/snap/db: " : "") + error.description)
         }
     }
 
     // MARK: The log
 
-    func collect(_ write: Raft.Write) {
+    func queueWrite(_ write: Raft.Write) {
         synced.add(write)
         var write = write
         if flaws.contains(.commitsSnapshotLast), let snapshot = write.snapshot.take() { writes.batch.add(snapshot) }
@@ -297,7 +297,7 @@ package final class SimulatedMember {
     }
 
     /// Writes what the turn has collected. A crash can still lose it.
-    func writeLog() throws(StorageStop) {
+    func writeLog() throws(FatalStorageError) {
         guard writes.isDue, !isLogStalled else { return }
         _ = try storing { () throws(StorageError) in try log?.write(&writes) }
     }
@@ -305,7 +305,7 @@ package final class SimulatedMember {
     var needsSync: Bool { log?.needsSync ?? false }
 
     /// Syncs the log, and informs the member.
-    func syncLog(of member: inout Member, into output: inout Member.Output) throws(StorageStop) {
+    func syncLog(of member: inout Member, into output: inout Member.Output) throws(FatalStorageError) {
         let skipsSync = flaws.contains(.acknowledgesEarly)
         let durable = try storing(ignoringSyncsOf: skipsSync ? [".wal"] : []) { () throws(StorageError) in
             try log?.sync()
@@ -321,11 +321,11 @@ package final class SimulatedMember {
 
     /// Records how far the database is durable. Call this after each turn, because the member learns of a durable batch
     /// only when its serving half is here.
-    func noteDurablePages() {
+    func recordDurablePages() {
         if let index = member?.summary.durableApplied { synced.databaseBecameDurable(index) }
     }
 
-    func purge() throws(StorageStop) {
+    func purge() throws(FatalStorageError) {
         let applied = member?.summary.durableApplied ?? .zero
         try storing { () throws(StorageError) in
             _ = try onDisk(log?.purge(keepingLogs: 2, snapshots: 2, applied: applied))
@@ -335,7 +335,7 @@ package final class SimulatedMember {
     // MARK: The database
 
     /// Stores the database that comes with a snapshot.
-    func receive(_ database: ByteSlice, of index: LogIndex) throws(StorageStop) {
+    func receive(_ database: ByteSlice, of index: LogIndex) throws(FatalStorageError) {
         try storing { () throws(StorageError) in
             let path = directory.incomingDatabase(0)
             try onDisk(disk.open(path, .replacing).write(database.view, at: 0))
@@ -344,7 +344,7 @@ package final class SimulatedMember {
     }
 
     /// Executes the next step of the work on the database, and informs the member after the last one.
-    func stepPages(of member: inout Member, into output: inout Member.Output) throws(StorageStop) {
+    func stepPages(of member: inout Member, into output: inout Member.Output) throws(FatalStorageError) {
         switch pageWork.first {
         case .commit(let batch):
             let step = steps.removeFirst()

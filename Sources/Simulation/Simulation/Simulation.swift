@@ -13,7 +13,7 @@
 //     queue <-- delayed messages, fsyncs, commit steps, another turn if there's work left <----------+
 //
 // We check invariants after every turn (ClusterChecks.swift) and compare every client response with what really
-// happened (Truth.swift). The first violation ends the run.
+// happened (ReferenceHistory.swift). The first violation ends the run.
 //
 //     the cluster    EventQueue, RandomGenerator, Network, SimulatedMember, Processes, Machines
 //     checks         SyncedState, ClusterChecks, DurabilityRules, RuleViolation
@@ -47,7 +47,7 @@ package final class Cluster {
         /// The number of members at the start. Their IDs are counted from 1.
         package var size = 3
         /// If not empty, the cluster begins with these members instead, on the machines n1, n2 and so on.
-        package var founders: [Bootstrap] = []
+        package var foundingMembers: [Bootstrap] = []
         /// The options of every member. The seed, the name, the addresses and the length of a tick are set for each
         /// one.
         package var member = Member.Options()
@@ -119,7 +119,7 @@ package final class Cluster {
     /// How often each kind of event happened.
     package internal(set) var counts = Counts<ClusterEvent>()
     /// The first rule that was violated. It ends the run.
-    package internal(set) var broken: RuleViolation?
+    package internal(set) var firstViolation: RuleViolation?
     /// Receives the events of all members.
     let traceSink: (any TraceSink)?
     /// Identifies the messages, if a trace is recorded.
@@ -129,9 +129,9 @@ package final class Cluster {
     /// Called just before a member's Raft receives a leader's snapshot.
     var onSnapshot: ((SimulatedMember) -> Void)?
     /// Decides whether to lose a message before it reaches the network. Used for a scenario's `lose`.
-    var loses: ((Message) -> Bool)?
+    var dropsOnSend: ((Message) -> Bool)?
     /// Decides whether to lose a message at the moment when it would arrive.
-    package var intercepts: ((Link) -> Bool)?
+    package var dropsOnDelivery: ((Link) -> Bool)?
     /// All members, including those that are down or were removed.
     package internal(set) var members: [MemberID: SimulatedMember] = [:]
     var eventQueue = EventQueue<QueuedEvent>()
@@ -145,13 +145,13 @@ package final class Cluster {
     var states: [LogIndex: ReplicatedState] = [:]
     /// The newest configuration that any member has applied, and the entry that it came from.
     package internal(set) var configuration = Raft.Configuration()
-    var configuredAt = LogIndex.zero
+    var configurationIndex = LogIndex.zero
     var versions = VersionHistory()
     /// The last leadership transfer that was requested: the new leader, and its term if the transfer succeeds.
     var transfer = (target: MemberID.none, term: Term.zero)
 
     // Clients (Clients.swift).
-    var truth = Truth()
+    var history = ReferenceHistory()
     /// The requests that wait for a response.
     var openRequests: [UInt64: ClientRequest] = [:]
     /// The responses to check at the end of the run.
@@ -167,13 +167,13 @@ package final class Cluster {
     var forwardedLeases: [UInt64: (Int, ByteSlice) -> Void] = [:]
     /// The clients that share a lock, one per lease (LockClients.swift).
     var lockClients: [LockClient] = []
-    /// The clients that watch keys. The first one is the observer (Truth.swift).
+    /// The clients that watch keys. The first one is the observer (ReferenceHistory.swift).
     var watchers: [WatchingClient] = []
-    /// The users that operators have created, and those whose requests each member has served (Guests.swift).
-    var guests: [Guest] = []
-    var trusted: [MemberID: Set<Int>] = [:]
-    /// Clients whose responses go straight to the caller, unchecked by the simulator (Visitors.swift).
-    var visitors = Visitors()
+    /// The users that operators have created, and those whose requests each member has served (TemporaryUsers.swift).
+    var temporaryUsers: [TemporaryUser] = []
+    var servedUsers: [MemberID: Set<Int>] = [:]
+    /// Clients whose responses go straight to the caller, unchecked by the simulator (ExternalClients.swift).
+    var externalClients = ExternalClients()
     private var nextRequest: UInt64 = 1
     private var nextStream: UInt64 = 1
 
@@ -187,11 +187,11 @@ package final class Cluster {
         self.traceSink = traceSink
         random = RandomGenerator(seed: seed)
         network = Network(conditions: settings.conditions, random: random.fork("network"))
-        for (number, founder) in zip(1..., settings.founders) {
+        for (number, founder) in zip(1..., settings.foundingMembers) {
             install(founder, on: "n\(number)", with: newDisk())
             start(founder.membership.ownID)
         }
-        guard settings.founders.isEmpty else { return }
+        guard settings.foundingMembers.isEmpty else { return }
         let initialMembers = (1...settings.size).map { peer(MemberID(rawValue: UInt64($0))) }
         for initialMember in initialMembers { add(initialMember.id, initialMembers: initialMembers) }
     }
@@ -214,34 +214,34 @@ package final class Cluster {
 
     /// Executes all events until `time`, or until a rule is violated.
     package func run(until time: Int) {
-        while broken == nil, let event = eventQueue.take(until: time) { perform(event) }
+        while firstViolation == nil, let event = eventQueue.popNext(until: time) { perform(event) }
     }
 
     /// Executes all events of the next `duration` milliseconds.
     package func run(for duration: Int) { run(until: now + duration) }
 
-    package func plan(after delay: Int, _ call: @escaping () -> Void) {
-        eventQueue.plan(QueuedEvent(handle: call), after: delay)
+    package func schedule(after delay: Int, _ call: @escaping () -> Void) {
+        eventQueue.schedule(QueuedEvent(handle: call), after: delay)
     }
 
     /// Schedules work for a member's process. The work is skipped if that process has stopped or restarted by then.
-    private func plan(after delay: Int, of member: SimulatedMember, _ work: @escaping (SimulatedMember) -> Void) {
+    private func schedule(after delay: Int, of member: SimulatedMember, _ work: @escaping (SimulatedMember) -> Void) {
         let generation = member.generation
         let event = QueuedEvent(member: member.id) { [unowned member] in
             if member.generation == generation, member.isUp { work(member) }
         }
-        eventQueue.plan(event, after: delay)
+        eventQueue.schedule(event, after: delay)
     }
 
-    private func plan(after delay: Int, _ delivery: Delivery) {
+    private func schedule(after delay: Int, _ delivery: Delivery) {
         let event = QueuedEvent(member: delivery.message.to, isMessage: true) { [unowned self] in deliver(delivery) }
-        eventQueue.plan(event, after: delay)
+        eventQueue.schedule(event, after: delay)
     }
 
     /// Plans the next tick of a member's clock, and all later ones.
-    func planTick(of member: SimulatedMember, after delay: Int) {
-        plan(after: delay, of: member) { [unowned self] member in
-            planTick(of: member, after: settings.tickTime * 1000 / member.ticksPerMille)
+    func scheduleTick(of member: SimulatedMember, after delay: Int) {
+        schedule(after: delay, of: member) { [unowned self] member in
+            scheduleTick(of: member, after: settings.tickTime * 1000 / member.ticksPerMille)
             turn(member) {
                 $0.tick(into: &$1)
                 member.writes.tick()
@@ -252,8 +252,8 @@ package final class Cluster {
     func perform(_ event: QueuedEvent) {
         if let id = event.member, let member = members[id], member.isPaused {
             // The kernel buffers what arrives for a paused process, up to a limit.
-            if event.isMessage, member.missed.count >= 100 { return }
-            member.missed.append(event)
+            if event.isMessage, member.bufferedEvents.count >= 100 { return }
+            member.bufferedEvents.append(event)
         } else {
             event.handle()
         }
@@ -263,7 +263,7 @@ package final class Cluster {
 
     /// Runs one turn of a member with one input, checks the member, and executes the effects.
     func turn(_ member: SimulatedMember, _ input: (inout Member, inout Member.Output) -> Void) {
-        guard broken == nil, member.isRunning else { return }
+        guard firstViolation == nil, member.isRunning else { return }
         counts[.turns] += 1
         var output = Member.Output()
         swap(&output, &spare)
@@ -271,16 +271,16 @@ package final class Cluster {
         member.member!.advance(toMilliseconds: Int64(now), into: &output)
         input(&member.member!, &output)
         member.member!.finishTurn(into: &output)
-        member.noteDurablePages()
+        member.recordDurablePages()
         if settings.checksRules { check(member, since: before) }
         checkWork(of: member)
-        do throws(StorageStop) {
+        do throws(FatalStorageError) {
             for effect in output.effects { try execute(effect, of: member, output) }
             try member.writeLog()
-            if member.wasRemoved { retire(member) } else { planNext(member) }
+            if member.wasRemoved { stopRemovedMember(member) } else { planNext(member) }
         } catch {
             member.failure = error.reason
-            crash(member, anySurvival(), torn: member.disk.isCrashed || settings.checksRules)
+            crash(member, randomCrashMode(), torn: member.disk.isCrashed || settings.checksRules)
         }
         output.removeAll()
         swap(&output, &spare)
@@ -295,9 +295,9 @@ package final class Cluster {
 
     private func execute(
         _ effect: Member.Output.Effect, of member: SimulatedMember, _ output: borrowing Member.Output
-    ) throws(StorageStop) {
+    ) throws(FatalStorageError) {
         switch effect {
-        case .persist(let write): member.collect(write)
+        case .persist(let write): member.queueWrite(write)
         case .send(let message, _): post(message, by: member)
         case .pages(let batch):
             counts[.batches] += 1
@@ -318,12 +318,12 @@ package final class Cluster {
             counts[.snapshots] += 1
             member.writes.saveSnapshot(snapshot)
         case .stop(let reason):
-            guard settings.checksRules else { throw StorageStop(reason: reason) }
+            guard settings.checksRules else { throw FatalStorageError(reason: reason) }
             fail(.correctMembersKeepRunning, "member \(member.id) stopped: \(reason)")
         case .removed: member.wasRemoved = true
         case .requestVersions:
             let id = member.id
-            plan(after: 1) { [unowned self] in
+            schedule(after: 1) { [unowned self] in
                 let replies = versionReplies(for: id)
                 turn(self.member(id)) { $0.versionsReported(replies, into: &$1) }
             }
@@ -336,18 +336,18 @@ package final class Cluster {
         case .forwardPromotion(let id, _):
             // The member lost leadership while this request waited for a background job. Treat the forwarded request as
             // lost.
-            plan(after: 1, of: member) { [unowned self] member in
+            schedule(after: 1, of: member) { [unowned self] member in
                 turn(member) { $0.promotionForwarded(id, status: 0, body: ByteView(), into: &$1) }
             }
         case .releaseLog: try member.purge()
         case .defragmented: counts[.defragmentations] += 1
         case .job(let job):
             counts[.jobs] += 1
-            plan(job, of: member)
+            schedule(job, of: member)
         case .pinned(let id, let version):
             let copy = Self.copy(of: version)
             withExtendedLifetime(copy) { receive(copy.view, for: id.number) }
-            plan(after: 0, of: member) { [unowned self] in turn($0) { member, _ in member.unpin(version) } }
+            schedule(after: 0, of: member) { [unowned self] in turn($0) { member, _ in member.unpin(version) } }
         case .malformedWatch, .rejectWatch, .streamMessage, .password, .signToken:
             fail(.correctMembersKeepRunning, "member \(member.id) produced an unexpected effect: \(effect)")
         case .leadership, .membership, .ready, .compacted, .warn: break
@@ -357,24 +357,24 @@ package final class Cluster {
     /// Keeps a piece of a long response, and soon asks for the next one.
     private func continueResponse(_ id: RequestID, with piece: ByteView, at member: SimulatedMember) {
         pieces[id] = piece.isEmpty ? [] : pieces[id, default: []] + piece.array
-        plan(after: 1, of: member) { [unowned self] in turn($0) { member, _ in member.continueStream(id) } }
+        schedule(after: 1, of: member) { [unowned self] in turn($0) { member, _ in member.continueStream(id) } }
     }
 
     /// Runs a job (an expensive background write) after a random delay. Most delays are short, but some are long enough
     /// for an election to finish or a snapshot to arrive in the meantime.
-    private func plan(_ job: Job, of member: SimulatedMember) {
+    private func schedule(_ job: Job, of member: SimulatedMember) {
         let duration = random.roll(40) == 0 ? random.roll(20 * settings.tickTime) : random.roll(3)
-        plan(after: duration, of: member) { [unowned self] member in
+        schedule(after: duration, of: member) { [unowned self] member in
             job.run()
             turn(member) { $0.takeBack(job, into: &$1) }
         }
     }
 
     private func planNext(_ member: SimulatedMember) {
-        let diskHangs = member.syncTime == SimulatedMember.hangs
+        let diskHangs = member.syncTime == SimulatedMember.infiniteSyncTime
         if member.needsSync, !member.isSyncing, !diskHangs, !member.isLogStalled {
             member.isSyncing = true
-            plan(after: random.roll(member.syncTime), of: member) { [unowned self] member in
+            schedule(after: random.roll(member.syncTime), of: member) { [unowned self] member in
                 member.isSyncing = false
                 useDisk(of: member, member.syncLog)
             }
@@ -385,46 +385,46 @@ package final class Cluster {
         if !member.pageWork.isEmpty, !member.isWritingPages, !databaseHangs, !member.isDatabaseStalled {
             member.isWritingPages = true
             let delay = random.roll(diskHangs ? settings.syncTime : member.syncTime)
-            plan(after: delay, of: member) { [unowned self] member in
+            schedule(after: delay, of: member) { [unowned self] member in
                 member.isWritingPages = false
                 useDisk(of: member, member.stepPages)
             }
         }
         guard let wake = member.member?.nextWakeMilliseconds else { return }
         let time = max(now, Int(clamping: wake))
-        if let planned = member.turnPlannedFor, planned <= time { return }
-        member.turnPlannedFor = time
-        plan(after: time - now, of: member) { [unowned self] member in
-            member.turnPlannedFor = nil
+        if let planned = member.nextTurnTime, planned <= time { return }
+        member.nextTurnTime = time
+        schedule(after: time - now, of: member) { [unowned self] member in
+            member.nextTurnTime = nil
             turn(member) { _, _ in }
         }
     }
 
     /// Runs a turn in which the member's disk does some work. If the disk crashes during the work, the process ends.
     private func useDisk(
-        of member: SimulatedMember, _ body: (inout Member, inout Member.Output) throws(StorageStop) -> Void
+        of member: SimulatedMember, _ body: (inout Member, inout Member.Output) throws(FatalStorageError) -> Void
     ) {
         var failed = false
         turn(member) { (it, output) in
-            do throws(StorageStop) { try body(&it, &output) } catch { failed = true }
+            do throws(FatalStorageError) { try body(&it, &output) } catch { failed = true }
         }
-        if failed, member.isUp { crash(member, anySurvival(), torn: true) }
+        if failed, member.isUp { crash(member, randomCrashMode(), torn: true) }
     }
 
     // MARK: Messages
 
     private func post(_ message: Message, by member: SimulatedMember) {
         checkDurability(of: message, by: member)
-        let delivery = Delivery(message: message, name: clusterTrace?.name(message))
+        let delivery = Delivery(message: message, name: clusterTrace?.assignName(message))
         // Raft tolerates messages that arrive twice, except for forwarded proposals, which would be written twice.
         // Between real members this cannot happen, because TCP delivers nothing twice.
         let copies = message.type == .prop ? 1 : 2
-        for delay in delays(of: message, by: member).prefix(copies) { plan(after: delay, delivery) }
+        for delay in delays(of: message, by: member).prefix(copies) { schedule(after: delay, delivery) }
     }
 
     /// The delay of each copy of a message that arrives.
     private func delays(of message: Message, by member: SimulatedMember) -> [Int] {
-        let isLost = loses?(message) == true
+        let isLost = dropsOnSend?(message) == true
         let delays = isLost ? [] : network.send(over: Link(from: member.id, to: message.to))
         if delays.isEmpty {
             counts[.lost] += 1
@@ -437,12 +437,12 @@ package final class Cluster {
     private func send(_ offer: Member.Output.Offer, by member: SimulatedMember) {
         let message = offer.message
         let database = Self.copy(of: offer.version)
-        let delivery = Delivery(message: message, name: clusterTrace?.name(message), database: database)
+        let delivery = Delivery(message: message, name: clusterTrace?.assignName(message), database: database)
         let delay = delays(of: message, by: member).first
-        if let delay { plan(after: delay, delivery) }
+        if let delay { schedule(after: delay, delivery) }
         let isDelivered = delay != nil && members[message.to]?.isRunning == true
         let end = delay ?? network.conditions.lateDelay.upperBound
-        plan(after: end + 1, of: member) { [unowned self] member in
+        schedule(after: end + 1, of: member) { [unowned self] member in
             turn(member) {
                 $0.unpin(offer.version)
                 $0.snapshotReported(to: message.to, delivered: isDelivered, into: &$1)
@@ -460,7 +460,7 @@ package final class Cluster {
     /// Requests the other members' hashes, as the server does over HTTP. A member that's busy with a background job
     /// doesn't reply.
     private func compare(_ own: KeyspaceHash, by member: SimulatedMember) {
-        plan(after: random.roll(1...50), of: member) { [unowned self] member in
+        schedule(after: random.roll(1...50), of: member) { [unowned self] member in
             var hashes: [MemberID: HashReport] = [:]
             for id in member.member?.summary.membership.peers.map(\.id) ?? [] where id != member.id {
                 guard !network.cutLinks.contains(Link(from: member.id, to: id)) else { continue }
@@ -474,27 +474,27 @@ package final class Cluster {
     }
 
     private func deliver(_ delivery: Delivery) {
-        if intercepts?(Link(from: delivery.message.from, to: delivery.message.to)) == true { return }
+        if dropsOnDelivery?(Link(from: delivery.message.from, to: delivery.message.to)) == true { return }
         guard let member = members[delivery.message.to], member.isUp else { return }
         // As in etcd, a member rejects the messages of a removed member, which then stops.
         if member.member?.summary.membership.wasRemoved(delivery.message.from) == true {
-            if let sender = members[delivery.message.from], sender.isUp { retire(sender) }
+            if let sender = members[delivery.message.from], sender.isUp { stopRemovedMember(sender) }
             return
         }
         counts[.messages] += 1
         if let database = delivery.database, let index = delivery.message.snapshot?.metadata.index {
-            do throws(StorageStop) { try member.receive(database, of: index) } catch {
-                return crash(member, anySurvival(), torn: true)
+            do throws(FatalStorageError) { try member.receive(database, of: index) } catch {
+                return crash(member, randomCrashMode(), torn: true)
             }
             onSnapshot?(member)
         }
-        clusterTrace?.arriving = delivery.name
+        clusterTrace?.incomingMessage = delivery.name
         turn(member) { $0.received(delivery.message, into: &$1) }
-        clusterTrace?.arriving = nil
+        clusterTrace?.incomingMessage = nil
     }
 
     /// Reports a violated rule. Only the first one is stored.
-    func fail(_ violation: RuleViolation) { if broken == nil, settings.checksRules { broken = violation } }
+    func fail(_ violation: RuleViolation) { if firstViolation == nil, settings.checksRules { firstViolation = violation } }
 
     func fail(_ rule: RuleViolation.Rule, _ what: String) { fail(RuleViolation(rule, what)) }
 
@@ -518,12 +518,12 @@ package final class Cluster {
         sendRequest(.read(from: key, to: "", serializable: false), of: id)
     }
 
-    func takeRequestNumber() -> UInt64 {
+    func allocateRequestNumber() -> UInt64 {
         defer { nextRequest += 1 }
         return nextRequest
     }
 
-    func takeStream() -> WatchStreamID {
+    func allocateStreamID() -> WatchStreamID {
         defer { nextStream += 1 }
         return WatchStreamID(rawValue: nextStream)
     }
@@ -531,10 +531,10 @@ package final class Cluster {
     /// Sends a client's request to a member.
     func sendRequest(_ kind: ClientRequest.Kind, of id: MemberID, by guest: Int? = nil) {
         let member = self.member(id)
-        let number = takeRequestNumber()
+        let number = allocateRequestNumber()
         var request = ClientRequest(
-            kind: kind, member: id, sentAt: now, minimumRevision: highestRevision, guest: guest)
-        if let guest, case .gone = guests[guest] { request.isForbidden = request.isLinearizable }
+            kind: kind, member: id, sentAt: now, minimumRevision: highestRevision, user: guest)
+        if let guest, case .deleted = temporaryUsers[guest] { request.isForbidden = request.isLinearizable }
         openRequests[number] = request
         guard member.isRunning else { return reject(number, "the member is not running") }
         var sent = kind
@@ -555,7 +555,7 @@ package final class Cluster {
         let running = configuration.voters.all.filter { members[$0]?.isRunning == true }
         guard !running.isEmpty else { return }
         let chosen = self.member(random.pick(running))
-        let stream = takeStream()
+        let stream = allocateStreamID()
         watcher.stream = stream
         watcher.member = chosen.id
         counts[.resumed] += 1

@@ -19,7 +19,7 @@
 // acknowledged. Say A and B commit an entry that C hasn't received, and then B comes back with an empty log. B could
 // now elect C, which would overwrite the committed entry. Instead, B has to be removed and added again under a new ID.
 // A member publishes its client URLs after it starts (Announcements.swift), so they prove that it has run before. The
-// others may all be down when it asks, so FirstContact.swift repeats this check when they come back.
+// others may all be down when it asks, so WipedMemberCheck.swift repeats this check when they come back.
 //
 // READ NEXT  Saving.swift.
 // SHOWN BY  JoiningTests

@@ -68,11 +68,11 @@ package final class EventLoop {
     private var participants: [any TurnParticipant] = []
     private var dirtySockets: [Socket] = []
     var budgets = TurnBudgets()
-    var leftOut = LeftOut()
+    var deferredWork = DeferredWork()
     var stopwatch = TurnStopwatch()
     /// Offloaded work that's restricted to part of the thread pool (Offload.swift).
-    var conversions = LimitedWork(threads: 1)
-    var lookups = Lookups()
+    var conversions = OffloadQueue(threads: 1)
+    var lookups = DNSLookups()
     /// Whether the idle handle is active, so that the loop does not wait.
     private var skipsWait = false
     private var isStopping = false
@@ -84,7 +84,7 @@ package final class EventLoop {
     /// All sockets collect their output in this buffer, one socket at a time. Nil while it is in use.
     var scratch: ByteBuffer? = ByteBuffer(capacity: 64 * 1024)
     /// Timeouts for requests and connections; cheaper than a `Timer` for each.
-    package private(set) var deadlines: Deadlines!
+    package private(set) var deadlines: TimingWheel!
 
     package init() {
         Signal.ignoreBrokenPipes()
@@ -110,7 +110,7 @@ package final class EventLoop {
         unsafe uv_check_start(check) { handle in
             unsafe Unmanaged<EventLoop>.fromOpaque(handle!.pointee.data).takeUnretainedValue().finishReading()
         }
-        deadlines = Deadlines(on: self)
+        deadlines = TimingWheel(on: self)
     }
 
     deinit {
@@ -165,8 +165,8 @@ package final class EventLoop {
         while unsafe uv_run(uv, UV_RUN_DEFAULT) != 0 {}
         participants.removeAll()
         dirtySockets.removeAll()
-        lookups = Lookups()
-        leftOut = LeftOut()
+        lookups = DNSLookups()
+        deferredWork = DeferredWork()
         stopwatch = TurnStopwatch()
         deadlines = nil
         let status = unsafe uv_loop_close(uv)
@@ -236,7 +236,7 @@ package final class EventLoop {
 
     /// Runs after the timers. Also picks up whatever the previous turn postponed when its budget ran out.
     private func finishTimers() {
-        if !leftOut.isEmpty { serveLeftOut() }
+        if !deferredWork.isEmpty { runDeferredWork() }
         finishTurn()
         measureTurn(hasWaited: false)
         stopIfRequested()
@@ -259,7 +259,7 @@ package final class EventLoop {
             var sockets = dirtySockets
             dirtySockets.removeAll()
             for socket in sockets where socket.isDirty {
-                let mayWrite = socket.isBetweenMembers || !budgets.output.isSpent
+                let mayWrite = socket.isPeerConnection || !budgets.output.isSpent
                 if !mayWrite || socket.flush() { later.append(socket) }
             }
             sockets.removeAll(keepingCapacity: true)
@@ -268,7 +268,7 @@ package final class EventLoop {
         }
         for socket in later { if socket.isDirty { markDirty(socket) } else { socket.wantsFlush() } }
         budgets = TurnBudgets()
-        skipWait(!later.isEmpty || !participants.isEmpty || !leftOut.isEmpty)
+        skipWait(!later.isEmpty || !participants.isEmpty || !deferredWork.isEmpty)
     }
 
     /// Step 1 of the end of a turn.

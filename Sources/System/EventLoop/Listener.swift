@@ -35,7 +35,7 @@ package final class Listener: HandleOwner {
     /// Whether a connection has arrived that is not accepted yet.
     private var hasWaiting = false
     /// While true, new connections wait in the kernel.
-    package var isHolding = false {
+    package var isAcceptPaused = false {
         didSet { resume() }
     }
     /// The local address. If port 0 was requested, it has the port that the kernel has chosen.
@@ -76,7 +76,7 @@ package final class Listener: HandleOwner {
                 guard status == 0 else { return }
                 listener.hasWaiting = true
                 let loop = listener.loop
-                if loop.admitsInput { listener.resume() } else { loop.leftOut.listeners.append(listener) }
+                if loop.admitsInput { listener.resume() } else { loop.deferredWork.listeners.append(listener) }
             }
         }
         guard status == 0 else {
@@ -123,7 +123,7 @@ package final class Listener: HandleOwner {
     /// Accepts the waiting connection, unless this listener is holding. libuv waits for that before it reports the next
     /// one.
     func resume() {
-        guard !isHolding, hasWaiting, !isClosed else { return }
+        guard !isAcceptPaused, hasWaiting, !isClosed else { return }
         hasWaiting = false
         loop.count(input: Cost.newConnection)
         acceptOne()

@@ -29,13 +29,13 @@ struct TurnBudgets {
 
     var input = limits.budget(limits.turn)
     /// It has no time limit, because clients are served between two of its reads.
-    var inputOfMembers = Budget(2 * limits.turn)
+    var peerInput = Budget(2 * limits.turn)
     var work = limits.budget(limits.turn)
     var output = limits.budget(limits.turn)
 }
 
 /// What has to wait for a later turn.
-struct LeftOut {
+struct DeferredWork {
     var sockets = Queue<Socket>()
     var listeners: [Listener] = []
     var work = FairQueue<ObjectIdentifier, () -> Void>()
@@ -75,11 +75,11 @@ extension EventLoop {
     package var admitsInput: Bool { !budgets.input.isSpent }
 
     /// Whether `admit` would begin work at once.
-    package var admitsWork: Bool { !budgets.work.isSpent && leftOut.work.isEmpty }
+    package var admitsWork: Bool { !budgets.work.isSpent && deferredWork.work.isEmpty }
 
     /// Calls `begin` now or in a later turn, and counts it as a request. The calls of one owner keep their order.
     package func admit(for owner: AnyObject, _ begin: @escaping () -> Void) {
-        guard admitsWork else { return leftOut.work.append(begin, of: ObjectIdentifier(owner)) }
+        guard admitsWork else { return deferredWork.work.append(begin, of: ObjectIdentifier(owner)) }
         count(work: Cost.request)
         begin()
     }
@@ -90,11 +90,11 @@ extension EventLoop {
     package func count(output units: Int) { budgets.output.spend(units) }
 
     /// Serves what the last turn has left out.
-    func serveLeftOut() {
-        let listeners = exchange(&leftOut.listeners, with: [])
-        while admitsInput, let socket = leftOut.sockets.popFirst() { socket.catchUp() }
+    func runDeferredWork() {
+        let listeners = exchange(&deferredWork.listeners, with: [])
+        while admitsInput, let socket = deferredWork.sockets.popFirst() { socket.catchUp() }
         for listener in listeners { listener.resume() }
-        while !budgets.work.isSpent, let (_, begin) = leftOut.work.popFirst() {
+        while !budgets.work.isSpent, let (_, begin) = deferredWork.work.popFirst() {
             count(work: Cost.request)
             begin()
         }

@@ -8,7 +8,7 @@
 // handshakes, logins and snapshots would wait, so only one runs at a time. DNS lookups can block for far longer, and
 // don't use this pool at all.
 //
-// READ NEXT  Lookups.swift
+// READ NEXT  DNSLookups.swift
 
 internal import Bytes
 internal import CUV
@@ -61,7 +61,7 @@ extension EventLoop {
 }
 
 /// Work of one kind, which uses only some threads of the pool.
-struct LimitedWork {
+struct OffloadQueue {
     let threads: Int
     var waiting = FairQueue<ObjectIdentifier, () -> Void>()
     var inProgress = 0

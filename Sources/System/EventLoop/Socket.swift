@@ -84,7 +84,7 @@ package final class Socket: HandleOwner {
     /// Whether the handler has output for the end of this turn.
     private(set) var isDirty = false
     /// Whether it carries Raft's messages, which must not queue after the requests of clients (LongTurns.swift).
-    package var isBetweenMembers = false {
+    package var isPeerConnection = false {
         didSet { limitUnsentBytes() }
     }
     /// Whether the socket is in the list of those that the next turn reads first (LongTurns.swift).
@@ -249,19 +249,19 @@ package final class Socket: HandleOwner {
     /// Whether to read this socket in the next turn, because this one has read enough.
     private func mustWait() -> Bool {
         if loop.stopwatch.firstRead == nil { loop.stopwatch.firstRead = loop.now }
-        return isBetweenMembers ? loop.budgets.inputOfMembers.isSpent : loop.budgets.input.isSpent
+        return isPeerConnection ? loop.budgets.peerInput.isSpent : loop.budgets.input.isSpent
     }
 
     private func spend(_ units: Int) {
-        if isBetweenMembers { loop.budgets.inputOfMembers.spend(units) } else { loop.budgets.input.spend(units) }
+        if isPeerConnection { loop.budgets.peerInput.spend(units) } else { loop.budgets.input.spend(units) }
     }
 
     /// libuv stops watching the socket meanwhile. With more than a thousand readable sockets, it would ask the kernel
     /// for all of them dozens of times in each turn.
     private func leaveOut() {
         // A heartbeat must not queue behind clients. libuv reports the socket again in the next turn.
-        if isBetweenMembers, postponed == nil { return }
-        if !exchange(&isLeftOut, with: true) { loop.leftOut.sockets.append(self) }
+        if isPeerConnection, postponed == nil { return }
+        if !exchange(&isLeftOut, with: true) { loop.deferredWork.sockets.append(self) }
         // SAFETY: libuv calls this, or `postpone` for a socket that is not closing, so the handle exists.
         unsafe uv_read_stop(stream)
     }

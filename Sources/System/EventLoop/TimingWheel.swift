@@ -52,7 +52,7 @@ package final class Deadline {
 
 /// The timing wheel of an event loop. With a libuv timer for each deadline, the allocation, the insertion into a heap
 /// and the closing of the handle would cost half as much as the request itself.
-package final class Deadlines {
+package final class TimingWheel {
     /// The duration of a slot in nanoseconds.
     static let tick: UInt64 = 8_000_000
     private static let mostPerTurn = WorkLimits().turn / Cost.request

@@ -162,7 +162,7 @@ extension HTTP2Session {
     }
 
     private func finishTrailers(_ stream: HTTP2Stream, _ list: HeaderList, isEnd: Bool) {
-        if !isClient, !isEnd || !HeadRules.areProperTrailers(list) || !stream.bodyIsComplete {
+        if !isClient, !isEnd || !HeadRules.areValidTrailers(list) || !stream.bodyIsComplete {
             return reset(stream, .protocolError)
         }
         if isEnd { stream.handler?.stream(stream, receivedEnd: list) }

@@ -265,7 +265,7 @@ struct HeadReceiver {
     ///
     /// Heads that change, for example with `grpc-timeout: 4999874u`, are copied and validated each time. They are
     /// cached too, because the session cannot know that they will not return. Each replaces the oldest cached head.
-    mutating func remember(_ list: HeaderList, _ verdict: HeadVerdict) {
+    mutating func remember(_ list: HeaderList, _ verdict: HeadValidity) {
         guard list.verdict == nil, own.list === list, own.isWhole else { return }
         list.verdict = verdict
         // SAFETY: the next lines add `own` to `known`.

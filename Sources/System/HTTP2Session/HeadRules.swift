@@ -27,14 +27,14 @@
 
 import Bytes
 
-enum HeadVerdict: Equatable {
+enum HeadValidity: Equatable {
     case malformed
     /// `contentLength` is nil if the request does not announce the size of its body.
     case proper(contentLength: Int?)
 }
 
 enum HeadRules {
-    static func validate(_ list: HeaderList) -> HeadVerdict {
+    static func validate(_ list: HeaderList) -> HeadValidity {
         var seen: UInt8 = 0
         var length: Int?
         var isPastPseudo = false
@@ -56,7 +56,7 @@ enum HeadRules {
         return seen & 0b111 == 0b111 ? .proper(contentLength: length) : .malformed
     }
 
-    static func areProperTrailers(_ list: HeaderList) -> Bool {
+    static func areValidTrailers(_ list: HeaderList) -> Bool {
         var fields = list.makeIterator()
         while let field = fields.next() {
             guard isName(field.name), isPrintable(field.value), !isForbidden(field) else { return false }

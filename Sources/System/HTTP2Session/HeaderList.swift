@@ -34,7 +34,7 @@ package final class HeaderList {
 
     /// The result of `HeadRules.validate`. A list with a verdict may be shared by requests and must not change
     /// (HTTP2Session-L1).
-    var verdict: HeadVerdict?
+    var verdict: HeadValidity?
     /// Whether several requests had this same head, so that it is worth caching what was parsed from it.
     package internal(set) var isRepeated = false
     /// What a caller has parsed from these fields. Cached for later requests with the same head, so it must depend on

@@ -50,7 +50,7 @@ package struct TLSFiles: Hashable, Sendable {
 }
 
 /// Which versions and cipher suites are allowed, and which peers are accepted.
-package struct TLSRules: Hashable, Sendable {
+package struct TLSPolicy: Hashable, Sendable {
     /// Whether a server requests certificates from its clients.
     package enum ClientCertificate: Hashable, Sendable {
         /// Clients need no certificate.
@@ -109,11 +109,11 @@ package final class TLSContext: @unchecked Sendable {
 
     package let side: Side
     package let files: TLSFiles
-    package let rules: TLSRules
+    package let rules: TLSPolicy
     private let current: Mutex<Current>
 
     /// Loads the files. Throws if one of them cannot be used or if the key does not match the certificate.
-    package init(_ side: Side, files: TLSFiles, rules: TLSRules = TLSRules()) throws(TLSError) {
+    package init(_ side: Side, files: TLSFiles, rules: TLSPolicy = TLSPolicy()) throws(TLSError) {
         self.side = side
         self.files = files
         self.rules = rules
@@ -184,7 +184,7 @@ final class Loaded: @unchecked Sendable {
     /// The protocols for ALPN in the format of the TLS message: each name follows its length in one byte.
     let protocolList: ByteSlice
 
-    init(_ side: TLSContext.Side, files: TLSFiles, rules: TLSRules) throws(TLSError) {
+    init(_ side: TLSContext.Side, files: TLSFiles, rules: TLSPolicy) throws(TLSError) {
         let chain = files.certificate.isEmpty ? [] : try Certificate.load(files.certificate)
         let revoked = try RevokedSerials(files.revocationList)
         // SAFETY: both methods are constants of the library.
@@ -212,7 +212,7 @@ final class Loaded: @unchecked Sendable {
     // SAFETY: this releases our reference. Sessions have their own.
     deinit { unsafe SSL_CTX_free(context) }
 
-    private func setVersions(_ rules: TLSRules) throws(TLSError) {
+    private func setVersions(_ rules: TLSPolicy) throws(TLSError) {
         if let maximum = rules.maximumVersion, maximum < rules.minimumVersion {
             throw TLSError(
                 .badSetting,
@@ -265,7 +265,7 @@ final class Loaded: @unchecked Sendable {
         }
     }
 
-    private func setTrust(_ side: TLSContext.Side, _ files: TLSFiles, _ rules: TLSRules) throws(TLSError) {
+    private func setTrust(_ side: TLSContext.Side, _ files: TLSFiles, _ rules: TLSPolicy) throws(TLSError) {
         if !files.trustedCA.isEmpty {
             // Read the certificates ourselves, because our error is more helpful than OpenSSL's.
             let authorities = try Certificate.load(files.trustedCA)

@@ -43,7 +43,7 @@ package final class TLSSession: @unchecked Sendable {
     package private(set) var state = State.handshaking
     private let ssl: OpaquePointer
     private let loaded: Loaded
-    private let rules: TLSRules
+    private let rules: TLSPolicy
     private let side: TLSContext.Side
     private let host: String
     /// Returns why the certificate of the peer is rejected, or nil.
@@ -56,7 +56,7 @@ package final class TLSSession: @unchecked Sendable {
     private let busy = Atomic(false)
 
     init(
-        _ loaded: Loaded, side: TLSContext.Side, rules: TLSRules, host: String,
+        _ loaded: Loaded, side: TLSContext.Side, rules: TLSPolicy, host: String,
         problem: @escaping @Sendable (Certificate) -> String?
     ) throws(TLSError) {
         // SAFETY: SSL_new retains the context. The BIO refers to `pipe`, which this session retains until after the SSL

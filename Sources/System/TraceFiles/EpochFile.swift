@@ -19,7 +19,7 @@ package import Identifiers
 package import Trace
 
 /// The names of a member's files in its trace directory.
-package struct TraceNames: Sendable {
+package struct TraceFileNames: Sendable {
     package let member: MemberID
     package let directory: String
 
@@ -57,7 +57,7 @@ package struct TraceNames: Sendable {
     }
 
     /// Starts a new epoch, creating the directory if necessary. The epoch is durable when this returns.
-    package func countStart(on disk: some Disk) throws(DiskError) -> BootEpoch {
+    package func startEpoch(on disk: some Disk) throws(DiskError) -> BootEpoch {
         try disk.createDirectories(directory)
         var last = BootEpoch(rawValue: 0)
         for name in try disk.list(directory) {

@@ -18,7 +18,7 @@ package import Trace
 
 package struct TraceFileWriter<D: Disk> {
     private let disk: D
-    private let names: TraceNames
+    private let names: TraceFileNames
     private let epoch: BootEpoch
     let settings: TraceSettings
     private var number = 1
@@ -30,7 +30,7 @@ package struct TraceFileWriter<D: Disk> {
     private var idleSince: EventSequence?
 
     /// Creates the first file of an epoch.
-    package init(_ disk: D, _ names: TraceNames, _ epoch: BootEpoch, _ settings: TraceSettings) throws(DiskError) {
+    package init(_ disk: D, _ names: TraceFileNames, _ epoch: BootEpoch, _ settings: TraceSettings) throws(DiskError) {
         self.disk = disk
         self.names = names
         self.epoch = epoch

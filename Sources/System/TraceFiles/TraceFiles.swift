@@ -71,8 +71,8 @@ package final class TraceFiles: TraceSink {
     /// Increments and fsyncs the member's boot epoch (a count of its starts), opens the first file and starts the
     /// thread.
     package init(_ settings: TraceSettings, member: MemberID) throws(DiskError) {
-        let names = TraceNames(member: member, directory: settings.directory)
-        let origin = TraceOrigin(member: member, epoch: try names.countStart(on: FileSystem()))
+        let names = TraceFileNames(member: member, directory: settings.directory)
+        let origin = TraceOrigin(member: member, epoch: try names.startEpoch(on: FileSystem()))
         let writer = try TraceFileWriter(FileSystem(), names, origin.epoch, settings)
         let shared = Shared(ring: TraceRing(capacity: settings.ringBytes))
         self.origin = origin

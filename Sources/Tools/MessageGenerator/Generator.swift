@@ -28,28 +28,28 @@ func generate(module: String, from descriptors: ByteSlice) throws -> [GeneratedF
         guard !messages.isEmpty || !enums.isEmpty else { continue }
         generated.append(write(file, messages, enums))
     }
-    var text = SwiftText(
+    var text = SourceWriter(
         "\(module)Schema", "the messages of \(module) as tables.",
         change: " from the files in Protos; change those instead.")
     text.line("package import Protobuf")
     text.line()
-    let tables = SchemaText(
+    let tables = SchemaGenerator(
         module: module, messages: schema.messages, enums: schema.enums,
         services: files.flatMap { file in file.services.map { (file.package, $0) } })
     tables.write(to: &text)
     generated.append(GeneratedFile(name: "\(module)Schema.swift", text: text.text))
     guard !tables.services.isEmpty else { return generated }
-    text = SwiftText(
+    text = SourceWriter(
         "\(module)Calls", "the path and the response type of each unary call.",
         change: " from the files in Protos; change those instead.")
     text.line("internal import Protobuf")
     tables.writeUnaryRequests(to: &text)
-    generated.append(GeneratedFile(name: "\(module)Calls.swift", text: text.text))
+    generated.append(GeneratedFile(name: "\(module)PendingCalls.swift", text: text.text))
     return generated
 }
 
 private func write(_ file: FileDescriptor, _ messages: [Message], _ enums: [Enumeration]) -> GeneratedFile {
-    var text = SwiftText(
+    var text = SourceWriter(
         file.swiftName + "Proto", "the messages of \(file.name) as Swift.",
         change: "; change Protos/\(file.name) instead, which also explains the messages.")
     if !messages.isEmpty { text.line("package import Bytes") }

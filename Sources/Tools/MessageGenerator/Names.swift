@@ -13,7 +13,7 @@
 //
 // A word ends at an underscore, and where a lowercase letter or a digit is followed by a capital letter.
 //
-// READ NEXT  SwiftText.swift
+// READ NEXT  SourceWriter.swift
 
 /// Abbreviations that are written in capitals, unless they begin the name of a property or case.
 private let capitals = ["id": "ID", "ids": "IDs", "url": "URL", "urls": "URLs", "ttl": "TTL", "kv": "KV", "kvs": "KVs"]

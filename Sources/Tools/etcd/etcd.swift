@@ -34,7 +34,7 @@ struct Etcd {
         if arguments.first == "gateway" { return runGateway(arguments.dropFirst()) }
         if arguments.first == "grpc-proxy" { ThisProcess.exit(ProxyCommand.run(arguments)) }
         var warnings: [String] = []
-        let verdict = FlagReading.read(
+        let verdict = FlagParser.read(
             arguments: arguments, environment: ThisProcess.environment, warnings: &warnings)
         switch verdict {
         case .version:
@@ -87,7 +87,7 @@ struct Etcd {
             log.warn("'data-dir' was empty; using default") { $0.text("data-dir", settings.directory) }
         }
         let server: EtcdServer
-        do throws(StartFailure) {
+        do throws(StartupError) {
             server = try EtcdServer.start(settings, log: log, with: .withV2API)
         } catch {
             log.warn("failed to start etcd") { $0.error(error) }

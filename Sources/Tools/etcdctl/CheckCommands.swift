@@ -26,10 +26,10 @@ let checkCommands = Command(
         Command(
             "perf", "Check the performance of the etcd cluster",
             flags: flags("/etcdctl-check-perf/") + [Flag("duration", .duration, initial: "60s", "how long to write")],
-            formats: OutputFormat.ofEtcd, example: "etcdctl check perf --load=s", run: checkSpeed),
+            formats: OutputFormat.etcdFormats, example: "etcdctl check perf --load=s", run: checkSpeed),
         Command(
             "datascale", "Check the memory usage of holding data for different workloads on a given server endpoint.",
-            flags: flags("/etcdctl-check-datascale/"), formats: OutputFormat.ofEtcd,
+            flags: flags("/etcdctl-check-datascale/"), formats: OutputFormat.etcdFormats,
             example: "etcdctl check datascale --load=s", run: checkMemory),
     ])
 
@@ -65,7 +65,7 @@ private final class WriteLoad {
 
     init(_ connection: Connection, valueBytes: Int, clients: Int) {
         client = connection.client
-        prefix = Words.bytes(connection.invocation["prefix"])
+        prefix = ShellWords.bytes(connection.invocation["prefix"])
         self.valueBytes = valueBytes
         self.clients = clients
     }
@@ -159,7 +159,7 @@ private func micro(_ number: Double) -> String {
 
 private func requireNoKeys(_ connection: Connection) throws(CommandFailure) {
     let prefix = connection.invocation["prefix"]
-    let (start, end) = prefixRange(Words.bytes(prefix))
+    let (start, end) = prefixRange(ShellWords.bytes(prefix))
     guard try connection.call(RangeRequest(key: start, rangeEnd: end, limit: 1)).kvs.isEmpty else {
         throw CommandFailure(
             "prefix \"\(prefix)\" has keys. Delete with 'etcdctl del --prefix \(prefix)' first", .input)
@@ -168,21 +168,21 @@ private func requireNoKeys(_ connection: Connection) throws(CommandFailure) {
 
 /// Deletes the keys, and then prints the result of the check. It is printed even if the deletion fails, for example
 /// because it takes too long.
-private func cleanUp(_ connection: Connection, thenPrint result: (inout Printout) -> Void) throws(CommandFailure) {
-    defer { Printout.write(result) }
-    let (start, end) = prefixRange(Words.bytes(connection.invocation["prefix"]))
+private func cleanUp(_ connection: Connection, thenPrint result: (inout OutputBuffer) -> Void) throws(CommandFailure) {
+    defer { OutputBuffer.write(result) }
+    let (start, end) = prefixRange(ShellWords.bytes(connection.invocation["prefix"]))
     let reply = try connection.call(DeleteRangeRequest(key: start, rangeEnd: end), timeout: 60_000_000_000)
     if connection.invocation.isOn("auto-compact") {
         let revision = reply.header?.revision ?? .zero
         try connection.call(CompactionRequest(revision: revision, physical: true), timeout: 60_000_000_000)
-        Printout.write { $0.line("Compacted with revision \(revision)") }
+        OutputBuffer.write { $0.line("Compacted with revision \(revision)") }
     }
     guard connection.invocation.isOn("auto-defrag") else { return }
     for reply in try connection.ask(
         DefragmentRequest(), connection.client.settings.endpoints, timeout: 60_000_000_000)
     {
         if case .failure(let status) = reply.result { throw CommandFailure(status) }
-        Printout.write { $0.line("Defragmented \"\(reply.endpoint)\"") }
+        OutputBuffer.write { $0.line("Defragmented \"\(reply.endpoint)\"") }
     }
 }
 
@@ -196,7 +196,7 @@ private func checkMemory(_ invocation: Invocation) throws(CommandFailure) {
     let connection = try Connection(invocation, to: settings)
     try requireNoKeys(connection)
     let before = try memory(connection)
-    Printout.write {
+    OutputBuffer.write {
         $0.line(
             "Start data scale check for work load [\(count) key-value pairs, 1024 bytes per key-value, \(clients) concurrent clients]."
         )

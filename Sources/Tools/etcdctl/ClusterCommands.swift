@@ -47,7 +47,7 @@ let clusterCommands =
                     example: "etcdctl member promote 8e9e05c52164694d", run: promoteMember),
                 Command(
                     "list", "Lists all members in the cluster", flags: [consistencyFlag],
-                    formats: OutputFormat.ofEtcd, example: "etcdctl member list -w table", run: listMembers),
+                    formats: OutputFormat.etcdFormats, example: "etcdctl member list -w table", run: listMembers),
             ]),
         Command(
             group: "endpoint", "Endpoint related commands",
@@ -181,7 +181,7 @@ private func listMembers(_ invocation: Invocation) throws(CommandFailure) {
             member.peerURLs.joined(separator: ","), member.clientURLs.joined(separator: ","), "\(member.isLearner)",
         ]
     }
-    if invocation.format == .json, invocation.isOn("hex") { return Printout.write { $0.line(hexJSON(reply)) } }
+    if invocation.format == .json, invocation.isOn("hex") { return OutputBuffer.write { $0.line(hexJSON(reply)) } }
     invocation.show(reply, reply.header) { output in
         for member in reply.members { output.fields(of: member) }
     } simple: {
@@ -225,7 +225,7 @@ private func hexJSON(_ reply: MemberListResponse) -> String {
     return text.buffer.slice().lossyText
 }
 
-extension Printout {
+extension OutputBuffer {
     fileprivate mutating func fields(of member: ClusterMember) {
         field("ID", member.id.rawValue)
         field("Name", quoted: member.name)
@@ -308,7 +308,7 @@ private func showHealth(_ invocation: Invocation) throws(CommandFailure) {
         }
         return (endpoint: read.endpoint, took: GoText.duration(Int64(read.nanoseconds)), problem: problem)
     }
-    Printout.write { output in
+    OutputBuffer.write { output in
         switch invocation.format {
         case .table:
             output.table(
@@ -353,7 +353,7 @@ private func showHealth(_ invocation: Invocation) throws(CommandFailure) {
     if !broken.isEmpty { throw CommandFailure("unhealthy cluster", hint: remedy) }
 }
 
-extension Printout {
+extension OutputBuffer {
     /// A line with a JSON array of objects. `write` writes the fields of one object.
     fileprivate mutating func list<Row>(_ rows: [Row], _ write: (Row, inout JSONWriter) -> Void) {
         var text = JSONWriter(escaping: .asGo)
@@ -389,7 +389,7 @@ private func showStatus(_ invocation: Invocation) throws(CommandFailure) {
     func columns(_ endpoint: String, _ status: StatusResponse) -> [StatusColumn] {
         statusColumns(endpoint, status).filter { isNew || !$0.isNew }
     }
-    Printout.write { output in
+    OutputBuffer.write { output in
         switch invocation.format {
         case .simple, .table, .protobuf, .yaml:
             let titles = columns("", StatusResponse()).map(\.title)
@@ -437,7 +437,7 @@ private func statusColumns(_ endpoint: String, _ status: StatusResponse) -> [Sta
     ]
 }
 
-extension Printout {
+extension OutputBuffer {
     fileprivate mutating func fields(of status: StatusResponse, _ endpoint: String, isNew: Bool) {
         header(status.header)
         field("Version", quoted: status.version)
@@ -467,7 +467,7 @@ private func showHashes(_ invocation: Invocation) throws(CommandFailure) {
     let (found, failure) = replies(try connection.ask(request, try connection.endpoints()), "hash")
     // Members before 3.6 do not say up to which revision they have hashed.
     let isNew = !found.isEmpty && found.allSatisfy { $0.reply.hashRevision != .zero }
-    Printout.write { output in
+    OutputBuffer.write { output in
         switch invocation.format {
         case .simple, .table, .protobuf, .yaml:
             let rows = found.map { [$0.endpoint, "\($0.reply.hash)"] + (isNew ? ["\($0.reply.hashRevision)"] : []) }

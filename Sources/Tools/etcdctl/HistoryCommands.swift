@@ -47,7 +47,7 @@ let historyCommands = [
 // MARK: - history
 
 private func history(_ invocation: Invocation) throws(CommandFailure) {
-    let key = Words.bytes(try name(invocation, "history command needs a key as its argument"))
+    let key = ShellWords.bytes(try name(invocation, "history command needs a key as its argument"))
     let connection = try Connection(invocation)
     let (compacted, events) = try allEvents(of: key, connection)
     // The version that existed at the last compaction.
@@ -58,14 +58,14 @@ private func history(_ invocation: Invocation) throws(CommandFailure) {
     }
     if let first {
         let text = differences(from: nil, to: first.value)
-        Printout.write { $0.bytes.append("revision \(first.modRevision)  put" + text) }
+        OutputBuffer.write { $0.bytes.append("revision \(first.modRevision)  put" + text) }
     }
     var before = first?.value
     for event in events {
         let value = event.type == .delete ? nil : event.kv?.value
         let verb = value == nil ? "deleted" : event.kv?.version == 1 ? "created" : "changed"
         let text = value.map { differences(from: before, to: $0) } ?? "\n"
-        Printout.write { $0.bytes.append("revision \(event.kv?.modRevision ?? .zero)  \(verb)" + text) }
+        OutputBuffer.write { $0.bytes.append("revision \(event.kv?.modRevision ?? .zero)  \(verb)" + text) }
         before = value
     }
 }
@@ -149,7 +149,7 @@ private func watch(
 // MARK: - undelete
 
 private func undelete(_ invocation: Invocation) throws(CommandFailure) {
-    let prefix = Words.bytes(try name(invocation, "undelete command needs a prefix as its argument"))
+    let prefix = ShellWords.bytes(try name(invocation, "undelete command needs a prefix as its argument"))
     let revision = revision("rev", invocation)
     guard revision > .zero else {
         throw CommandFailure(
@@ -169,7 +169,7 @@ private func undelete(_ invocation: Invocation) throws(CommandFailure) {
             guard try connection.call(TxnRequest(compare: [isMissing], success: [put])).succeeded else { continue }
         }
         count += 1
-        Printout.write { $0.line(entry.key.printable) }
+        OutputBuffer.write { $0.line(entry.key.printable) }
     }
     StandardStream.error.write("Keys \(invocation.isOn("dry-run") ? "that would be " : "")restored: \(count)\n")
 }
@@ -180,7 +180,7 @@ private func tree(_ invocation: Invocation) throws(CommandFailure) {
     let (start, end) = prefixRange(invocation.arguments.isEmpty ? [] : invocation.bytes(0))
     let reply = try Connection(invocation).call(RangeRequest(key: start, rangeEnd: end, keysOnly: true))
     let depth = Int(max(1, min(invocation.integer("depth"), 100)))
-    Printout.write { write(reply.kvs.map { names(in: $0.key, depth: depth)[...] }, "", depth, to: &$0) }
+    OutputBuffer.write { write(reply.kvs.map { names(in: $0.key, depth: depth)[...] }, "", depth, to: &$0) }
 }
 
 /// The first `depth` parts of a key between its slashes, and the rest as one more.
@@ -189,7 +189,7 @@ private func names(in key: ByteSlice, depth: Int) -> [ArraySlice<UInt8>] {
 }
 
 /// Writes the keys below one directory. They are sorted, so the keys of each subdirectory are neighbors.
-private func write(_ keys: [ArraySlice<ArraySlice<UInt8>>], _ indent: String, _ depth: Int, to output: inout Printout) {
+private func write(_ keys: [ArraySlice<ArraySlice<UInt8>>], _ indent: String, _ depth: Int, to output: inout OutputBuffer) {
     var rest = keys[...]
     while let first = rest.first?.first {
         let group = rest.prefix { $0.first == first }
@@ -232,7 +232,7 @@ private func top(_ invocation: Invocation) throws(CommandFailure) {
         case .failure(let status)?: throw CommandFailure(status)
         case nil:
             let rows = groups.sorted { ($1.value.writes, $0.key) < ($0.value.writes, $1.key) }.prefix(20)
-            Printout.write { output in
+            OutputBuffer.write { output in
                 // On a terminal, each table replaces the last one.
                 if StandardStream.output.isTerminal { output.bytes.append("\u{1B}[H\u{1B}[2J") }
                 output.table(

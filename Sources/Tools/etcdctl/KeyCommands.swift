@@ -90,7 +90,7 @@ let getCommand = Command(
         Flag("max-create-rev", .integer, "maximum revision at which a key was created"),
         Flag("min-mod-rev", .integer, "minimum revision at which a key was modified"),
         Flag("max-mod-rev", .integer, "maximum revision at which a key was modified"),
-    ], formats: OutputFormat.ofEtcd + [.yaml], example: "etcdctl get color",
+    ], formats: OutputFormat.etcdFormats + [.yaml], example: "etcdctl get color",
     details: """
         With range_end, it gets all keys from <key> up to range_end, but not range_end itself.
         With -w yaml, it prints Kubernetes objects as kubectl does.
@@ -113,7 +113,7 @@ let getCommand = Command(
         if invocation.format == .table {
             style.writeTable(reply.kvs, hasValues: !request.keysOnly, to: &$0)
         } else if invocation.format == .yaml {
-            Printout.writeYAML(of: reply.kvs, isRange: !request.rangeEnd.isEmpty, hasValues: !request.keysOnly)
+            OutputBuffer.writeYAML(of: reply.kvs, isRange: !request.rangeEnd.isEmpty, hasValues: !request.keysOnly)
         } else {
             style.write(reply, to: &$0)
         }
@@ -244,7 +244,7 @@ func deleteRequest(_ invocation: Invocation) throws(CommandFailure) -> DeleteRan
 let compactionCommand = Command(
     "compaction", taking: "<revision>", "Compacts the event history in etcd",
     flags: [Flag("physical", "wait until all old revisions are physically removed")],
-    formats: OutputFormat.ofEtcd, example: "etcdctl compaction 1000"
+    formats: OutputFormat.etcdFormats, example: "etcdctl compaction 1000"
 ) { (invocation) throws(CommandFailure) in
     guard invocation.arguments.count == 1 else {
         throw CommandFailure("compaction command needs 1 argument", .arguments)
@@ -257,7 +257,7 @@ let compactionCommand = Command(
     try Connection(invocation).call(
         CompactionRequest(revision: Revision(rawValue: number), physical: isPhysical),
         timeout: isPhysical ? longTimeout(invocation) : nil)
-    Printout.write { $0.line("compacted revision \(number)") }
+    OutputBuffer.write { $0.line("compacted revision \(number)") }
 }
 
 /// For work that takes long with a large database: an hour, unless the user has chosen a limit.

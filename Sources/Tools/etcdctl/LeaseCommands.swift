@@ -145,7 +145,7 @@ private func keepAlive(_ invocation: Invocation) throws(CommandFailure) {
         case .failure(let status):
             if invocation.isOn("once") { throw CommandFailure(status, .connection) }
             guard status.apiError == .leaseNotFound || status == .leaseNotRenewed else { throw CommandFailure(status) }
-            if invocation.format == .simple { Printout.write { $0.line("lease \(id.padded) expired or revoked.") } }
+            if invocation.format == .simple { OutputBuffer.write { $0.line("lease \(id.padded) expired or revoked.") } }
             return
         }
     }

@@ -25,7 +25,7 @@ let maintenanceCommands = [
     Command(
         "defrag", "Defragments the storage of the etcd members with given endpoints",
         flags: [Flag("cluster", "use all endpoints from the cluster member list"), Command.dataDirectory],
-        formats: OutputFormat.ofEtcd,
+        formats: OutputFormat.etcdFormats,
         example: "etcdctl defrag --endpoints=10.0.0.1:2379",
         details: """
             Endpoints are defragmented one after another, because a Go etcd member does not respond to other
@@ -96,7 +96,7 @@ private func defragment(_ invocation: Invocation) throws(CommandFailure) {
         case .success:
             let isNew = (try? connection.ask(StatusRequest(), [endpoint])[0].result.get())?.hasNewOutput == true
             let took = isNew ? ". took \(GoText.duration(Int64(reply.nanoseconds)))" : ""
-            Printout.write { $0.line("Finished defragmenting etcd member[\(endpoint)]\(took)") }
+            OutputBuffer.write { $0.line("Finished defragmenting etcd member[\(endpoint)]\(took)") }
         case .failure(let status):
             hasFailed = true
             StandardStream.error.write("Failed to defragment etcd member[\(endpoint)] (\(status.text))\n")

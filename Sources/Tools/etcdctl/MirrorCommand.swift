@@ -33,7 +33,7 @@ let mirrorCommand = Command(
         Flag("dest-user", .text, "username[:password] for the destination"),
         Flag("dest-password", .text, "password for the destination"),
         Flag("dest-insecure-transport", .boolean, initial: "true", "disable transport security for the destination"),
-    ], formats: OutputFormat.ofEtcd, example: "etcdctl make-mirror --prefix=/config/ 10.1.0.1:2379"
+    ], formats: OutputFormat.etcdFormats, example: "etcdctl make-mirror --prefix=/config/ 10.1.0.1:2379"
 ) { (invocation) throws(CommandFailure) in
     guard invocation.arguments.count == 1 else {
         throw CommandFailure("make-mirror takes one destination argument", .arguments)
@@ -70,9 +70,9 @@ private final class Mirror {
         settings.user = try ClientSettings.user(
             invocation["dest-user"], password: invocation.isGiven("dest-password") ? invocation["dest-password"] : nil)
         target = try Connection(invocation, to: settings, besides: source.client)
-        prefix = Words.bytes(invocation["prefix"])
+        prefix = ShellWords.bytes(invocation["prefix"])
         let other = invocation["dest-prefix"]
-        targetPrefix = invocation.isOn("no-dest-prefix") ? [] : other.isEmpty ? prefix : Words.bytes(other)
+        targetPrefix = invocation.isOn("no-dest-prefix") ? [] : other.isEmpty ? prefix : ShellWords.bytes(other)
         limit = max(1, Int(invocation.integer("max-txn-ops")))
     }
 
@@ -94,7 +94,7 @@ private final class Mirror {
     /// Prints the number of copied keys every 30 seconds.
     private func reportLater() {
         report.action = { [unowned self] in
-            Printout.write { $0.line("\(copied)") }
+            OutputBuffer.write { $0.line("\(copied)") }
             reportLater()
         }
         source.client.loop.deadlines.arm(report, after: 30_000_000_000)

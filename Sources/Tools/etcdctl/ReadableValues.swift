@@ -12,7 +12,7 @@ internal import GoText
 internal import JSON
 internal import Kubernetes
 
-extension Printout {
+extension OutputBuffer {
     /// As kubectl does, it prints a `List` for a range, even if that has only one key. The YAML of a value can be
     /// many times its bytes, so this keeps only one in memory.
     static func writeYAML(of entries: [KeyValue], isRange: Bool, hasValues: Bool) {

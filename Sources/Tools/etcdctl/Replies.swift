@@ -19,10 +19,10 @@ internal import Protobuf
 extension Invocation {
     /// In the format `fields`, the header comes first.
     func show<Reply: WireMessage>(
-        _ reply: Reply, _ header: ResponseHeader?, fields: (inout Printout) -> Void = { _ in },
-        simple: (inout Printout) -> Void
+        _ reply: Reply, _ header: ResponseHeader?, fields: (inout OutputBuffer) -> Void = { _ in },
+        simple: (inout OutputBuffer) -> Void
     ) {
-        Printout.write { output in
+        OutputBuffer.write { output in
             switch format {
             case .simple, .table, .yaml: simple(&output)
             case .fields:
@@ -37,8 +37,8 @@ extension Invocation {
     /// For replies about leases, which the original prints in another form: in JSON, the fields of the header are next
     /// to the others, and protobuf contains only the header.
     func showFlat(
-        _ header: ResponseHeader?, json fields: (inout JSONWriter) -> Void, fields lines: (inout Printout) -> Void,
-        simple: (inout Printout) -> Void
+        _ header: ResponseHeader?, json fields: (inout JSONWriter) -> Void, fields lines: (inout OutputBuffer) -> Void,
+        simple: (inout OutputBuffer) -> Void
     ) {
         let header = header ?? ResponseHeader()
         guard format == .json else { return show(header, header, fields: lines, simple: simple) }
@@ -50,7 +50,7 @@ extension Invocation {
         }
         fields(&json)
         json.endObject()
-        Printout.write { $0.line(json.buffer.slice()) }
+        OutputBuffer.write { $0.line(json.buffer.slice()) }
     }
 }
 
@@ -77,7 +77,7 @@ extension LeaseID {
     var padded: String { String(repeating: "0", count: max(0, 16 - description.count)) + description }
 }
 
-extension Printout {
+extension OutputBuffer {
     mutating func header(_ header: ResponseHeader?) {
         let header = header ?? ResponseHeader()
         field("ClusterID", header.clusterID.rawValue)
@@ -104,12 +104,12 @@ struct KeyStyle {
 
     init(_ invocation: Invocation) { isHex = invocation.isOn("hex") }
 
-    func write(_ entry: KeyValue, to output: inout Printout) {
+    func write(_ entry: KeyValue, to output: inout OutputBuffer) {
         if !hidesKeys { write(entry.key, to: &output) }
         write(entry.value, to: &output)
     }
 
-    private func write(_ bytes: ByteSlice, to output: inout Printout) {
+    private func write(_ bytes: ByteSlice, to output: inout OutputBuffer) {
         if isHex { output.line(hexText(bytes)) } else { output.line(bytes) }
     }
 
@@ -119,7 +119,7 @@ struct KeyStyle {
 
     /// A row for each key. Text that would break the lines of the table is written with escapes, and
     /// an object of Kubernetes as its kind and name.
-    func writeTable(_ entries: [KeyValue], hasValues: Bool, to output: inout Printout) {
+    func writeTable(_ entries: [KeyValue], hasValues: Bool, to output: inout OutputBuffer) {
         func cell(_ bytes: ByteSlice) -> String { isHex ? hexText(bytes) : bytes.printable }
         func content(_ value: ByteSlice) -> String { (isHex ? nil : StoredValue(value).summary) ?? cell(value) }
         let rows = entries.map { entry in
@@ -134,22 +134,22 @@ struct KeyStyle {
 
     // MARK: The replies that can also be a part of a transaction
 
-    func write(_ reply: RangeResponse, to output: inout Printout) {
+    func write(_ reply: RangeResponse, to output: inout OutputBuffer) {
         for entry in reply.kvs { write(entry, to: &output) }
     }
 
-    func write(_ reply: PutResponse, to output: inout Printout) {
+    func write(_ reply: PutResponse, to output: inout OutputBuffer) {
         output.line("OK")
         if let entry = reply.prevKV { write(entry, to: &output) }
     }
 
-    func write(_ reply: DeleteRangeResponse, to output: inout Printout) {
+    func write(_ reply: DeleteRangeResponse, to output: inout OutputBuffer) {
         output.line("\(reply.deleted)")
         for entry in reply.prevKVs { write(entry, to: &output) }
     }
 }
 
-extension Printout {
+extension OutputBuffer {
     mutating func fields(of reply: RangeResponse) {
         for entry in reply.kvs { fields(of: entry) }
         field("More", reply.more)

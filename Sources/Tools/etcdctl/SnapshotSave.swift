@@ -24,7 +24,7 @@ let snapshotCommands = Command(
     [
         Command(
             "save", taking: "<filename>", "Stores an etcd node backend snapshot to a given file",
-            formats: OutputFormat.ofEtcd, example: "etcdctl snapshot save backup.db", run: save),
+            formats: OutputFormat.etcdFormats, example: "etcdctl snapshot save backup.db", run: save),
         .snapshotStatus.removed(in: "3.6", use: "etcdutl snapshot status"),
         .snapshotRestore.removed(in: "3.6", use: "etcdutl snapshot restore"),
     ])
@@ -61,7 +61,7 @@ private func save(_ invocation: Invocation) throws(CommandFailure) {
         try disk.rename(part, to: path)
         try disk.syncDirectory(parentPath(of: path))
     }
-    Printout.write { output in
+    OutputBuffer.write { output in
         output.line("Snapshot saved at \(path)")
         if !download.version.isEmpty { output.line("Server version \(download.version)") }
     }

@@ -34,7 +34,7 @@ let txnCommand = Command(
     func read<Item>(
         _ title: String, _ parse: (String) throws(CommandFailure) -> Item
     ) throws(CommandFailure) -> [Item] {
-        if invocation.isOn("interactive") { Printout.write { $0.line(title) } }
+        if invocation.isOn("interactive") { OutputBuffer.write { $0.line(title) } }
         var items: [Item] = []
         while let line = lines.next() {
             let text = trimmed(line)
@@ -71,7 +71,7 @@ private func trimmed(_ line: String) -> String {
     String(line.drop(while: \.isWhitespace).reversed().drop(while: \.isWhitespace).reversed())
 }
 
-private func writeFields(of part: ResponseOp, to output: inout Printout) {
+private func writeFields(of part: ResponseOp, to output: inout OutputBuffer) {
     switch part.response {
     case .responseRange(let reply)?:
         output.header(reply.header)
@@ -88,7 +88,7 @@ private func writeFields(of part: ResponseOp, to output: inout Printout) {
 
 /// Reads a line such as `put color blue --lease=7`.
 private func operation(_ line: String, _ invocation: Invocation) throws(CommandFailure) -> RequestOp {
-    guard let words = Words.split(line) else {
+    guard let words = ShellWords.split(line) else {
         throw CommandFailure("invalid txn request: \(line) (a quote is not closed)", .input)
     }
     guard words.count > 1 else {

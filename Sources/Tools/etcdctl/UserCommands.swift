@@ -13,15 +13,15 @@ let userCommands = [
         group: "auth", "Enable or disable authentication",
         [
             Command(
-                "enable", "Enables authentication", formats: OutputFormat.ofEtcd,
+                "enable", "Enables authentication", formats: OutputFormat.etcdFormats,
                 example: "etcdctl auth enable --user=root:PASSWORD", run: enable),
             Command(
-                "disable", "Disables authentication", formats: OutputFormat.ofEtcd,
+                "disable", "Disables authentication", formats: OutputFormat.etcdFormats,
                 example: "etcdctl auth disable --user=root:PASSWORD"
             ) { (invocation) throws(CommandFailure) in
                 try rejectArguments(invocation, "auth disable command does not accept any arguments")
                 try Connection(invocation).call(AuthDisableRequest())
-                Printout.write { $0.line("Authentication Disabled") }
+                OutputBuffer.write { $0.line("Authentication Disabled") }
             },
             Command(
                 "status", "Returns authentication status", formats: [.simple, .json, .protobuf],
@@ -118,7 +118,7 @@ private func enable(_ invocation: Invocation) throws(CommandFailure) {
         try connection.call(AuthUserGrantRoleRequest(user: "root", role: "root"))
         try connection.call(request)
     }
-    Printout.write { $0.line("Authentication Enabled") }
+    OutputBuffer.write { $0.line("Authentication Enabled") }
 }
 
 private func addUser(_ invocation: Invocation) throws(CommandFailure) {
@@ -167,9 +167,9 @@ private func getUser(_ invocation: Invocation) throws(CommandFailure) {
             $0.line("Roles:" + reply.roles.map { " \($0)" }.joined())
         }
     }
-    Printout.write { $0.line("User: \(name)") }
+    OutputBuffer.write { $0.line("User: \(name)") }
     for role in reply.roles {
-        Printout.write { $0.line() }
+        OutputBuffer.write { $0.line() }
         try showRole(role, connection)
     }
 }

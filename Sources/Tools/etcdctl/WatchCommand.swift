@@ -63,7 +63,7 @@ private struct WatchedRange {
         guard keys.count == 1 || !invocation.isOn("prefix") else {
             throw CommandFailure("`range_end` and `--prefix` are mutually exclusive", .arguments)
         }
-        var (key, end) = (Words.bytes(keys[0]), keys.count > 1 ? Words.bytes(keys[1]) : ByteSlice())
+        var (key, end) = (ShellWords.bytes(keys[0]), keys.count > 1 ? ShellWords.bytes(keys[1]) : ByteSlice())
         if invocation.isOn("prefix") { (key, end) = prefixRange(key) }
         request = WatchCreateRequest(
             key: key, rangeEnd: end, startRevision: revision("rev", invocation),
@@ -125,7 +125,7 @@ private final class WatchSession {
 
     private func execute(_ line: String) {
         func reject(_ reason: String) { StandardStream.error.write("Invalid command \(line) (\(reason))\n") }
-        guard let words = Words.split(line), let name = words.first else {
+        guard let words = ShellWords.split(line), let name = words.first else {
             return reject("it is empty or has an open quote")
         }
         switch name {
@@ -153,7 +153,7 @@ private final class WatchSession {
     private func handle(_ response: WatchResponse, _ program: [String]) throws(CommandFailure) {
         if response.created { return }
         if response.events.isEmpty {
-            return Printout.write { $0.line("progress notify: \(response.header?.revision ?? .zero)") }
+            return OutputBuffer.write { $0.line("progress notify: \(response.header?.revision ?? .zero)") }
         }
         write(response)
         guard !program.isEmpty else { return }
@@ -212,7 +212,7 @@ private final class WatchSession {
             text.key("Created")
             text.bool(false)
         }
-        Printout.write { $0.line(text.buffer.slice()) }
+        OutputBuffer.write { $0.line(text.buffer.slice()) }
     }
 }
 

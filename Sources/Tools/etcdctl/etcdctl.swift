@@ -57,7 +57,7 @@ enum Etcdctl {
         switch ThisProcess.environment.first(where: { $0.name == "ETCDCTL_API" })?.value ?? "" {
         case "", "3": tool.main()
         case "2":
-            let typed = ThisProcess.arguments.map { Words.text($0) }.filter { !$0.hasPrefix("-") }
+            let typed = ThisProcess.arguments.map { ShellWords.text($0) }.filter { !$0.hasPrefix("-") }
             let today = typed.lazy.compactMap { former[$0] }.first ?? "etcdctl --help"
             Command.warn(of: "ETCDCTL_API=2", removedIn: "3.6", use: "ETCDCTL_API=3 " + today)
             V2Commands.main()
@@ -69,12 +69,12 @@ enum Etcdctl {
     }
 
     private static let optionsCommand = Command(
-        "options", "Prints the global flags", formats: OutputFormat.ofEtcd, example: "etcdctl options"
-    ) { (invocation) throws(CommandFailure) in Printout.write { $0.bytes.append(invocation.tool.options) } }
+        "options", "Prints the global flags", formats: OutputFormat.etcdFormats, example: "etcdctl options"
+    ) { (invocation) throws(CommandFailure) in OutputBuffer.write { $0.bytes.append(invocation.tool.options) } }
 
     private static let versionCommand = Command(
-        "version", "Prints the version of etcdctl", formats: OutputFormat.ofEtcd, example: "etcdctl version"
-    ) { (invocation) throws(CommandFailure) in Printout.write { $0.bytes.append(invocation.tool.version) } }
+        "version", "Prints the version of etcdctl", formats: OutputFormat.etcdFormats, example: "etcdctl version"
+    ) { (invocation) throws(CommandFailure) in OutputBuffer.write { $0.bytes.append(invocation.tool.version) } }
 
     /// Maps the v2 API's commands and flags, which some guides still show, to their v3 replacements.
     private static let former: [String: String] = [

@@ -45,11 +45,11 @@ extension Command {
         }
         var report = "\(object.summary), written at revision \(version.written)"
         if let deleted = version.deleted { report += ", deleted at revision \(deleted)" }
-        if !manifest.leftOut.isEmpty {
-            report += ". Left out: " + manifest.leftOut.map(\.exact.printable).joined(separator: ", ")
+        if !manifest.omittedFields.isEmpty {
+            report += ". Left out: " + manifest.omittedFields.map(\.exact.printable).joined(separator: ", ")
         }
         StandardStream.error.write(report + ".\n")
-        Printout.write { $0.bytes.append(manifest.yaml) }
+        OutputBuffer.write { $0.bytes.append(manifest.yaml) }
     }
 
     private static func object(in value: ByteSlice, of key: ByteSlice, configuration: String) throws(CommandFailure)

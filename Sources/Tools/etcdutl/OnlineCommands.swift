@@ -69,7 +69,7 @@ enum OnlineCommands {
             default: throw CommandFailure(error)
             }
         }
-        Printout.write { $0.line("Compacted etcd database up to revision \(number)") }
+        OutputBuffer.write { $0.line("Compacted etcd database up to revision \(number)") }
     }
 
     /// Runs `body` for one endpoint after another, and prints the lines that it returns.
@@ -84,7 +84,7 @@ enum OnlineCommands {
         for endpoint in client.settings.endpoints {
             do throws(CommandFailure) {
                 let line = try ask(client, endpoint, body)
-                Printout.write { $0.line(line) }
+                OutputBuffer.write { $0.line(line) }
             } catch {
                 hasFailed = true
                 StandardStream.error.write("\(endpoint) failed: \(error.message)\n")

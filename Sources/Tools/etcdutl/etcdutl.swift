@@ -42,9 +42,9 @@ enum Etcdutl {
         ] + OnlineCommands.all + [
             .completion(of: "etcdutl"),
             Command(
-                "version", "Prints the version of etcdutl", formats: OutputFormat.ofEtcd,
+                "version", "Prints the version of etcdutl", formats: OutputFormat.etcdFormats,
                 example: "etcdutl version"
-            ) { (invocation) throws(CommandFailure) in Printout.write { $0.bytes.append(invocation.tool.version) } },
+            ) { (invocation) throws(CommandFailure) in OutputBuffer.write { $0.bytes.append(invocation.tool.version) } },
         ],
         replacement: { word in
             switch word {

@@ -82,10 +82,10 @@ struct Examiner {
             let (exam, title) = (Exam(stage, of: processes.programs, depth: depth), "stage \(stage.rawValue), \(stage)")
             for seed in numbers["--seed"].map({ $0..<($0 + 1) }) ?? 0..<(exam.firstRandomSeed + runs) {
                 let run = exam.run(seed: UInt64(seed))
-                if let finding = run.finding {
+                if let finding = run.violation {
                     let headline = "\(title): FAILED with seed \(seed): \(finding.rule)"
                     report(
-                        isBrief ? "\(headline)\n\(finding.what)" : headline,
+                        isBrief ? "\(headline)\n\(finding.explanation)" : headline,
                         fields: ["seed": "\(seed)", "rule": finding.rule])
                     if !isBrief { explain(run, of: exam, stage) }
                     return false
@@ -95,14 +95,14 @@ struct Examiner {
             report(
                 "\(title): passed "
                     + (numbers["--seed"].map { "seed \($0)" }
-                        ?? "its goal, \(exam.storyCount) stories, all orderings of \(depth) steps, and \(runs) runs")
+                        ?? "its goal, \(exam.scriptedRunCount) stories, all orderings of \(depth) steps, and \(runs) runs")
             )
         }
         return true
     }
 
     private func printCost(_ exam: Exam) -> Bool {
-        guard let (puts, messages, bytes) = exam.costOfWrites() else {
+        guard let (puts, messages, bytes) = exam.measureWriteCost() else {
             report("The program does not acknowledge puts yet.")
             return false
         }
@@ -132,15 +132,15 @@ struct Examiner {
 
     private func explain(_ failed: StudentCluster, of exam: Exam, _ stage: Stage) {
         var run = failed
-        if failed.finding?.isRepeatable == true {
+        if failed.violation?.isReproducible == true {
             let small = exam.traced(exam.shrunk(failed))
-            if small.finding != nil { run = small }
+            if small.violation != nil { run = small }
             Self.say("Shrunk from \(failed.stepCount) steps to \(run.stepCount).")
         }
-        guard let finding = run.finding, let last = run.transcript.last else { return }
+        guard let finding = run.violation, let last = run.transcript.last else { return }
         draw(run, stage, title: finding.rule)
-        if finding.isRepeatable, !finding.isStandstill { Self.say("\nThe last input:\n\(last.text)") }
-        Self.say("\n\(finding.rule): \(finding.what)")
+        if finding.isReproducible, !finding.isLivenessFailure { Self.say("\nThe last input:\n\(last.text)") }
+        Self.say("\n\(finding.rule): \(finding.explanation)")
         Self.say(
             "\nTo reproduce it: \(commandLine(["examiner", directory])) --stage \(stage.rawValue) --seed \(run.seed)"
                 + (isThorough ? " --thorough" : ""))
@@ -170,14 +170,14 @@ struct Examiner {
             Self.say("")
             for command in [
                 ["timeline", "--details"]
-                    + (run.finding?.isStandstill == true ? window : run.transcript.count < 30 ? ["--all"] : []),
+                    + (run.violation?.isLivenessFailure == true ? window : run.transcript.count < 30 ? ["--all"] : []),
                 ["election", "--details", "--format", "svg", "-o", joinPath(output, "election.svg")],
                 ["replication", "--details", "--format", "svg", "-o", joinPath(output, "replication.svg")],
                 ["replay", "-o", joinPath(output, "replay.html")],
             ] {
                 _ = ChildProcess.wait(for: try ChildProcess.start([visualizer] + command + source, adding: [:]))
             }
-            if let event = run.trace?.offence { try open(joinPath(output, "replay.html"), at: event, on: disk) }
+            if let event = run.trace?.violationEventNumber { try open(joinPath(output, "replay.html"), at: event, on: disk) }
             Self.say(
                 "\nIn \(output): election.svg, replication.svg, replay.html, and all inputs and answers in lines.txt")
         } catch { Self.say("The run cannot be drawn: \(error)") }
@@ -203,7 +203,7 @@ struct Examiner {
 
 extension StudentCluster.Exchange {
     fileprivate var text: String {
-        let printed = notes.split(separator: "\n").map { "\n    # \($0)" }.joined()
+        let printed = standardError.split(separator: "\n").map { "\n    # \($0)" }.joined()
         return "n\(member) < \(input)\(printed)" + (answer.isEmpty ? "" : "\nn\(member) > \(answer)")
     }
 }
@@ -219,11 +219,11 @@ private final class StudentProcesses {
         self.timeoutSeconds = timeoutSeconds
     }
 
-    var programs: Programs { Programs(ask: ask, end: end) }
+    var programs: StudentProgram { StudentProgram(ask: ask, end: end) }
 
     func end() { running = [:] }
 
-    private func ask(_ number: Int, _ line: String) throws(BrokenRule) -> (String, String) {
+    private func ask(_ number: Int, _ line: String) throws(CourseViolation) -> (String, String) {
         // The script may have to compile the program first.
         let seconds = running[number] == nil ? timeoutSeconds + 120 : timeoutSeconds
         let process = running[number] ?? start()
@@ -234,9 +234,9 @@ private final class StudentProcesses {
             let notes = errors.isEmpty ? "" : "\nIts standard error:\n\(errors)"
             switch error {
             case .ended:
-                throw BrokenRule(.programKeepsRunning, "the program exited instead of answering \(line)\(notes)")
+                throw CourseViolation(.programKeepsRunning, "the program exited instead of answering \(line)\(notes)")
             case .silent, .endlessLine:
-                throw BrokenRule(
+                throw CourseViolation(
                     .everyInputIsAnswered,
                     "the program did not finish a line in answer to \(line)\nLook for an infinite loop. End each "
                         + "answer with a newline, and flush the output. In a debugger, use --patience.\(notes)")

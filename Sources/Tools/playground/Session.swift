@@ -4,7 +4,7 @@
 // for a single command from the shell. The main difference is that a prompt can own the members: then they end with it,
 // even if it is killed.
 //
-// READ NEXT  Waiting.swift
+// READ NEXT  Polling.swift
 
 import Bytes
 import EtcdAPI
@@ -16,63 +16,63 @@ import Protobuf
 import Synchronization
 
 final class Session {
-    let cluster: Cluster
+    let cluster: LocalCluster
     /// Whether commands come from a prompt.
-    var isPrompt = false
+    var isInteractive = false
     /// Whether the members end with this program.
     var ownsMembers = false
     let client: EtcdCaller
-    let background: Background
+    let background: BackgroundTasks
     /// Where the output goes if the commands come from the live page. Nil for the terminal.
-    var page: PageCommand?
+    var pageCommand: PageCommand?
 
     /// What keeps running between commands. The terminal and the page share it, so either can stop what the other started.
-    final class Background: Sendable {
-        let load = Mutex<Load?>(nil)
+    final class BackgroundTasks: Sendable {
+        let load = Mutex<LoadGenerator?>(nil)
         let watches = Mutex<[BackgroundWatch]>([])
     }
 
-    var load: Load? { background.load.withLock { $0 } }
+    var load: LoadGenerator? { background.load.withLock { $0 } }
 
     static let isColored = StandardStream.output.wantsColor
-    var isColored: Bool { Self.isColored && page == nil }
+    var isColored: Bool { Self.isColored && pageCommand == nil }
 
-    init(_ cluster: Cluster, _ background: Background = Background()) throws(Problem) {
+    init(_ cluster: LocalCluster, _ background: BackgroundTasks = BackgroundTasks()) throws(PlaygroundError) {
         self.cluster = cluster
         self.background = background
         do throws(ClientSettingsError) { client = try EtcdCaller(cluster.clientSettings) } catch {
-            throw Problem(error.description)
+            throw PlaygroundError(error.description)
         }
     }
 
-    func say(_ text: String, isTable: Bool = false) {
+    func printLine(_ text: String, isTable: Bool = false) {
         if text.isEmpty { return }
-        if page == nil { StandardStream.output.write(text + "\n") } else { page?.say(text, isTable: isTable) }
+        if pageCommand == nil { StandardStream.output.write(text + "\n") } else { pageCommand?.printLine(text, isTable: isTable) }
     }
 
     @discardableResult
-    func callLeader<Request: UnaryRequest>(_ request: Request) throws(Problem) -> ByteSlice {
-        try send(request.encoded(), as: Request.path) { () throws(Problem) in try leader().member }
+    func callLeader<Request: UnaryRequest>(_ request: Request) throws(PlaygroundError) -> ByteSlice {
+        try send(request.encoded(), as: Request.path) { () throws(PlaygroundError) in try leader().member }
     }
 
     /// Sends a request to one member. If that fails in a way that makes a retry safe, it chooses a member again.
-    func send(_ request: ByteSlice, as path: String, attempts: Int = 3, to choose: () throws(Problem) -> Member)
-        throws(Problem) -> ByteSlice
+    func send(_ request: ByteSlice, as path: String, attempts: Int = 3, to choose: () throws(PlaygroundError) -> MemberProcess)
+        throws(PlaygroundError) -> ByteSlice
     {
         let url = try choose().clientURL
         let channel = ((try? client.only(url)) ?? client).channel
-        let result: Result<ByteSlice, GRPCStatus> = try result { done in
+        let result: Result<ByteSlice, GRPCStatus> = try waitForResult { done in
             channel.unary(
                 path, timeout: cluster.clientSettings.requestTimeout, { $0.append(request.view) },
                 done: { reply, _ in done(reply) })
         }
-        if case .failure(let status) = result, attempts > 1, status.allowsRepeating(path, wasSent: true) {
+        if case .failure(let status) = result, attempts > 1, status.allowsRetry(path, wasSent: true) {
             return try send(request, as: path, attempts: attempts - 1, to: choose)
         }
         do throws(GRPCStatus) { return try result.get() } catch {
             let hint = error.code == .unavailable || error.code == .deadlineExceeded
             let advice = hint ? "\n`status` shows which members are running and connected." : ""
-            throw Problem(error.message + advice, apiError: error.apiError)
+            throw PlaygroundError(error.message + advice, apiError: error.apiError)
         }
     }
 
@@ -81,7 +81,7 @@ final class Session {
     func statuses() -> [MemberStatus] { client.statuses(of: cluster.members) }
 
     /// Waits until the members have a leader.
-    func leader() throws(Problem) -> MemberStatus {
+    func leader() throws(PlaygroundError) -> MemberStatus {
         var (leader, waitNotice): (MemberStatus?, WaitNotice) = (nil, WaitNotice())
         _ = wait(upTo: 15_000_000_000, every: 50_000_000) {
             // An old leader that is cut off from the others has an earlier term.
@@ -89,25 +89,25 @@ final class Session {
             if leader == nil { waitNotice.check(self) }
             return leader != nil
         }
-        guard let leader else { throw Problem("there is no leader: more than half of the members must be running") }
+        guard let leader else { throw PlaygroundError("there is no leader: more than half of the members must be running") }
         return leader
     }
 
-    func runningMember(_ name: String) throws(Problem) -> Member {
-        guard let member = cluster[name], member.process != nil else { throw Problem("\(name) is not running") }
+    func runningMember(_ name: String) throws(PlaygroundError) -> MemberProcess {
+        guard let member = cluster[name], member.processID != nil else { throw PlaygroundError("\(name) is not running") }
         return member
     }
 
     /// Finds `n2`, or one of the words that stand for a member: `leader`, `follower`.
-    func member(_ word: String) throws(Problem) -> Member {
+    func member(_ word: String) throws(PlaygroundError) -> MemberProcess {
         if word == "leader" { return try leader().member }
         if word == "follower" {
             let leader = try leader()
             let others = statuses().filter { $0.reply?.isLearner == false && $0.id != leader.id }
-            guard let follower = others.first else { throw Problem("no follower is running") }
+            guard let follower = others.first else { throw PlaygroundError("no follower is running") }
             return follower.member
         }
-        guard let member = cluster[word] else { throw Problem("there is no member `\(word)`") }
+        guard let member = cluster[word] else { throw PlaygroundError("there is no member `\(word)`") }
         return member
     }
 }

@@ -30,7 +30,7 @@ enum Playground {
     static func main() {
         StandardStream.ignoreClosedPipes()
         ThisProcess.prepare()
-        do throws(Problem) {
+        do throws(PlaygroundError) {
             let arguments = try Arguments(Array(ThisProcess.commandLine.dropFirst()))
             Keyboard.catchInterrupts()
             ThisProcess.exit(try run(arguments) ? 0 : 1)
@@ -41,7 +41,7 @@ enum Playground {
     }
 
     /// Returns false if a command of a script has failed.
-    private static func run(_ arguments: Arguments) throws(Problem) -> Bool {
+    private static func run(_ arguments: Arguments) throws(PlaygroundError) -> Bool {
         switch arguments.words.first {
         case nil: return try openPrompt(arguments)
         case "help":
@@ -55,9 +55,9 @@ enum Playground {
             StandardStream.output.write("The cluster \(cluster.name) and its data were removed.\n")
         case "start" where arguments.words.count == 1:
             // If two shells do this at the same time, the second one finds the members running.
-            try Cluster.exclusively { () throws(Problem) in
+            try LocalCluster.withCreationLock { () throws(PlaygroundError) in
                 try TemporaryCluster.removeAbandoned()
-                let hasName = arguments.tag != nil || Cluster.all.isEmpty
+                let hasName = arguments.tag != nil || LocalCluster.all.isEmpty
                 let cluster = hasName ? try open(arguments.tag ?? "default", arguments) : try existing(nil)
                 let session = try Session(cluster)
                 try session.start([])
@@ -72,17 +72,17 @@ enum Playground {
     }
 
     /// Parses before it looks for the cluster, so that `--help` works without one.
-    private static func draw(_ words: [String], tag: String?) throws(Problem) {
-        switch try parseDrawing(words) {
+    private static func draw(_ words: [String], tag: String?) throws(PlaygroundError) {
+        switch try parseDrawCommand(words) {
         case .help(let text): StandardStream.output.write(text + "\n")
         case .run(let command): try Session(try existing(tag)).execute(command)
         }
     }
 
-    private static func open(_ name: String, _ arguments: Arguments) throws(Problem) -> Cluster {
-        guard let cluster = Cluster(named: name) else { return try Cluster.create(name, arguments.options) }
-        if let option = arguments.creating.first {
-            throw Problem(
+    private static func open(_ name: String, _ arguments: Arguments) throws(PlaygroundError) -> LocalCluster {
+        guard let cluster = LocalCluster(named: name) else { return try LocalCluster.create(name, arguments.options) }
+        if let option = arguments.creationOptions.first {
+            throw PlaygroundError(
                 "the cluster \(name) already exists, and \(option) is for new ones. `playground clean --tag \(name)` "
                     + "removes the old one")
         }
@@ -91,42 +91,42 @@ enum Playground {
 
     /// The cluster with this tag. Without a tag, the only one that is running or, if none is running, the only one that
     /// exists.
-    private static func existing(_ tag: String?) throws(Problem) -> Cluster {
+    private static func existing(_ tag: String?) throws(PlaygroundError) -> LocalCluster {
         if let tag {
-            guard let cluster = Cluster(named: tag) else {
-                throw Problem("there is no cluster `\(tag)`; `playground start --tag \(tag)` creates it")
+            guard let cluster = LocalCluster(named: tag) else {
+                throw PlaygroundError("there is no cluster `\(tag)`; `playground start --tag \(tag)` creates it")
             }
             return cluster
         }
         let running = running
-        let candidates = running.isEmpty ? Cluster.all : running
+        let candidates = running.isEmpty ? LocalCluster.all : running
         guard let first = candidates.first else {
-            throw Problem("there is no cluster; `playground` or `playground start` creates one")
+            throw PlaygroundError("there is no cluster; `playground` or `playground start` creates one")
         }
         guard candidates.count == 1 else {
-            throw Problem("choose a cluster with --tag: \(candidates.map(\.name).joined(separator: ", "))")
+            throw PlaygroundError("choose a cluster with --tag: \(candidates.map(\.name).joined(separator: ", "))")
         }
         return first
     }
 
-    private static var running: [Cluster] {
-        Cluster.all.filter { cluster in cluster.members.contains { $0.process != nil } }
+    private static var running: [LocalCluster] {
+        LocalCluster.all.filter { cluster in cluster.members.contains { $0.processID != nil } }
     }
 
     // MARK: The prompt
 
-    private static func openPrompt(_ arguments: Arguments) throws(Problem) -> Bool {
+    private static func openPrompt(_ arguments: Arguments) throws(PlaygroundError) -> Bool {
         var temporary: TemporaryCluster?
         defer { temporary?.remove() }
-        let cluster = try Cluster.exclusively { () throws(Problem) in
+        let cluster = try LocalCluster.withCreationLock { () throws(PlaygroundError) in
             if let name = arguments.tag { return try open(name, arguments) }
             let created = try TemporaryCluster(arguments.options)
             temporary = created
             return created.cluster
         }
         let session = try Session(cluster)
-        session.isPrompt = true
-        session.ownsMembers = cluster.members.allSatisfy { $0.process == nil }
+        session.isInteractive = true
+        session.ownsMembers = cluster.members.allSatisfy { $0.processID == nil }
         defer {
             // If a signal stopped the prompt, mark it as handled. Otherwise the cleanup wouldn't wait for the members
             // to stop, and this process would exit one second after the signal.
@@ -144,16 +144,16 @@ enum Playground {
         if let page {
             let url = try LivePage.start(for: cluster, as: arguments.pageHost, on: page.port, page.prompt)
             if arguments.pageHost == nil {
-                session.say("In a browser on this machine:\n  \(url)")
+                session.printLine("In a browser on this machine:\n  \(url)")
             } else {
-                session.say(LivePage.warning)
-                session.say("In a browser (if the port is forwarded, use the outer port):\n  \(url)")
+                session.printLine(LivePage.warning)
+                session.printLine("In a browser (if the port is forwarded, use the outer port):\n  \(url)")
             }
         }
         var prompt = Prompt(session)
         let hasSucceeded = prompt.run()
         if !session.ownsMembers {
-            session.say("The members are still running. `playground stop --tag \(cluster.name)` stops them.")
+            session.printLine("The members are still running. `playground stop --tag \(cluster.name)` stops them.")
         }
         return hasSucceeded
     }
@@ -161,8 +161,8 @@ enum Playground {
 
 extension Session {
     fileprivate func introduce() {
-        if !isPrompt || !StandardStream.output.isTerminal { try? status([]) }
-        say("From another terminal:\n  \(cluster.etcdctl("get color"))")
-        if isPrompt { say("Try `put color blue`, `kill leader` and `draw`. `help` lists all commands.") }
+        if !isInteractive || !StandardStream.output.isTerminal { try? status([]) }
+        printLine("From another terminal:\n  \(cluster.etcdctlCommandLine("get color"))")
+        if isInteractive { printLine("Try `put color blue`, `kill leader` and `draw`. `help` lists all commands.") }
     }
 }

@@ -12,7 +12,7 @@ package struct Manifest {
     package let yaml: String
     /// The paths of the fields that the object has and the manifest does not, other than those that every object has.
     /// Of many unknown fields it names only the first, followed by "other unknown fields".
-    package let leftOut: [String]
+    package let omittedFields: [String]
 
     /// Nil for a kind whose fields have no names in the table.
     package init?(_ object: KubernetesObject) {
@@ -34,7 +34,7 @@ package struct Manifest {
         tree.set(["metadata", "finalizers"], to: finalizers.isEmpty ? nil : .array(finalizers))
         if tree["metadata"]?["annotations"] == .object([]) { tree.set(["metadata", "annotations"], to: nil) }
         yaml = KubectlYAML.text(of: tree)
-        self.leftOut = leftOut
+        self.omittedFields = leftOut
     }
 
     private static let bookkeeping = [

@@ -20,7 +20,7 @@ package struct DiagramRequest: Sendable {
     /// Replaces the diagram's own headline. Scenarios of the simulator have a title.
     package var title: String?
     package var level = DiagramLevel.details
-    /// The episode or the members that the user chose (Choosing.swift).
+    /// The episode or the members that the user chose (EpisodeSelection.swift).
     package internal(set) var episode: Episode?
     var subjects: [MemberID] = []
     /// Whether the user typed `draw`, rather than running `visualizer`.
@@ -107,11 +107,11 @@ package struct MemberNames: Sendable {
         if member == .none { return "no member" }
         guard let name = names[member] else { return "\(member)" }
         let id = shared.contains(name) ? ":\("\(member)".prefix(4))" : ""
-        return Lettering.printable(name) + id
+        return Typography.printable(name) + id
     }
 
     /// Host names without their domain, if that keeps them distinct.
-    var short: MemberNames {
+    var withoutDomains: MemberNames {
         var short = self
         short.names = names.mapValues { $0.count > 16 ? String($0.prefix { $0 != "." }) : $0 }
         return Set(short.names.values).count == Set(names.values).count ? short : self

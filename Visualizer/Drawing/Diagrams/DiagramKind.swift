@@ -1,6 +1,6 @@
 // DiagramKind.swift: the available diagrams, by the names used on the command line.
 //
-// READ NEXT  Choosing.swift
+// READ NEXT  EpisodeSelection.swift
 
 package import TraceModel
 
@@ -38,7 +38,7 @@ package enum DiagramKind: String, CaseIterable, Sendable {
     case timeline
 
     /// A short description for the command's help.
-    package var about: String {
+    package var helpText: String {
         switch self {
         case .election: "who is the leader, and how was it elected?"
         case .replication: "what did a member miss, and how did it catch up?"
@@ -83,7 +83,7 @@ package enum DiagramKind: String, CaseIterable, Sendable {
         case .election: try EpisodeFigure.ofElection(request).diagram(request, width: width)
         case .replication: try LogFigure.ofReplication(request).diagram(request, width: width)
         case .write, .read: try EpisodeFigure.ofRequest(self, request).diagram(request, width: width)
-        case .mvcc: try KeySteps.draw(request).diagram(request, width: width)
+        case .mvcc: try MVCCFigure.draw(request).diagram(request, width: width)
         }
     }
 }

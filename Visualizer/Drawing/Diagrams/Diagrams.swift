@@ -8,7 +8,7 @@
 // one episode each. Here's what draws them:
 //
 //     diagram                 drawn from        default          --lecture         --details
-//     election, write, read   StepList          Ladder           SpaceTimeSlide    Ladder, with Durations.swift
+//     election, write, read   StepList          Ladder           SpaceTimeSlide    Ladder, with Waterfall.swift
 //     replication             RepairEpisode     LogFigure        LogFigure         LogFigure
 //     mvcc                    KeyLives          KeySteps         KeySteps          KeySteps
 //     timeline                RunSummary        Timeline                           EventList

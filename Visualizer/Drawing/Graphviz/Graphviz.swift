@@ -35,10 +35,10 @@ package struct GraphvizError: Error, Hashable, Sendable, CustomStringConvertible
     /// What Graphviz was doing.
     package let step: String
     /// Graphviz's own message.
-    package let words: String
+    package let message: String
 
     package var description: String {
-        "Graphviz failed while \(step): \(words.isEmpty ? "it gave no reason" : words). Nothing was drawn, because a "
+        "Graphviz failed while \(step): \(message.isEmpty ? "it gave no reason" : message). Nothing was drawn, because a "
             + "diagram with warnings may look right but be wrong."
     }
 }
@@ -78,7 +78,7 @@ package enum Graphviz {
             problems.withLock { $0 += words }
             return 0
         }
-        guard let made = unsafe gvContext() else { throw GraphvizError(step: "starting", words: "no context") }
+        guard let made = unsafe gvContext() else { throw GraphvizError(step: "starting", message: "no context") }
         try check("starting")
         return UInt(bitPattern: made)
     }
@@ -93,7 +93,7 @@ package enum Graphviz {
         guard failed || !messages.isEmpty else { return }
         // Graphviz's messages contain line breaks. Join them into one line.
         let words = messages.split(whereSeparator: \.isNewline).joined(separator: " | ")
-        throw GraphvizError(step: step, words: words)
+        throw GraphvizError(step: step, message: words)
     }
 
     private static func draw(
@@ -104,7 +104,7 @@ package enum Graphviz {
         // SAFETY: `address` is the context that `begin` created. It is never freed, and the lock prevents concurrent
         // use.
         guard let context = unsafe OpaquePointer(bitPattern: address) else {
-            throw GraphvizError(step: "starting", words: "no context")
+            throw GraphvizError(step: "starting", message: "no context")
         }
         // SAFETY: agmemread copies the text. It returns nil for a syntax error, and reports it through the callback.
         guard let graph = unsafe agmemread(text) else {
@@ -124,7 +124,7 @@ package enum Graphviz {
         let (rendered, length) = withLength { unsafe gvRenderData(context, graph, format.rawValue, &data, &$0) }
         defer { if let data = unsafe data { unsafe gvFreeRenderData(data) } }
         try check("rendering \(format.rawValue)", failed: rendered != 0)
-        guard let data = unsafe data else { throw GraphvizError(step: "rendering", words: "no bytes") }
+        guard let data = unsafe data else { throw GraphvizError(step: "rendering", message: "no bytes") }
         unsafe output.appendUnsafely(upTo: length) { space in
             unsafe space.baseAddress?.copyMemory(from: UnsafeRawPointer(data), byteCount: length)
             return length

@@ -4,15 +4,15 @@
 // out where the WAL records and database pages are and what they contain, so that the visualizer can draw them:
 //
 //     member/wal/*.wal --LogReader--> LogMap ---+--> StorageDiagram.swift    `visualizer storage`
-//     member/snap/db ----RawPages---> TreeMap --+--> DiskFilm.swift          the disk viewer in the browser
-//                                               '--> NamedBytes.swift        the bytes of one record or page
+//     member/snap/db ----RawPages---> TreeMap --+--> DiskAnimation.swift          the disk viewer in the browser
+//                                               '--> AnnotatedBytes.swift        the bytes of one record or page
 //
 // We use the same readers as the server and `etcdutl`, and report corruption with the same messages. The readers accept
 // arbitrary bytes, so even a corrupt file can be mapped. The WAL's map ends where a server would stop reading, and the
 // database's map skips the pages it can't read.
 //
 // SHOWN BY   test_storage_pictures.py, test_disk_in_browser.py
-// READ NEXT  LogMap.swift
+// READ NEXT  WALMap.swift
 
 package import Bytes
 
@@ -20,12 +20,12 @@ package import Bytes
 /// outlive them.
 package struct StorageMap {
     let name: String
-    let log: LogMap?
+    let wal: WALMap?
     let tree: TreeMap?
 
-    package init(_ name: String, log: LogMap?, database: ByteView?) {
+    package init(_ name: String, log: WALMap?, database: ByteView?) {
         self.name = name
-        self.log = log
+        self.wal = log
         // A snapshot ends with a checksum of 32 bytes.
         tree = database.map { TreeMap($0.count % 512 == 32 ? $0.prefix($0.count - 32) : $0) }
     }

@@ -6,7 +6,7 @@
 // The walk skips a page that cannot be read, so the pages below it look like free pages.
 //
 // COST     Reads every page of the tree twice. Needs about 100 bytes for each revision, plus its key.
-// READ NEXT  NamedBytes.swift
+// READ NEXT  AnnotatedBytes.swift
 
 import BoltFile
 package import Bytes
@@ -57,7 +57,7 @@ package struct PageContent {
     private mutating func addBucket(_ name: ByteView, _ value: ByteView) {
         kind = .buckets
         switch RawNode.BucketRoot(value) {
-        case .page(let page): children.append((Int(clamping: page), Lettering.printable(name)))
+        case .page(let page): children.append((Int(clamping: page), Typography.printable(name)))
         case .inline(let node): for row in (0..<node.count).compactMap(node.element) { add(row.key, row.value) }
         case nil: break
         }
@@ -80,12 +80,12 @@ package struct TreeMap {
         package let root: Int
     }
 
-    let loose: RawPages
+    let rawPages: RawPages
     let fileBytes: Int
     /// Pages 0 and 1. Nil where damaged.
     package let metas: [MetaPage?]
     /// The one of them with the higher transaction.
-    package let current: Int?
+    package let currentMeta: Int?
     /// The pages that have ever been used, according to it.
     let usedPages: Int
     /// The nodes of its tree, by their first page, and without their rows.
@@ -95,7 +95,7 @@ package struct TreeMap {
     /// What `etcdutl db check` says about the tree.
     package let problems: [String]
 
-    package var pageSize: Int { loose.pageSize }
+    package var pageSize: Int { rawPages.pageSize }
     /// What etcd reports as the size of the database. The file can be longer, because it grows in large steps.
     var sizeBytes: Int { min(usedPages * pageSize, fileBytes) }
 
@@ -105,10 +105,10 @@ package struct TreeMap {
         let second =
             first == nil
             ? loose.metas.first : loose.metas.count < 2 ? nil : loose.metas[loose.metas[0] == first ? 1 : 0]
-        self.loose = loose
+        self.rawPages = loose
         fileBytes = file.count
         metas = [first, second].map { $0.map { MetaPage(transaction: $0.transaction, root: Int(clamping: $0.root)) } }
-        current = loose.metas.first.map { $0 == first ? 0 : 1 }
+        currentMeta = loose.metas.first.map { $0 == first ? 0 : 1 }
         usedPages = min(loose.count, Int(clamping: loose.metas.first?.highWater ?? .max))
         do throws(BoltError) {
             problems = try FrozenVersion(mapping: file, fileLength: file.count).check().map(\.description)
@@ -118,7 +118,7 @@ package struct TreeMap {
 
     /// The node that was written for this page, if the page looks like one.
     package func content(of page: Int) -> PageContent? {
-        guard let node = loose.node(at: page), node.number == UInt64(page) else { return nil }
+        guard let node = rawPages.node(at: page), node.number == UInt64(page) else { return nil }
         return PageContent(node, pageSize: pageSize)
     }
 

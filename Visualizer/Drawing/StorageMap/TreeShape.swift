@@ -16,7 +16,7 @@ struct TreeShape {
     var children: [TreeShape] = []
 
     /// The width of the diagram, in boxes.
-    var leaves: Int { max(1, children.reduce(0) { $0 + $1.leaves }) }
+    var leafCount: Int { max(1, children.reduce(0) { $0 + $1.leafCount }) }
 
     private static let mostLeaves = 8
 }
@@ -44,7 +44,7 @@ extension TreeShape {
         while !pages.isEmpty, levels.count < 32 {
             let nodes = pages.compactMap { seen.insert($0).inserted ? tree.nodes[$0] : nil }
             let noun = nodes.first?.kind == .branch ? "branch page" : "leaf page"
-            let title = Lettering.counted(nodes.reduce(0) { $0 + $1.pages }, noun)
+            let title = Typography.pluralized(nodes.reduce(0) { $0 + $1.pages }, noun)
             let lost = nodes.count < pages.count ? ", and \(pages.count - nodes.count) unreadable" : ""
             levels.append(
                 TreeShape(title: title + lost, detail: Self.detail(of: nodes, in: tree), isCorrupt: !lost.isEmpty))
@@ -61,6 +61,6 @@ extension TreeShape {
         let count = nodes.reduce(0) { $0 + $1.elements }
         let full = 100 * nodes.reduce(0) { $0 + $1.usedBytes } / nodes.reduce(0) { $0 + $1.pages * tree.pageSize }
         let noun = kind == .buckets ? "bucket" : kind == .leaf ? "value" : "reference"
-        return "\(Lettering.counted(count, noun)), \(full)% full"
+        return "\(Typography.pluralized(count, noun)), \(full)% full"
     }
 }

@@ -22,8 +22,8 @@
 //     raft-message-sent, -received     Send..., Receive...
 //
 // Wherever our members behave differently from the specification, the function that writes the lines explains why the
-// translation is valid. See `ready` for the most important case. Anything the specification can't express is reported
-// in `remarks`.
+// translation is valid. See `writeReady` for the most important case. Anything the specification can't express is reported
+// in `warnings`.
 //
 // SHOWN BY   TLAExportTests, which include a small checker of their own.
 // READ NEXT  TLAMessages.swift
@@ -46,7 +46,7 @@ package struct TLAExport: ~Copyable {
     ///   - messages that arrive twice
     ///   - a term that a member learns from a message that has no line, such as a rejected pre-vote
     ///   - a commit index that a member learns from a vote
-    package private(set) var remarks: [String] = []
+    package private(set) var warnings: [String] = []
     package private(set) var lineCount = 0
 
     let history: CausalHistory
@@ -54,9 +54,9 @@ package struct TLAExport: ~Copyable {
     var nodes: [MemberID: Node] = [:]
     /// In-flight messages, which have no Receive line yet, keyed by receiver and then by send event. If the send wasn't
     /// recorded, the receive event is the key instead.
-    var underway: [MemberID: [Int: Sending]] = [:]
+    var inFlight: [MemberID: [Int: InFlightMessage]] = [:]
     /// Receive events with no recorded send, by sender. Each list is in reverse order, so the next event is last.
-    var unrecorded: [MemberID: [Int]] = [:]
+    var unmatchedReceives: [MemberID: [Int]] = [:]
     /// The terms of all committed entries.
     var committed: [LogIndex: Term] = [:]
     /// The configuration after each membership change of the whole history.
@@ -65,7 +65,7 @@ package struct TLAExport: ~Copyable {
     private var mentioned: Set<MemberID> = []
 
     /// A message as the specification would send it, which sometimes differs from what our member sent.
-    struct Sending {
+    struct InFlightMessage {
         let message: TraceMessage
         /// The number of the line that sends it, counted from 1.
         let line: Int
@@ -74,7 +74,7 @@ package struct TLAExport: ~Copyable {
     }
 
     /// The send events of rejections that we omit from the trace. Their receive events are skipped too.
-    var leftOut: Set<Int> = []
+    var omittedSends: Set<Int> = []
     /// The events whose messages left their senders.
     private(set) var transmitted: Set<Int> = []
 
@@ -88,7 +88,7 @@ package struct TLAExport: ~Copyable {
         /// Whether there are changes or messages that the next Ready has to include.
         var isWaiting = false
         /// The state that a restart would recover, according to the specification.
-        var kept = Kept()
+        var kept = DurableState()
         /// The role in the lines. A pre-candidate keeps the role that it had before.
         var role = TraceRole.follower
         /// The last message that the member received.
@@ -108,13 +108,13 @@ package struct TLAExport: ~Copyable {
         var initialChanges = LogIndex.zero
         var epoch = BootEpoch(rawValue: 0)
 
-        struct Kept: Hashable {
+        struct DurableState: Hashable {
             var term = Term.zero
             var vote = MemberID.none
             var last = LogIndex.zero
         }
 
-        var now: Kept { Kept(term: replica.term, vote: replica.vote, last: replica.last) }
+        var now: DurableState { DurableState(term: replica.term, vote: replica.vote, last: replica.last) }
         /// The commit index of the last Ready. The specification never forgets it.
         var keptCommit = LogIndex.zero
         var commit: LogIndex { max(replica.commit, keptCommit) }
@@ -141,12 +141,12 @@ package struct TLAExport: ~Copyable {
             }
         }
         let receipts = (0..<history.count).filter { history.isAny(of: EventKinds(RaftMessageReceived.kind), $0) }
-        let isComplete = receipts.allSatisfy { recordedSending(of: $0) != nil || isInferred($0) }
+        let isComplete = receipts.allSatisfy { recordedSend(of: $0) != nil || isInferred($0) }
         // If events are missing, causes alone do not show in which order the others happened.
-        let order = isComplete ? history.order.map(Int.init) : history.shown().map(\.event)
-        for event in order.reversed() where !isInferred(event) && recordedSending(of: event) == nil {
+        let order = isComplete ? history.order.map(Int.init) : history.displayOrder().map(\.event)
+        for event in order.reversed() where !isInferred(event) && recordedSend(of: event) == nil {
             guard let received = history.payload(RaftMessageReceived.self, at: event) else { continue }
-            unrecorded[received.message.from, default: []].append(event)
+            unmatchedReceives[received.message.from, default: []].append(event)
         }
         for event in order where !isInferred(event) { process(event) }
         // The specification takes the first state of each member from its lines, so a member that never started needs
@@ -159,7 +159,7 @@ package struct TLAExport: ~Copyable {
     private func isInferred(_ event: Int) -> Bool { history.lanes[history.lane(of: event)].isInferred }
 
     /// The event that sends the message that `event` receives, if a member recorded it.
-    func recordedSending(of event: Int) -> Int? {
+    func recordedSend(of event: Int) -> Int? {
         history.partner(of: event).flatMap { isInferred($0) ? nil : $0 }
     }
 
@@ -173,35 +173,35 @@ package struct TLAExport: ~Copyable {
         line.write(to: &json, number: lineCount)
     }
 
-    mutating func remark(_ member: MemberID, _ what: String) {
+    mutating func warn(_ member: MemberID, _ what: String) {
         let remark = "member \(member) \(what)"
-        if !remarks.contains(remark) { remarks.append(remark) }
+        if !warnings.contains(remark) { warnings.append(remark) }
     }
 
     /// Reports several membership changes in one entry, or the end of a joint configuration.
     private mutating func remarkJoint(_ member: MemberID, _ index: LogIndex) {
-        remark(member, "used a joint configuration at entry \(index); the specification changes one member at a time")
+        warn(member, "used a joint configuration at entry \(index); the specification changes one member at a time")
     }
 
     /// Reports that a member sent something and no longer had it after a restart.
-    mutating func remarkLoss(_ node: Node) {
-        remark(
+    mutating func warnOfLostState(_ node: Node) {
+        warn(
             node.replica.member,
             "started boot \(node.epoch.rawValue) without something that it had already sent; in the specification, "
                 + "everything is durable before a message leaves")
     }
 
     /// Reports that events of a member are missing, and that the messages of the others do not explain what it did.
-    mutating func remarkUnexplained(_ member: MemberID) {
+    mutating func warnOfUnexplainedGap(_ member: MemberID) {
         let reason = "recorded no trace"
         let isKilled = "lost the last events of its trace, as happens when a process is killed"
-        remark(
+        warn(
             member, (history.isInferred(member) ? reason : isKilled) + "; the other traces do not explain all it did")
     }
 
     /// Reports that a member forgot its commit index and used the older one before it learned the later one again.
-    mutating func remarkOldCommit(_ member: MemberID) {
-        remark(member, "forgot its commit index in a restart and used an older one; in the specification it is durable")
+    mutating func warnOfStaleCommit(_ member: MemberID) {
+        warn(member, "forgot its commit index in a restart and used an older one; in the specification it is durable")
     }
 
     mutating func writeLine(_ name: TLAName, _ node: Node, _ message: TraceMessage? = nil) {
@@ -230,8 +230,8 @@ package struct TLAExport: ~Copyable {
     /// Ready before InitState, and that is allowed too. The specification does not allow a member to send something and
     /// then lose it because it hadn't been fsynced. Our members can do that: only deferred messages, such as votes and
     /// acknowledgements, wait for fsync, and a leader sends its entries without waiting. Such a case is reported in
-    /// `remarks`.
-    mutating func ready(_ node: inout Node) {
+    /// `warnings`.
+    mutating func writeReady(_ node: inout Node) {
         writeLine(.ready, node)
         node.readyAt = lineCount
         node.isWaiting = false
@@ -249,12 +249,12 @@ package struct TLAExport: ~Copyable {
     }
 
     private mutating func process(_ record: TraceRecord, _ event: Int, _ node: inout Node) {
-        if isInput(record.event), node.isWaiting { ready(&node) }
+        if isInput(record.event), node.isWaiting { writeReady(&node) }
         switch record.event {
         case .raftStarted(let started): start(started, record, event, &node)
         case .raftMessageReceived(let received): receive(received.message, event, &node)
         case .raftMessageSent(let sent): send(sent.message, event, &node)
-        case .roleChanged(let changed): change(changed, &node)
+        case .roleChanged(let changed): changeRole(changed, &node)
         case .changeProposed(let change): noteProposal(change, &node)
         case .entriesAppended(let appended): append(appended, &node)
         case .configurationChanged(let changed): reconfigure(changed.configuration, at: changed.index, record, &node)
@@ -272,7 +272,7 @@ package struct TLAExport: ~Copyable {
             if node.replica.role == .leader {
                 writeLine(.commit, node)
             } else if [.vote, .voteResp, .preVote, .preVoteResp].contains(node.received.type) {
-                remark(
+                warn(
                     record.member,
                     "learned from a vote that \(advanced.commit) is committed; in the specification, only a "
                         + "leader's messages report that")
@@ -284,7 +284,7 @@ package struct TLAExport: ~Copyable {
             if vote.granted, !vote.pre { node.votes.insert(vote.peer) }
             // The candidate's own vote.
             if vote.peer == record.member, node.replica.role == .candidate {
-                writeLine(.receiveRequestVoteResponse, node, ownMessage(.voteResp, node))
+                writeLine(.receiveRequestVoteResponse, node, messageToSelf(.voteResp, node))
             }
         case .voteDecided, .entriesTruncated:
             node.replica.apply(record.event)
@@ -323,10 +323,10 @@ package struct TLAExport: ~Copyable {
                 after.replica.apply(record.event)
             }
             // Insert a Ready: everything survived the restart, so even the changes after the last Ready were durable.
-            if node.isWaiting, after.now == node.now { ready(&node) }
+            if node.isWaiting, after.now == node.now { writeReady(&node) }
             if after.now != node.kept || after.replica.commit > node.keptCommit {
                 let isNewer = after.now.term > node.now.term || after.now.last > node.now.last
-                if isNewer || after.commit > node.commit { remarkUnexplained(record.member) } else { remarkLoss(node) }
+                if isNewer || after.commit > node.commit { warnOfUnexplainedGap(record.member) } else { warnOfLostState(node) }
             }
             node.replica = after.replica
             node.role = .follower
@@ -344,7 +344,7 @@ package struct TLAExport: ~Copyable {
             && started.entries.allSatisfy { $0.kind != .normal && $0.term == started.term }
             && started.commit.rawValue == UInt64(initialEntries)
         if !isInitialMember, initialEntries > 0 || started.term > .zero {
-            remark(record.member, "has a trace that does not start with its first boot")
+            warn(record.member, "has a trace that does not start with its first boot")
         }
         guard isInitialMember else {
             node.replica.apply(record.event)
@@ -401,7 +401,7 @@ package struct TLAExport: ~Copyable {
     // MARK: Roles
 
     /// Pre-votes have no lines. A pre-candidate keeps the role that it had before, until it becomes a candidate.
-    mutating func change(_ changed: RoleChanged, _ node: inout Node) {
+    mutating func changeRole(_ changed: RoleChanged, _ node: inout Node) {
         let (role, term) = (node.role, node.replica.term)
         node.replica.apply(.roleChanged(changed))
         node.isWaiting = true
@@ -414,7 +414,7 @@ package struct TLAExport: ~Copyable {
         case .candidate:
             node.votes = []
             writeLine(.becomeCandidate, node)
-            writeLine(.sendRequestVoteResponse, node, ownMessage(.voteResp, node))
+            writeLine(.sendRequestVoteResponse, node, messageToSelf(.voteResp, node))
         case .leader:
             node.ownMatch = node.replica.last
             if role != .leader { writeLine(.becomeLeader, node) }
@@ -424,7 +424,7 @@ package struct TLAExport: ~Copyable {
     /// A message that a member sends to itself in the specification, and that Ready releases. It stands for the
     /// member's own vote or a leader's own copy of an entry, which count only once they are durable. The export lets it
     /// arrive when the log writer reports the write as durable. That is later, but any message may be delayed.
-    func ownMessage(_ type: TraceMessageType, _ node: Node, index: LogIndex = .zero) -> TraceMessage {
+    func messageToSelf(_ type: TraceMessageType, _ node: Node, index: LogIndex = .zero) -> TraceMessage {
         var message = TraceMessage()
         message.type = type
         message.from = node.replica.member
@@ -462,14 +462,14 @@ package struct TLAExport: ~Copyable {
             index = index.after
         }
         node.replica.apply(.entriesAppended(appended))
-        writeLine(.sendAppendEntriesResponse, node, ownMessage(.appResp, node, index: node.replica.last))
+        writeLine(.sendAppendEntriesResponse, node, messageToSelf(.appResp, node, index: node.replica.last))
         node.ownAcknowledgements.append(node.replica.last)
     }
 
     mutating func acknowledgeOwnCopy(through index: LogIndex, _ node: inout Node) {
         guard node.replica.role == .leader else { return }
         while let first = node.ownAcknowledgements.first, first <= index {
-            writeLine(.receiveAppendEntriesResponse, node, ownMessage(.appResp, node, index: first))
+            writeLine(.receiveAppendEntriesResponse, node, messageToSelf(.appResp, node, index: first))
             node.ownMatch = node.ownAcknowledgements.removeFirst()
         }
     }

@@ -19,7 +19,7 @@ extension TLAExport {
     mutating func send(_ message: TraceMessage, _ event: Int, _ node: inout Node) {
         guard let names = message.type.namesInTLA else { return }
         if message.type == .voteResp, message.reject, node.replica.leader == message.to {
-            leftOut.insert(event)
+            omittedSends.insert(event)
             return
         }
         var message = message
@@ -33,17 +33,17 @@ extension TLAExport {
             message.reject = true
         }
         let isRequest = message.type == .app || message.type == .heartbeat
-        if isRequest, node.replica.commit < node.keptCommit { remarkOldCommit(message.from) }
+        if isRequest, node.replica.commit < node.keptCommit { warnOfStaleCommit(message.from) }
         writeLine(names.send, node, message)
         node.isWaiting = true
-        underway[message.to, default: [:]][event] = Sending(
+        inFlight[message.to, default: [:]][event] = InFlightMessage(
             message: message, line: lineCount, entries: entries(of: message, node))
     }
 
     /// The append of all entries in a snapshot that the follower has not acknowledged. Logs in the specification are
     /// never compacted, so its leader still has these entries.
     mutating func append(insteadOf snapshot: TraceMessage, through last: LogIndex, _ node: Node) -> TraceMessage {
-        if last > node.commit { remark(snapshot.from, "sent a snapshot that is newer than its commit index was") }
+        if last > node.commit { warn(snapshot.from, "sent a snapshot that is newer than its commit index was") }
         var message = snapshot
         message.type = .app
         message.index = min(last, node.replica.progress[snapshot.to]?.match ?? .zero)
@@ -58,31 +58,31 @@ extension TLAExport {
     /// rejects the latter, but the specification would grant the vote.
     mutating func receive(_ message: TraceMessage, _ event: Int, _ node: inout Node) {
         node.received = message
-        if unrecorded[message.from]?.last == event { unrecorded[message.from]?.removeLast() }
+        if unmatchedReceives[message.from]?.last == event { unmatchedReceives[message.from]?.removeLast() }
         // The member still has a leader and ignores the request.
         if history.payload(VoteIgnored.self, at: min(event + 1, history.count - 1)) != nil { return }
         // The candidate has won already, and the member knows it, so it rejects the late request.
         let isLate = message.term == node.replica.term && node.replica.leader == message.from
         if message.type == .vote, isLate, node.replica.vote != message.from { return }
-        if let sent = recordedSending(of: event), leftOut.contains(sent) { return }
+        if let sent = recordedSend(of: event), omittedSends.contains(sent) { return }
         guard let names = message.type.namesInTLA else {
             // A pre-vote and its approval are about a term that has not begun.
             let isAhead = message.type == .preVote || message.type == .preVoteResp && !message.reject
             guard !isAhead, message.term > node.replica.term else { return }
-            return remark(
+            return warn(
                 message.to,
                 "learned term \(message.term) from a message that the specification does not have, such as a rejected "
                     + "pre-vote")
         }
-        let sending = recordedSending(of: event) ?? event
+        let sending = recordedSend(of: event) ?? event
         if sending == event {
-            guard underway[message.to]?[event] != nil || reconstruct(message, receivedBy: event) else {
-                if isNews(message, to: node) { remarkUnexplained(message.from) }
+            guard inFlight[message.to]?[event] != nil || reconstruct(message, receivedBy: event) else {
+                if isNews(message, to: node) { warnOfUnexplainedGap(message.from) }
                 return
             }
         }
-        guard let sent = underway[message.to]?.removeValue(forKey: sending) else {
-            return remark(message.to, "received a message twice")
+        guard let sent = inFlight[message.to]?.removeValue(forKey: sending) else {
+            return warn(message.to, "received a message twice")
         }
         release(from: message.from, sentAt: sent.line)
         let message = sent.message
@@ -91,7 +91,7 @@ extension TLAExport {
         if message.type == .app, message.index >= node.replica.commit, message.index < node.keptCommit,
             last != node.keptCommit.rawValue
         {
-            remarkOldCommit(message.to)
+            warnOfStaleCommit(message.to)
         }
         writeLine(names.receive, node, message)
     }
@@ -114,7 +114,7 @@ extension TLAExport {
         guard var sender = nodes.removeValue(forKey: member) else { return }
         if sender.readyAt < line {
             // Sent in an earlier boot and not made durable. In the specification, the restart undoes the sending.
-            if line <= sender.bootLine { remarkLoss(sender) } else { ready(&sender) }
+            if line <= sender.bootLine { warnOfLostState(sender) } else { writeReady(&sender) }
         }
         nodes[member] = sender
     }

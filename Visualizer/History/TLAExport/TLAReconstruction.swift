@@ -55,7 +55,7 @@ extension TLAExport {
             send(message, event, node)
         case .voteResp, .appResp, .heartbeatResp:
             guard let reply = findReply(message, &node) else { return false }
-            underway[message.to, default: [:]][event] = Sending(message: reply, line: lineCount, entries: [])
+            inFlight[message.to, default: [:]][event] = InFlightMessage(message: reply, line: lineCount, entries: [])
         default: return false
         }
         node.isWaiting = true
@@ -94,22 +94,22 @@ extension TLAExport {
 
     private mutating func send(_ message: TraceMessage, _ event: Int, _ node: Node) {
         writeLine(message.type.namesInTLA!.send, node, message)
-        underway[message.to, default: [:]][event] = Sending(message: message, line: lineCount, entries: [])
+        inFlight[message.to, default: [:]][event] = InFlightMessage(message: message, line: lineCount, entries: [])
     }
 
     // MARK: Receiving
 
     /// The event that sends the oldest message which can arrive at a member and satisfies a condition.
     private func nextMessage(to member: MemberID, where isWanted: (TraceMessage) -> Bool) -> Int? {
-        underway[member, default: [:]].filter { isWanted($0.value.message) && transmitted.contains($0.key) }
+        inFlight[member, default: [:]].filter { isWanted($0.value.message) && transmitted.contains($0.key) }
             .min { $0.value.line < $1.value.line }?.key
     }
 
     /// A member receives a message. Its reply is added to `replies`.
     private mutating func deliver(_ event: Int, _ node: inout Node) {
-        let sending = underway[node.replica.member]!.removeValue(forKey: event)!
+        let sending = inFlight[node.replica.member]!.removeValue(forKey: event)!
         let message = sending.message
-        if node.isWaiting { ready(&node) }
+        if node.isWaiting { writeReady(&node) }
         release(from: message.from, sentAt: sending.line)
         writeLine(message.type.namesInTLA!.receive, node, message)
         node.isWaiting = true
@@ -142,7 +142,7 @@ extension TLAExport {
     }
 
     /// A follower handles the entries or the heartbeat of its leader.
-    private mutating func append(_ sending: Sending, _ node: inout Node, _ reply: inout TraceMessage) {
+    private mutating func append(_ sending: InFlightMessage, _ node: inout Node, _ reply: inout TraceMessage) {
         let message = sending.message
         if node.role != .follower { follow(in: message.term, &node) }
         if message.type == .heartbeat {
@@ -234,10 +234,10 @@ extension TLAExport {
         let own = node.replica.member
         if node.role == .leader {
             sendEarly(node)
-            change(role(.follower, node.replica.term, node.replica.vote, node), &node)
+            changeRole(role(.follower, node.replica.term, node.replica.vote, node), &node)
         }
         while node.replica.term < term {
-            change(role(.candidate, Term(rawValue: node.replica.term.rawValue + 1), own, node), &node)
+            changeRole(role(.candidate, Term(rawValue: node.replica.term.rawValue + 1), own, node), &node)
         }
         return true
     }
@@ -247,15 +247,15 @@ extension TLAExport {
         guard campaign(in: term, &node) else { return false }
         let own = node.replica.member
         if node.votes.insert(own).inserted {
-            ready(&node)
-            writeLine(.receiveRequestVoteResponse, node, ownMessage(.voteResp, node))
+            writeReady(&node)
+            writeLine(.receiveRequestVoteResponse, node, messageToSelf(.voteResp, node))
         }
         while node.votes.count * 2 <= node.replica.newestConfiguration.voters.count {
             let vote = nextMessage(to: own) { $0.type == .voteResp && $0.term == term && !$0.reject }
             guard let vote else { return false }
             deliver(vote, &node)
         }
-        change(role(.leader, term, own, node), &node)
+        changeRole(role(.leader, term, own, node), &node)
         return true
     }
 
@@ -296,14 +296,14 @@ extension TLAExport {
     /// Lets a leader receive the acknowledgement with the lowest index, and commit what a majority has.
     private mutating func receiveAcknowledgement(_ node: inout Node) -> Bool {
         let (own, term) = (node.replica.member, node.replica.term)
-        let others = underway[own, default: [:]].filter {
+        let others = inFlight[own, default: [:]].filter {
             let message = $0.value.message
             return message.type == .appResp && message.term == term && !message.reject
                 && message.index > match(of: message.from, node) && transmitted.contains($0.key)
         }
         let next = others.min { ($0.value.message.index, $0.value.line) < ($1.value.message.index, $1.value.line) }
         if let first = node.ownAcknowledgements.first, first <= next?.value.message.index ?? first {
-            if node.isWaiting { ready(&node) }
+            if node.isWaiting { writeReady(&node) }
             acknowledgeOwnCopy(through: first, &node)
         } else if let next {
             deliver(next.key, &node)
@@ -322,9 +322,9 @@ extension TLAExport {
 
     /// Sends what others will receive later and what the leader can send only now.
     private mutating func sendEarly(_ node: Node) {
-        for event in unrecorded[node.replica.member, default: []].suffix(100).reversed() {
+        for event in unmatchedReceives[node.replica.member, default: []].suffix(100).reversed() {
             guard let message = history.payload(RaftMessageReceived.self, at: event)?.message else { continue }
-            guard message.type == .app || message.type == .heartbeat, underway[message.to]?[event] == nil else {
+            guard message.type == .app || message.type == .heartbeat, inFlight[message.to]?[event] == nil else {
                 continue
             }
             if canSend(message, node) { send(message, event, node) }

@@ -19,9 +19,9 @@
 // A number after the name says how long the message can keep appearing in a healthy cluster (`graceSeconds`).
 // Uppercase words in a command are placeholders, filled in from the logs and other evidence.
 //
-// No entry may give advice that can lose data. Only Gate.swift does that, after checking that the evidence supports it.
+// No entry may give advice that can lose data. Only Remedy.swift does that, after checking that the evidence supports it.
 //
-// READ NEXT  Phrases.swift
+// READ NEXT  PhraseMatcher.swift
 
 package import Bytes
 import EmbeddedFiles
@@ -49,7 +49,7 @@ package final class KnownMessage: Sendable {
     /// `replace` or `rejoin`.
     package let remedy: String?
     /// The names of the entries that say more about the same fault.
-    package let origins: [String]
+    package let rootCauses: [String]
     let section: String
     let phrases: [(text: String, isCommon: Bool)]
     private let template: String
@@ -70,7 +70,7 @@ package final class KnownMessage: Sendable {
         causes = marked("-")
         commands = marked("$")
         remedy = marked("!").first
-        origins = marked("+").flatMap { $0.split(separator: " ").map(String.init) }
+        rootCauses = marked("+").flatMap { $0.split(separator: " ").map(String.init) }
         phrases = marked(">").map { ($0, false) } + marked("~").map { ($0, true) }
     }
 
@@ -84,7 +84,7 @@ package final class KnownMessage: Sendable {
     }
 
     /// The title's placeholder for whoever is at fault, such as `member` or `peer`.
-    package var culprit: String? { parts.count > 1 ? parts[1] : nil }
+    package var subjectPlaceholder: String? { parts.count > 1 ? parts[1] : nil }
 
     package func title(_ values: [String: String] = [:]) -> String {
         let text = parts.enumerated().map { $0 % 2 == 0 ? $1 : values[$1] ?? Self.unknown[$1] ?? $1 }.joined()
@@ -111,7 +111,7 @@ package enum Catalogue {
     /// The entries sorted by rank, most informative first.
     package static let ranked = KnownMessage.Rank.allCases.flatMap { rank in entries.filter { $0.rank == rank } }
 
-    private static let phrases = Phrases(ranked)
+    private static let phrases = PhraseMatcher(ranked)
 
     package static subscript(name: String) -> KnownMessage {
         guard let entry = entries.first(where: { $0.name == name }) else {
@@ -123,6 +123,6 @@ package enum Catalogue {
     /// The entry that says the most about this line. Phrases that any program can write count only if `isAboutEtcd`.
     package static func entry(for line: ByteView, isAboutEtcd: Bool, beginningBefore limit: Int = .max) -> KnownMessage?
     {
-        phrases.best(in: line, withCommon: isAboutEtcd, beginningBefore: limit).map { ranked[$0] }
+        phrases.bestMatch(in: line, withCommon: isAboutEtcd, beginningBefore: limit).map { ranked[$0] }
     }
 }

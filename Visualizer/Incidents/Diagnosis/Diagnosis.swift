@@ -28,7 +28,7 @@ package final class Diagnosis {
     package enum Outcome { case cause, healthy, cannotTell }
 
     let evidence: Evidence
-    let roster: Roster
+    let clusterOverview: ClusterOverview
     /// The most fundamental one first.
     package private(set) var findings: [Finding] = []
     /// For each member, when it started, lost a leader, campaigned and found a leader.
@@ -41,19 +41,19 @@ package final class Diagnosis {
 
     package init(_ evidence: Evidence) {
         self.evidence = evidence
-        roster = Roster(evidence)
+        clusterOverview = ClusterOverview(evidence)
         leaderlessIntervals = LeaderlessInterval.all(in: evidence)
         elections = Election.all(in: evidence)
         let changes = evidence[.launched] + evidence[.leaderLost] + evidence[.campaign] + evidence[.leaderSeen]
         leadership = Dictionary(uniqueKeysWithValues: changes.sortedByTime.grouped { $0.member }.map { ($0, $1) })
         let checks = [
-            findInjectedFaults, findLastCopy, findCopiedDirectory, findDemotedVoters, findDifferentData,
-            findBadCertificates, findFailedStarts, findOtherCluster, findSeveralClusters, findRestore, findFullDatabase,
-            findRefusedAddition, findLaggingLearner, findClockDrift, findStatedCauses, findLostQuorum,
+            findInjectedFaults, findLastCopy, findCopiedDirectory, findDemotedVoters, findDivergedData,
+            findBadCertificates, findFailedStarts, findClusterIDMismatch, findSeveralClusters, findRestore, findFullDatabase,
+            findRejectedMemberAdd, findLaggingLearner, findClockDrift, findStatedCauses, findLostQuorum,
             findKilledProcesses, findTracedFaults, findSlowWatchers, findLeakedLeases, findSlowDisks,
             findBlockingMaintenance,
             findHeavyRequests, findStalledLeaders, findIsolatedMembers, findSlowNetwork,
-            findLeaderChanges, findExpiredLeases, findAbsentMembers, findHints, findFailingElections,
+            findLeaderChanges, findExpiredLeases, findUnreachableMembers, findHints, findFailingElections,
             findStuckMembers, findSymptoms, findUnexplainedOutages,
         ]
         for check in checks { check() }
@@ -62,8 +62,8 @@ package final class Diagnosis {
     package var outcome: Outcome {
         if findings.contains(where: \.isCause) { return .cause }
         let isQuiet =
-            findings.isEmpty && roster.isHealthy && evidence.areTracesComplete != false
-            && !unexplainedComplaints.contains { $0.isSevere && $0.entry == nil }
+            findings.isEmpty && clusterOverview.isHealthy && evidence.areTracesComplete != false
+            && !unexplainedWarnings.contains { $0.isSevere && $0.entry == nil }
         return isQuiet ? .healthy : .cannotTell
     }
 
@@ -74,20 +74,20 @@ package final class Diagnosis {
     func report(_ finding: Finding) {
         var finding = finding
         let unseen = finding.members.filter { name in
-            roster.unseen.contains(name) && !evidence.stores.contains { $0.member == name }
+            clusterOverview.membersWithoutLogs.contains(name) && !evidence.stores.contains { $0.member == name }
         }
-        if finding.missing.isEmpty, !unseen.isEmpty { finding.missing = ["logs from \(unseen.listed)"] }
-        if !roster.gaps.isEmpty || finding.sureness == .possible || evidence.areTracesComplete == false {
-            finding.innocent = ""
+        if finding.missingEvidence.isEmpty, !unseen.isEmpty { finding.missingEvidence = ["logs from \(unseen.asEnglishList)"] }
+        if !clusterOverview.missingEvidence.isEmpty || finding.confidence == .possible || evidence.areTracesComplete == false {
+            finding.notAtFault = ""
         }
-        if let index = findings.firstIndex(where: { $0.joined(with: finding) != nil }) {
-            findings[index] = findings[index].joined(with: finding) ?? finding
+        if let index = findings.firstIndex(where: { $0.merged(with: finding) != nil }) {
+            findings[index] = findings[index].merged(with: finding) ?? finding
         } else {
             findings.append(finding)
         }
-        reportedEntries.formUnion(finding.clues.joined().compactMap { $0.entry?.name })
+        reportedEntries.formUnion(finding.citations.joined().compactMap { $0.entry?.name })
         if let entry = finding.entry { reportedEntries.insert(entry.name) }
-        for burst in finding.clues.flatMap({ $0.bursts(gap: Self.aftermath) }) {
+        for burst in finding.citations.flatMap({ $0.bursts(gap: Self.aftermath) }) {
             guard let first = burst.first, let last = burst.last, first.time > 0 else { continue }
             let start = first.time - min(first.seconds, 3600) - 2
             explainedSlots.formUnion(stride(from: Int(start), through: Int(last.time + Self.aftermath), by: 1))
@@ -106,41 +106,41 @@ package final class Diagnosis {
         let near = { (kind: Fact.Kind) in self.evidence[kind].between(time - 5, time + 1) }
         // A member that is shutting down no longer knows its peers, and rejects them with this error.
         return [.stopping, .launched, .raftStarted, .transfer, .memberRemoved].contains { !near($0).isEmpty }
-            || !near(.peerFailed).saying("failed to find local node").isEmpty
+            || !near(.peerFailed).mentioning("failed to find local node").isEmpty
     }
 
     func peer(of fact: Fact) -> String { evidence.name(of: fact.peer) }
 
     /// The reports of other members that they could not reach this one.
-    func failures(toReach member: String) -> [Fact] { unreachable[member] ?? [] }
+    func connectionFailures(toReach member: String) -> [Fact] { unreachable[member] ?? [] }
 
     private lazy var unreachable = Dictionary(
         uniqueKeysWithValues: evidence[.peerFailed].grouped { self.peer(of: $0) }.map { ($0, $1) })
 
     /// Each member's latest /metrics scrape.
-    var newestMetrics: [MetricsPage] {
+    var newestMetrics: [MetricsScrape] {
         evidence.members.compactMap { member in evidence.metrics.last { $0.member == member } }
     }
 
     /// How much a member's counters grew between its first and last scrapes, or since it started.
-    func recentMetrics(of member: String) -> MetricsPage? {
+    func recentMetrics(of member: String) -> MetricsScrape? {
         let pages = evidence.metrics.filter { $0.member == member }
         return pages.last?.since(pages[0])
     }
 
     /// The flag that sends a command of etcdctl to this member.
-    func endpoint(_ member: String) -> String {
-        "--endpoints=" + (evidence.clientURLs[member] ?? "URL-OF-\(member)").asShellWord
+    func endpointsFlag(_ member: String) -> String {
+        "--endpoints=" + (evidence.clientURLs[member] ?? "URL-OF-\(member)").shellQuoted
     }
 
     /// The client URLs of all members, or nil if one is not known.
     var allEndpoints: String? {
         // The output of `endpoint status` may be our only source for the member list.
-        if roster.members.isEmpty, evidence.clientURLs.count > 1 {
+        if clusterOverview.members.isEmpty, evidence.clientURLs.count > 1 {
             return evidence.clientURLs.values.sorted().joined(separator: ",")
         }
-        let urls = roster.members.compactMap { evidence.clientURLs[$0] }
-        return roster.isListed && !urls.isEmpty && urls.count == roster.members.count
+        let urls = clusterOverview.members.compactMap { evidence.clientURLs[$0] }
+        return clusterOverview.hasMemberList && !urls.isEmpty && urls.count == clusterOverview.members.count
             ? urls.joined(separator: ",") : nil
     }
 }

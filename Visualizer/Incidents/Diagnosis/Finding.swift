@@ -8,7 +8,7 @@
 //
 // One fault is one finding. A second finding with the same fault is joined to the first, which then lists it.
 //
-// READ NEXT  Roster.swift
+// READ NEXT  ClusterOverview.swift
 
 import Catalogue
 import Evidence
@@ -22,7 +22,7 @@ enum Advice {
     case command(String)
 
     /// Replaces the placeholders if this step is a command.
-    func filled(with value: (String) -> String?) -> Advice {
+    func fillingPlaceholders(with value: (String) -> String?) -> Advice {
         guard case .command(let command) = self else { return self }
         return .command(command.fillingPlaceholders(with: value))
     }
@@ -37,28 +37,28 @@ package struct Finding {
         case symptom(String)
     }
 
-    enum Sureness: Int { case certain, likely, possible }
+    enum Confidence: Int { case certain, likely, possible }
 
     let title: String
     /// The members that have the fault.
     private(set) var members: [String]
-    let story: String
+    let explanation: String
     /// What looks guilty, but is not.
-    var innocent: String
+    var notAtFault: String
     /// Groups of similar facts that support it. The first one of each is shown, and the others are counted.
-    private(set) var clues: [[Fact]]
+    private(set) var citations: [[Fact]]
     let basis: Basis
-    let against: [Fact]
+    let counterevidence: [Fact]
     /// The sources that would confirm or refute it.
-    var missing: [String]
+    var missingEvidence: [String]
     /// Advice that is harmless to follow.
     let steps: [Advice]
-    /// What can lose data or the quorum. Gate.swift decides about it.
+    /// What can lose data or the quorum. Remedy.swift decides about it.
     let remedy: Remedy?
     /// The entry of the catalogue that describes this fault, if there is one.
     let entry: KnownMessage?
     /// The titles of the findings that were joined to this one.
-    private(set) var signs: [String] = []
+    private(set) var mergedTitles: [String] = []
 
     init(
         _ title: String, about members: [String] = [], story: String, innocent: String = "", clues: [[Fact]],
@@ -66,14 +66,14 @@ package struct Finding {
         entry: KnownMessage? = nil
     ) {
         // The member of a paste has no name.
-        self.title = title.hasPrefix(Run.unnamedMember) ? title.prefix(1).uppercased() + title.dropFirst() : title
+        self.title = title.hasPrefix(ProcessRun.unnamedMember) ? title.prefix(1).uppercased() + title.dropFirst() : title
         self.members = members
-        self.story = story
-        self.innocent = innocent
-        self.clues = clues.filter { !$0.isEmpty }
+        self.explanation = story
+        self.notAtFault = innocent
+        self.citations = clues.filter { !$0.isEmpty }
         self.basis = basis
-        self.against = against
-        self.missing = missing
+        self.counterevidence = against
+        self.missingEvidence = missing
         self.steps = steps
         self.remedy = remedy
         self.entry = entry
@@ -85,23 +85,23 @@ package struct Finding {
     }
 
     /// Both as one finding, in the words of the one that says more. Nil if they have different faults.
-    func joined(with other: Finding) -> Finding? {
-        let isOrigin = entry?.origins.contains(other.fault) == true
-        guard fault == other.fault || isOrigin || other.entry?.origins.contains(fault) == true else { return nil }
-        let isSurer = fault == other.fault && other.sureness.rawValue < sureness.rawValue && !other.members.isEmpty
+    func merged(with other: Finding) -> Finding? {
+        let isOrigin = entry?.rootCauses.contains(other.fault) == true
+        guard fault == other.fault || isOrigin || other.entry?.rootCauses.contains(fault) == true else { return nil }
+        let isSurer = fault == other.fault && other.confidence.rawValue < confidence.rawValue && !other.members.isEmpty
         var (main, sign) = isOrigin || isSurer ? (other, self) : (self, other)
         main.members += sign.members.filter { !main.members.contains($0) }
-        main.signs += ([sign.title] + sign.signs).filter { $0 != main.title && !main.signs.contains($0) }
+        main.mergedTitles += ([sign.title] + sign.mergedTitles).filter { $0 != main.title && !main.mergedTitles.contains($0) }
         // A thousand clients can have the same fault.
-        if main.clues.count < 8 { main.clues += sign.clues.prefix(1) }
+        if main.citations.count < 8 { main.citations += sign.citations.prefix(1) }
         return main
     }
 
     var isCause: Bool { if case .symptom = basis { false } else { true } }
 
-    var sureness: Sureness {
+    var confidence: Confidence {
         let start = if case .stated = basis { 0 } else { isCause ? 1 : 2 }
-        return Sureness(rawValue: start + (missing.isEmpty ? 0 : 1) + (against.isEmpty ? 0 : 1)) ?? .possible
+        return Confidence(rawValue: start + (missingEvidence.isEmpty ? 0 : 1) + (counterevidence.isEmpty ? 0 : 1)) ?? .possible
     }
 
     var reason: String {
@@ -112,14 +112,14 @@ package struct Finding {
 }
 
 /// An optional fact as a group of clues.
-func only(_ fact: Fact?) -> [Fact] { fact.map { [$0] } ?? [] }
+func citation(_ fact: Fact?) -> [Fact] { fact.map { [$0] } ?? [] }
 
-func counted(_ count: Int, _ noun: String) -> String { "\(count) \(noun)\(count == 1 ? "" : "s")" }
+func pluralized(_ count: Int, _ noun: String) -> String { "\(count) \(noun)\(count == 1 ? "" : "s")" }
 
 extension Fact {
     /// When the operation or interval that it reports began.
     var start: Double { time - seconds }
-    var clock: String { time > 0 ? Timestamp(seconds: time).clock : "an unknown time" }
+    var timeOfDay: String { time > 0 ? Timestamp(seconds: time).timeOfDay : "an unknown time" }
 }
 
 extension Double {
@@ -136,5 +136,5 @@ extension Int {
 
 extension [String] {
     /// Such as `a, b and c`.
-    var listed: String { count < 2 ? joined() : dropLast().joined(separator: ", ") + " and " + self[count - 1] }
+    var asEnglishList: String { count < 2 ? joined() : dropLast().joined(separator: ", ") + " and " + self[count - 1] }
 }

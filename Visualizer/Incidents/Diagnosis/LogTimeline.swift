@@ -18,7 +18,7 @@ package import TraceModel
 private func moment(_ seconds: Double) -> Int64 { Int64(min(max(0, seconds), 4e9) * 1e9) }
 
 extension Evidence {
-    private var timedRuns: [Run] { runs.filter { $0.start > 0 } }
+    private var timedRuns: [ProcessRun] { runs.filter { $0.start > 0 } }
     package var hasTimeline: Bool { !timedRuns.isEmpty }
 
     /// Includes leaders that only appear in other members' logs.
@@ -54,10 +54,10 @@ extension Evidence {
             start > 0 ? phases(ids, from: start, to: end) : [],
             MemberNames(Dictionary(uniqueKeysWithValues: ids.map { ($1, $0) })),
             filter, midnight: moment(start) / day * day)
-        for (peer, losses) in lostContacts.saying("became inactive").grouped(by: { name(of: $0.peer) })
+        for (peer, losses) in lostContacts.mentioning("became inactive").grouped(by: { name(of: $0.peer) })
         where ids[peer] != nil {
             for burst in losses.bursts(gap: 2) {
-                timeline.flag(
+                timeline.addFlag(
                     "\(burst.members.joined(separator: ", ")) lost contact with \(peer)", at: moment(burst[0].time))
             }
         }
@@ -94,7 +94,7 @@ extension Evidence {
     }
 
     /// The states of one process, each with the time it began.
-    private func states(of run: Run, _ ids: [String: MemberID], _ lostContacts: [Fact]) -> [(Double, MemberState)] {
+    private func states(of run: ProcessRun, _ ids: [String: MemberID], _ lostContacts: [Fact]) -> [(Double, MemberState)] {
         // If the log's beginning was rotated away, we don't know the role until it next changes.
         var state = MemberState(run[.launched].isEmpty ? .unknown : .running)
         var states = [(run.start, state)]
@@ -107,7 +107,7 @@ extension Evidence {
             states.append((fact.time, state))
         }
         if !run[.wasRemoved].isEmpty { return states + [(run.end, MemberState(.removed))] }
-        if run.failure != nil { return states + [(run.end, MemberState(.crashed))] }
+        if run.exitError != nil { return states + [(run.end, MemberState(.crashed))] }
         if !run[.stopping].isEmpty { return states + [(run.end, MemberState(.stopped))] }
 
         // A running member would have logged a new leader, and a member that starts again must have been down.
@@ -142,19 +142,19 @@ extension Phase {
 extension Diagnosis {
     /// The timeline of the incident, with the evidence numbered as in the text.
     package func diagram() throws(DiagramError) -> Canvas {
-        let clues = findings.flatMap(\.clues)
+        let clues = findings.flatMap(\.citations)
         let cited = clues.flatMap { [$0[0].time, $0[$0.count - 1].time] }.filter { $0 > 0 }
         let logged = evidence.runs.flatMap { [$0.start, $0.end] }.filter { $0 > 0 }
         // In a long log, only the minute before and after the evidence is drawn.
         let start = max(cited.min().map { $0 - 60 } ?? 0, (logged + cited).min() ?? 0)
         let end = max(start + 1, min(cited.max().map { $0 + 60 } ?? .infinity, (logged + cited).max() ?? 0))
         var timeline = try evidence.timeline(Filter(), window: start...end)
-        (timeline.title, timeline.summary) = (title, Lettering.printable(findings.first?.story ?? routine))
+        (timeline.title, timeline.summary) = (title, Typography.printable(findings.first?.explanation ?? summaryWithoutFindings))
         timeline.footnotes.removeLast()
         for (index, facts) in clues.enumerated() {
             let bursts = facts.filter { $0.time > 0 }.sortedByTime.bursts(gap: (end - start) / 200)
-            timeline.cite(
-                Lettering.printable(facts[0].quote.cut(to: 140)), as: index + 1,
+            timeline.addEvidenceLane(
+                Typography.printable(facts[0].quote.abbreviated(to: 140)), as: index + 1,
                 from: facts.members.map { $0.isEmpty ? "client" : $0 }.joined(separator: " "),
                 during: bursts.map { moment($0[0].time)...moment($0[$0.count - 1].time) })
         }

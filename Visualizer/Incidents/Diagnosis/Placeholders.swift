@@ -6,13 +6,13 @@
 // placeholder stays if no source has its value. People paste these commands into a shell, and a client can get a word into
 // a log, so values are quoted.
 //
-// READ NEXT  Complaints.swift
+// READ NEXT  KnownMessageChecks.swift
 
 import Catalogue
 import Evidence
 
 extension String {
-    var asShellWord: String {
+    var shellQuoted: String {
         let isPlain = allSatisfy { $0.isASCII && ($0.isLetter || $0.isNumber || "-_./:,=@+".contains($0)) }
         return isPlain ? self : "'" + map { $0 == "'" ? #"'\''"# : String($0) }.joined() + "'"
     }
@@ -29,7 +29,7 @@ extension String {
             let isWord = done.isEmpty || [" ", "=", "://"].contains(where: done.hasSuffix)
             let found = isWord ? value(String(name)).flatMap { $0.isEmpty || $0.hasPrefix("-") ? nil : $0 } : nil
             let words = name.contains(" ") ? found?.split(separator: " ").map(String.init) : found.map { [$0] }
-            done += words?.map(\.asShellWord).joined(separator: " ") ?? String(name)
+            done += words?.map(\.shellQuoted).joined(separator: " ") ?? String(name)
             rest = rest[name.endIndex...]
         }
         return done + rest
@@ -40,12 +40,12 @@ extension String {
     /// The value of a flag in this command, or in a member's list of arguments.
     func value(ofFlag flag: String) -> String? { words.drop { $0 != flag }.dropFirst().first }
 
-    fileprivate var isKey: Bool { !hasPrefix("-") && Int(self) == nil && !has("://") }
+    fileprivate var isKey: Bool { !hasPrefix("-") && Int(self) == nil && !containsAny("://") }
 
     fileprivate var paths: [String] {
         words.map { $0.hasSuffix(":") ? String($0.dropLast()) : $0 }.filter { word in
-            !word.has("://")
-                && (word.hasPrefix("/") || word.has("/member/")
+            !word.containsAny("://")
+                && (word.hasPrefix("/") || word.containsAny("/member/")
                     || [".crt", ".pem", ".key", ".db"].contains(where: word.hasSuffix))
         }
     }
@@ -61,7 +61,7 @@ extension Evidence {
     /// Where the member keeps its data, or else where the sources have a copy that is no archive.
     func dataDirectory(of member: String) -> String? {
         let own = runs.filter { $0.member == member }.reversed()
-        let copy = stores.last { $0.member == member && !$0.isSnapshot && !$0.file.has(".tar", ".tgz") }?.file
+        let copy = stores.last { $0.member == member && !$0.isSnapshot && !$0.file.containsAny(".tar", ".tgz") }?.file
         return own.lazy.compactMap { $0.setting("data-dir") ?? $0[.flags].first?["args"]?.value(ofFlag: "--data-dir") }
             .first
             ?? copy.map { $0.dataDirectory ?? $0 }
@@ -69,7 +69,7 @@ extension Evidence {
 
     /// A file that the member uses for TLS: its `cert`, `key` or `trusted-ca`.
     func certificateFile(_ name: String, of member: String, forPeers: Bool) -> String? {
-        let line = self[.certificates].of(member).last { $0.message.has("peer") == forPeers }
+        let line = self[.certificates].of(member).last { $0.message.containsAny("peer") == forPeers }
         return line?["tls-info"].flatMap { " \($0)".text(after: " \(name) = ", until: ",") }
     }
 }
@@ -80,7 +80,7 @@ struct Placeholders {
     let finding: Finding
 
     private var evidence: Evidence { diagnosis.evidence }
-    private var facts: [Fact] { finding.clues.map { $0[0] } }
+    private var facts: [Fact] { finding.citations.map { $0[0] } }
     private var member: String { finding.members.first ?? facts.first?.member ?? "" }
     /// What the cited lines say, and the commands that led to them.
     private var texts: [String] {
@@ -122,7 +122,7 @@ struct Placeholders {
     private var file: String? {
         guard finding.entry?.name.hasPrefix("snapshot-") == true else {
             // The client's own certificate is the one at fault only if the other side has complained.
-            return facts.contains { $0.says(["remote error"]) } ? flag("--cert") : nil
+            return facts.contains { $0.mentions(["remote error"]) } ? flag("--cert") : nil
         }
         let typed = texts.lazy.compactMap { $0.value(ofFlag: "restore") ?? $0.value(ofFlag: "status") }.first
         return facts.first { $0.kind == .measured }?.file ?? path(ending: ".db") ?? typed
@@ -154,7 +154,7 @@ struct Placeholders {
         case "USER": field("user-name") ?? flag("--user")?.split(separator: ":").first.map(String.init)
         case "LEASE": texts.flatMap(\.words).first { $0.count == 16 && UInt64($0, radix: 16) != nil }
         case "PREFIX": field("command")?.words.drop { $0 != "watch" && $0 != "get" }.dropFirst().first(where: \.isKey)
-        case "ID": diagnosis.roster.healthy.filter { $0.key != member }.values.map(\.id).min()
+        case "ID": diagnosis.clusterOverview.healthy.filter { $0.key != member }.values.map(\.id).min()
         case "TRACES": facts.first?.file.split(separator: ",").first.map(String.init)
         default: nil
         }

@@ -9,7 +9,7 @@
 //     `endpoint status`, a live cluster             --> MemberStatus
 //     data directories, snapshots                   --> StoredData
 //
-// Facts are grouped into runs. A `Run` covers one process of one member, from startup to its last log line. We identify
+// Facts are grouped into runs. A `ProcessRun` covers one process of one member, from startup to its last log line. We identify
 // members by name, but logs refer to peers by ID or host, so `name(of:)` translates both.
 //
 // COST     The logs' text stays in memory, because facts point into it.
@@ -19,7 +19,7 @@ import Catalogue
 import Trace
 
 /// One process of one member.
-package final class Run {
+package final class ProcessRun {
     /// What we call the member of a pasted log that doesn't name it.
     package static let unnamedMember = "this member"
 
@@ -28,7 +28,7 @@ package final class Run {
     package internal(set) var id = ""
     package internal(set) var facts: [Fact] = []
     /// Its warnings and errors. Some of them are among `facts`, too.
-    var complaints: [Fact] = []
+    var warnings: [Fact] = []
     /// The time of the last line, whether it is a fact or not.
     package internal(set) var end = 0.0
     /// Whether the times were written without a zone, as in the old format of 3.4.
@@ -48,7 +48,7 @@ package final class Run {
     /// The error that ended the process. If the log continues after such a line, another program wrote it.
     /// A removed member exits with the same message whether it was running at the time or started afterward. Only the
     /// second case counts as a failure.
-    package var failure: Fact? {
+    package var exitError: Fact? {
         facts.first { $0.kind == .fatal && $0.time >= end - 2 }
             ?? (self[.ready].isEmpty && !self[.launched].isEmpty ? self[.wasRemoved].first : nil)
     }
@@ -56,33 +56,33 @@ package final class Run {
 
 package struct Evidence {
     /// Sorted by their start.
-    package internal(set) var runs: [Run] = []
+    package internal(set) var runs: [ProcessRun] = []
     /// The pages of one member are in the order in which they were saved.
-    package internal(set) var metrics: [MetricsPage] = []
+    package internal(set) var metrics: [MetricsScrape] = []
     package internal(set) var stores: [StoredData] = []
     /// The last reply of each kind from each member.
     package internal(set) var statuses: [MemberStatus] = []
     /// All status replies in order, grouped into rounds. A round's replies are of one kind, at most one per member.
-    package internal(set) var rounds: [[MemberStatus]] = []
+    package internal(set) var statusRounds: [[MemberStatus]] = []
     /// The source paths, as the user gave them.
     package internal(set) var paths: [String] = []
     /// The sources that could not be used, and why.
-    package internal(set) var unread: [String] = []
+    package internal(set) var sourceErrors: [String] = []
     /// The members that any source mentions, sorted.
     package internal(set) var members: [String] = []
     package internal(set) var peerURLs: [String: String] = [:]
     package internal(set) var clientURLs: [String: String] = [:]
     /// The warnings and errors of all sources, sorted by time.
-    package internal(set) var complaints: [Fact] = []
+    package internal(set) var warnings: [Fact] = []
     /// Whether every member's trace records symptoms, and none has gaps. Nil if there are no traces.
     package internal(set) var areTracesComplete: Bool?
     var traceFiles: [String] = []
     /// One process can write many trace files, which all add to the same run.
-    var tracedRuns: [TraceOrigin: Run] = [:]
+    var tracedRuns: [TraceOrigin: ProcessRun] = [:]
     /// Where archives were unpacked. They're removed once everything has been read.
     var temporaryDirectories: [String] = []
     /// What clients and kernels reported. It belongs to no run.
-    var outside: [Fact] = []
+    var externalFacts: [Fact] = []
     var names: [String: String] = [:]
     private var kinds: [Fact.Kind: [Fact]] = [:]
 
@@ -102,12 +102,12 @@ package struct Evidence {
         runs.removeAll { $0.facts.isEmpty }
         alignTimeZones()
         runs.sort { $0.start < $1.start }
-        for fact in runs.flatMap(\.facts) + outside { kinds[fact.kind, default: []].append(fact) }
+        for fact in runs.flatMap(\.facts) + externalFacts { kinds[fact.kind, default: []].append(fact) }
         kinds = kinds.mapValues(\.sortedByTime)
         learnNames()
         for run in runs {
             run.member = run.setting("name") ?? names[run.id] ?? run.member
-            for fact in run.facts + run.complaints { fact.member = run.member }
+            for fact in run.facts + run.warnings { fact.member = run.member }
         }
 
         // A log that's missing its startup lines gives us the member's ID but not its name.
@@ -120,10 +120,10 @@ package struct Evidence {
             let namesake = runs.first { $0.id.isEmpty && file.hasPrefix($0.member + "-") }
             metrics[index].member = names[page.member] ?? namesake?.member ?? page.member
         }
-        metrics.sort { $0.age < $1.age }
+        metrics.sort { $0.sortKey < $1.sortKey }
         let listed = self[.memberAdded].map { name(of: $0.peer) } + stores.flatMap(\.voters).map(name(of:))
         members = Set(runs.map(\.member) + metrics.map(\.member) + listed).sorted()
-        complaints = (complaints + runs.flatMap(\.complaints) + measuredComplaints).sortedByTime
+        warnings = (warnings + runs.flatMap(\.warnings) + measuredComplaints).sortedByTime
     }
 
     /// Assigns each status reply a member name and a round. An endpoint only identifies a member if no other member
@@ -134,10 +134,10 @@ package struct Evidence {
                 !status.endpoint.isEmpty && statuses.allSatisfy { $0.endpoint != status.endpoint || $0.id == status.id }
             status.fact.member = names[status.id] ?? (isOwn ? status.endpoint : status.id)
             if isOwn { clientURLs[status.member] = clientURLs[status.member] ?? status.endpoint }
-            if let round = rounds.last, round.allSatisfy({ $0.kind == status.kind && $0.id != status.id }) {
-                rounds[rounds.count - 1].append(status)
+            if let round = statusRounds.last, round.allSatisfy({ $0.kind == status.kind && $0.id != status.id }) {
+                statusRounds[statusRounds.count - 1].append(status)
             } else {
-                rounds.append([status])
+                statusRounds.append([status])
             }
         }
         statuses = statuses.filter { status in
@@ -150,12 +150,12 @@ package struct Evidence {
     private var measuredComplaints: [Fact] {
         let refusals = stores.flatMap { store in
             [store.databaseProblem, store.startProblem].compactMap { problem in
-                problem.map { store.cite($0.reason)[0].known(as: Catalogue[$0.entry]) }
+                problem.map { store.cite($0.reason)[0].classified(as: Catalogue[$0.entry]) }
             }
         }
         // etcd itself warns at 80%.
         let full = metrics.filter { $0["process_open_fds"] > 0.8 * max($0["process_max_fds"], 1) }
-        return refusals + full.map { $0.cite("process_open_fds")[0][0].known(as: Catalogue["open-files"]) }
+        return refusals + full.map { $0.cite("process_open_fds")[0][0].classified(as: Catalogue["open-files"]) }
     }
 
     /// Matches member names to IDs and URLs. The initial cluster list takes priority, because a member that runs on a
@@ -168,7 +168,7 @@ package struct Evidence {
         }
         for fact in self[.memberAdded] where names[fact.peer] == nil {
             let urls = fact["added-peer-peer-urls"] ?? ""
-            names[fact.peer] = fact["name"] ?? peerURLs.filter { urls.has($0.value) }.keys.min()
+            names[fact.peer] = fact["name"] ?? peerURLs.filter { urls.containsAny($0.value) }.keys.min()
         }
         for run in runs {
             guard let name = run.setting("name") else { continue }
@@ -205,7 +205,7 @@ package struct Evidence {
         for run in runs where run.isLocalTime {
             guard let shift = shifts[run.facts[0].file] else { continue }
             run.end += shift
-            for fact in run.facts + run.complaints.filter({ $0.kind == .complaint }) { fact.time += shift }
+            for fact in run.facts + run.warnings.filter({ $0.kind == .warning }) { fact.time += shift }
         }
     }
 }

@@ -7,7 +7,7 @@
 //                                                                     +--> slowSync, fact["took"] == "1.2s"
 //     W | wal: sync duration of 1.2s, expected less than 1s    3.4 ---'
 //
-// READ NEXT  Wordings.swift
+// READ NEXT  MessagePattern.swift
 
 import Bytes
 package import Catalogue
@@ -18,16 +18,16 @@ package final class Fact {
         // The life of a process.
         case flags, launched, certificates, configured, identified, raftStarted, storeOpened, ready, stopping, fatal
         // Elections.
-        case leaderSeen, leaderLost, campaign, votesAsked, voteIgnored, higherTerm, steppedDown, transfer
+        case leaderSeen, leaderLost, campaign, voteRequested, voteIgnored, higherTerm, steppedDown, transfer
         // Connections.
-        case peerActive, peerFailed, dropped, rejected, clockDrift, otherCluster, otherMember
+        case peerActive, peerFailed, dropped, rejected, clockDrift, clusterIDMismatch, memberIDMismatch
         // Membership.
         case memberAdded, memberRemoved, configuration, storedMember, wasRemoved
         case addRefused, promotionRefused
         // Time.
-        case slowRequest, slowCall, slowSync, slowReadIndex, lateHeartbeat
+        case slowRequest, slowCall, slowFsync, slowReadIndex, lateHeartbeat
         // Data.
-        case logRepaired, noSpace, compacted, defragStarted, defragFinished, hashDiffers, snapshotSent, revisionSeen,
+        case walRepaired, noSpace, compacted, defragStarted, defragFinished, hashMismatch, snapshotSent, revisionSeen,
             keyChanged
         /// A fault that a test or the simulator caused on purpose.
         case injected
@@ -40,9 +40,9 @@ package final class Fact {
         /// Something measured in a file or on a page of metrics.
         case measured
         /// Any other warning or error, of any program.
-        case complaint
+        case warning
 
-        static let elections: [Kind] = [.leaderSeen, .leaderLost, .campaign, .votesAsked]
+        static let elections: [Kind] = [.leaderSeen, .leaderLost, .campaign, .voteRequested]
     }
 
     /// How much is known about a line besides the phrase that the catalogue has found in it. The best case is first.
@@ -89,7 +89,7 @@ package final class Fact {
         self.line = line
         self.time = time
         switch kind {
-        case .slowRequest, .slowSync, .compacted, .defragFinished: seconds = duration("took")
+        case .slowRequest, .slowFsync, .compacted, .defragFinished: seconds = duration("took")
         case .slowCall: seconds = duration("time spent")
         case .lateHeartbeat: seconds = duration("exceeded-duration")
         default: break
@@ -105,7 +105,7 @@ package final class Fact {
     }
 
     /// The same fact, with this entry of the catalogue.
-    func known(as entry: KnownMessage?, in context: Context = .known) -> Fact {
+    func classified(as entry: KnownMessage?, in context: Context = .known) -> Fact {
         (self.entry, self.context) = (entry, context)
         return self
     }
@@ -114,17 +114,17 @@ package final class Fact {
     package var isCrash: Bool { context != .otherProgram && (kind == .fatal || words.view.startOfPanic != nil) }
 
     /// Whether a status, or etcd's error in its place, shows that the member has no leader.
-    package var lacksLeader: Bool { self["has-leader"] == "false" || self["error"]?.has("no leader") == true }
+    package var lacksLeader: Bool { self["has-leader"] == "false" || self["error"]?.containsAny("no leader") == true }
 
     /// Whether a campaign is only a pre-vote. A fact from a trace has a field for it, and etcd's log says it in words.
-    package var isPreVote: Bool { self["is-pre-vote"].map { $0 == "true" } ?? says(["pre-candidate"]) }
+    package var isPreVote: Bool { self["is-pre-vote"].map { $0 == "true" } ?? mentions(["pre-candidate"]) }
 
     package var message: String { words.lossyText }
     /// The error that the line reports, or its message if it has no such field.
     package var error: String { self["error"] ?? message }
 
     package subscript(name: String) -> String? {
-        captures.first { $0.name == name }?.value ?? json.field(ByteSlice(utf8: name))?.lossyText
+        captures.first { $0.name == name }?.value ?? json.jsonField(ByteSlice(utf8: name))?.lossyText
     }
 
     package func number(_ name: String) -> Int? { self[name].flatMap { Int($0) } }
@@ -140,22 +140,22 @@ package final class Fact {
     ]
 
     /// Whether the message or a field contains one of these phrases.
-    package func says(_ phrases: [String]) -> Bool { says(phrases.map { ByteSlice(utf8: $0) }) }
+    package func mentions(_ phrases: [String]) -> Bool { mentions(phrases.map { ByteSlice(utf8: $0) }) }
 
-    fileprivate func says(_ phrases: [ByteSlice]) -> Bool {
+    fileprivate func mentions(_ phrases: [ByteSlice]) -> Bool {
         phrases.contains { words.view.find($0.view) != nil || json.view.find($0.view) != nil }
     }
 
     /// The message, and those of its fields that a reader needs.
     package var quote: String {
         let fields = Self.quotedFields.compactMap { name in
-            json.field(ByteSlice(utf8: name)).flatMap { value -> String? in
+            json.jsonField(ByteSlice(utf8: name)).flatMap { value -> String? in
                 // This server's errors end with advice, which assumes that the other members are healthy.
-                let end = name == "error" && self["caller"]?.has(".swift") == true ? value.view.find(". ") : nil
-                return value.isEmpty ? nil : "\(name)=\(value.prefix(end ?? value.count).lossyText.cut(to: 150))"
+                let end = name == "error" && self["caller"]?.containsAny(".swift") == true ? value.view.find(". ") : nil
+                return value.isEmpty ? nil : "\(name)=\(value.prefix(end ?? value.count).lossyText.abbreviated(to: 150))"
             }
         }
-        return ([message.cut(to: 220)] + fields).joined(separator: " ")
+        return ([message.abbreviated(to: 220)] + fields).joined(separator: " ")
     }
 
     private static let quotedFields = [
@@ -172,15 +172,15 @@ extension [Fact] {
     package var longest: Fact? { self.max { $0.seconds < $1.seconds } }
     package var totalSeconds: Double { reduce(0) { $0 + $1.seconds } }
     /// From the first fact to the last, in seconds.
-    package var period: Double { (last?.time ?? 0) - (first?.time ?? 0) }
+    package var timeSpan: Double { (last?.time ?? 0) - (first?.time ?? 0) }
     package var members: [String] { Set(lazy.map(\.member)).sorted() }
 
     package func of(_ member: String) -> [Fact] { filter { $0.member == member } }
     package func lasting(_ seconds: Double) -> [Fact] { filter { $0.seconds >= seconds } }
 
-    package func saying(_ phrases: String...) -> [Fact] {
+    package func mentioning(_ phrases: String...) -> [Fact] {
         let phrases = phrases.map { ByteSlice(utf8: $0) }
-        return filter { $0.says(phrases) }
+        return filter { $0.mentions(phrases) }
     }
 
     package func between(_ start: Double, _ end: Double) -> [Fact] {
@@ -210,7 +210,7 @@ extension [Fact] {
     }
 
     /// One fact for each delay. When a delay ends, everything that waited is reported at once.
-    package var delays: [Fact] { bursts(gap: 0.05).compactMap(\.longest) }
+    package var distinctDelays: [Fact] { bursts(gap: 0.05).compactMap(\.longest) }
 
     /// The largest group first. Facts without a key are left out.
     package func grouped<Key: Hashable & Comparable>(by key: (Fact) -> Key?) -> [(key: Key, facts: [Fact])] {

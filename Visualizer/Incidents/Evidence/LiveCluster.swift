@@ -4,7 +4,7 @@
 // the newest revision that all of them have. It writes nothing. Certificates and the user come from the variables of
 // etcdctl, such as ETCDCTL_CACERT.
 //
-// READ NEXT  Gathering.swift
+// READ NEXT  SourceLoader.swift
 
 import Bytes
 import Catalogue
@@ -17,7 +17,7 @@ import Identifiers
 import TLS
 
 extension Evidence {
-    mutating func ask(_ endpoints: [String]) throws(ClientSettingsError) {
+    mutating func queryEndpoints(_ endpoints: [String]) throws(ClientSettingsError) {
         let variables = Dictionary(ThisProcess.environment.map { ($0.name, $0.value) }) { first, _ in first }
         let variable = { (name: String) in variables["ETCDCTL_" + name] ?? "" }
         var settings = ClientSettings(endpoints: endpoints)
@@ -27,7 +27,7 @@ extension Evidence {
         if let name = login.first { settings.user = (name, login.count > 1 ? login[1] : variable("PASSWORD")) }
         let cluster = try EtcdCaller(settings)
         defer { cluster.close() }
-        var answering: [(client: EtcdCaller, run: Run, revision: Revision)] = []
+        var answering: [(client: EtcdCaller, run: ProcessRun, revision: Revision)] = []
         for endpoint in endpoints {
             let client = try cluster.only(endpoint)
             do {
@@ -36,8 +36,8 @@ extension Evidence {
             } catch {
                 let (text, words) = ("no response: \(error)", ByteSlice(utf8: "\(error)"))
                 let fact = Fact(.status, text, ["error": text], file: endpoint, time: Self.now, member: endpoint)
-                outside.append(fact)
-                complaints.append(fact.known(as: Catalogue.entry(for: words.view, isAboutEtcd: true)))
+                externalFacts.append(fact)
+                warnings.append(fact.classified(as: Catalogue.entry(for: words.view, isAboutEtcd: true)))
             }
         }
         var request = HashKVRequest()
@@ -50,14 +50,14 @@ extension Evidence {
             }
             guard comparable.count(where: { $0.1.hash == reply.hash }) * 2 <= comparable.count else { continue }
             let text = "hash \(reply.hash) at revision \(request.revision) differs from the majority's"
-            run.facts.append(Fact(.hashDiffers, text, ["own": "true"], file: run.facts[0].file, time: run.end))
+            run.facts.append(Fact(.hashMismatch, text, ["own": "true"], file: run.facts[0].file, time: run.end))
         }
     }
 
     private static var now: Double { Double(SystemClock.wallNanoseconds) / 1e9 }
 
-    private mutating func add(_ status: StatusResponse, from client: EtcdCaller, at endpoint: String) -> Run {
-        let run = Run()
+    private mutating func add(_ status: StatusResponse, from client: EtcdCaller, at endpoint: String) -> ProcessRun {
+        let run = ProcessRun()
         (run.id, run.member, run.end) = ("\(status.header?.memberID ?? .none)", endpoint, Self.now)
         func add(_ kind: Fact.Kind, _ text: String, _ fields: KeyValuePairs<String, String> = [:]) {
             run.facts.append(Fact(kind, text, fields, file: endpoint, time: run.end))
@@ -72,8 +72,8 @@ extension Evidence {
                 "has-leader": "\(status.leader != .none)",
             ])
         statuses.append(MemberStatus(status, from: endpoint))
-        for error in status.errors where error.has("NOSPACE", "CORRUPT") {
-            add(error.has("NOSPACE") ? .noSpace : .hashDiffers, error)
+        for error in status.errors where error.containsAny("NOSPACE", "CORRUPT") {
+            add(error.containsAny("NOSPACE") ? .noSpace : .hashMismatch, error)
         }
         let members = (try? client.call(MemberListRequest()))?.members ?? []
         let voters = members.filter { !$0.isLearner }.map { "\($0.id.rawValue)" }.joined(separator: " ")
@@ -89,10 +89,10 @@ extension Evidence {
         let pages = HTTPClient(to: client.channel.addresses[0], tls: tls, on: client.loop)
         defer { pages.close() }
         let reply = client.wait { pages.fetch("GET", "/metrics", timeout: client.settings.requestTimeout, done: $0) }
-        if case .reply(_, _, let body) = reply, let page = MetricsPage(body, file: endpoint + "/metrics") {
+        if case .reply(_, _, let body) = reply, let page = MetricsScrape(body, file: endpoint + "/metrics") {
             metrics.append(page)
         } else {
-            unread.append("\(endpoint) did not return its metrics")
+            sourceErrors.append("\(endpoint) did not return its metrics")
         }
         runs.append(run)
         return run

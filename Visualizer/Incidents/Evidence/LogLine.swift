@@ -12,13 +12,13 @@
 // The message is therefore searched for, not expected at the start. The prefix tells the members in one file apart.
 // Raft's lines about elections are recognized in any format, because they begin with the ID of their member.
 //
-// READ NEXT  LogReading.swift
+// READ NEXT  ServerLogParser.swift
 
 import Bytes
 
 struct LogLine {
     var prefix: ByteSlice
-    var stamp: Timestamp?
+    var timestamp: Timestamp?
     /// The first letter of the level, in lower case. A question mark if the format has no levels.
     var level = UInt8(ascii: "i")
     /// The package that wrote the line, such as `wal`.
@@ -45,7 +45,7 @@ struct LogLine {
     /// Many programs use the same logger, so an error counts as etcd's only if one of its packages wrote it, or
     /// if the stack of a fatal line leads through etcd's server.
     var isFromServer: Bool {
-        if isFatal, let stack = json.field("stacktrace"), stack.view.find("go.etcd.io/etcd/server") != nil {
+        if isFatal, let stack = json.jsonField("stacktrace"), stack.view.find("go.etcd.io/etcd/server") != nil {
             return true
         }
         return Self.packages.contains { origin.view.starts(with: $0.view) }
@@ -60,11 +60,11 @@ struct LogLine {
     private static func json(_ line: ByteSlice) -> LogLine? {
         guard let start = line.view.find("{\"") else { return nil }
         let json = line.dropFirst(start).trimmed
-        guard let message = json.field("msg"), let time = json.field("ts") else { return nil }
+        guard let message = json.jsonField("msg"), let time = json.jsonField("ts") else { return nil }
         var found = LogLine(prefix: line.prefix(start), message: message)
-        found.stamp = Timestamp(time.view) ?? Timestamp(number: time.lossyText)
-        if let level = json.field("level"), !level.isEmpty { found.level = level[0] }
-        (found.origin, found.json) = (json.field("caller") ?? ByteSlice(), json)
+        found.timestamp = Timestamp(time.view) ?? Timestamp(number: time.lossyText)
+        if let level = json.jsonField("level"), !level.isEmpty { found.level = level[0] }
+        (found.origin, found.json) = (json.jsonField("caller") ?? ByteSlice(), json)
         return found
     }
 
@@ -81,7 +81,7 @@ struct LogLine {
         else { return nil }
         let fields = text.find("\t{\"", from: end) ?? text.find(" {\"", from: end) ?? text.count
         var found = LogLine(prefix: line.prefix(start), message: line[end..<fields].trimmed)
-        (found.stamp, found.level) = (stamp, Array(level.utf8)[0])
+        (found.timestamp, found.level) = (stamp, Array(level.utf8)[0])
         (found.origin, found.json) = (ByteSlice(utf8: String(words[words.count - 1])), line.dropFirst(fields).trimmed)
         return found
     }
@@ -94,7 +94,7 @@ struct LogLine {
             let colon = text.find(": ", from: start)
         {
             var found = LogLine(prefix: line.prefix(start), message: line.dropFirst(colon + 2))
-            (found.stamp, found.origin) = (stamp, "raft")
+            (found.timestamp, found.origin) = (stamp, "raft")
             return found
         }
         var from = 0
@@ -104,7 +104,7 @@ struct LogLine {
             guard bar >= 28, let stamp = Timestamp(text[(bar - 28)..<bar]) else { continue }
             let body = text.find(": ", from: from).map { $0 + 2 } ?? from
             var found = LogLine(prefix: line.prefix(bar - 28), message: line.dropFirst(body))
-            (found.stamp, found.level, found.origin) = (stamp, text[bar - 1] | 0x20, line[from..<body])
+            (found.timestamp, found.level, found.origin) = (stamp, text[bar - 1] | 0x20, line[from..<body])
             return found
         }
         return nil
@@ -113,7 +113,7 @@ struct LogLine {
     /// Under systemd, 3.4 leaves time, level and package to the journal.
     private static func journal(_ line: ByteSlice) -> LogLine? {
         guard let start = line.view.find(" etcd[") ?? line.view.find(" etcd: "),
-            let end = line.view.find(": "), start < end, line.view.prefix(start).hasClock
+            let end = line.view.find(": "), start < end, line.view.prefix(start).containsTimeOfDay
         else { return nil }
         var found = LogLine(prefix: line.prefix(end + 2), message: line.dropFirst(end + 2))
         (found.level, found.origin) = (UInt8(ascii: "?"), "etcd")
@@ -125,18 +125,18 @@ struct LogLine {
     private static func election(_ line: ByteSlice) -> LogLine? {
         let text = line.view
         guard let term = text.find(" at term "),
-            let start = (0..<term).first(where: { Wording.isElection(text.dropFirst($0)) })
+            let start = (0..<term).first(where: { MessagePattern.isElection(text.dropFirst($0)) })
         else { return nil }
         let end = (term + 9..<text.count).first { text.digits($0, 1) == nil } ?? text.count
         guard start < end else { return nil }
         var found = LogLine(prefix: line.prefix(start), message: line[start..<end])
-        (found.stamp, found.origin) = (Timestamp.last(in: text)?.stamp, "raft")
+        (found.timestamp, found.origin) = (Timestamp.last(in: text)?.stamp, "raft")
         return found
     }
 
     /// The part of a prefix that is the same in all lines of one program on one machine. Its first word names the
     /// pod, the container or the host. Empty if the prefix names none of them.
-    static func speaker(in prefix: ByteSlice) -> String {
+    static func sourceName(in prefix: ByteSlice) -> String {
         if prefix.isEmpty { return "" }
         let words = prefix.lossyText.split(whereSeparator: \.isWhitespace)
         if let pod = words.first, pod.hasPrefix("[pod/") {

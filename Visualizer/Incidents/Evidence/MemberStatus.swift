@@ -68,7 +68,7 @@ package struct MemberStatus {
         while let start = next {
             next = text.view.find("\"cluster_id\"", from: start + 1)
             line += (previous..<start).count { text[$0] == 10 }
-            let endpoint = text[max(previous, start - 300)..<start].field("Endpoint")?.lossyText ?? ""
+            let endpoint = text[max(previous, start - 300)..<start].jsonField("Endpoint")?.lossyText ?? ""
             let json = text[start..<min(next ?? text.count, start + 1000)]
             if let status = MemberStatus(json: json, endpoint: endpoint, file: file, line: line) {
                 found.append(status)
@@ -80,7 +80,7 @@ package struct MemberStatus {
 
     private init?(json: ByteSlice, endpoint: String, file: String, line: Int) {
         func digits(_ name: ByteSlice) -> String? {
-            json.field(name).map { String($0.lossyText.prefix(while: \.isNumber)) }
+            json.jsonField(name).map { String($0.lossyText.prefix(while: \.isNumber)) }
         }
         func number(_ name: ByteSlice) -> Int? { digits(name).flatMap { Int($0) }.flatMap { $0 < 1 << 62 ? $0 : nil } }
         func identity(_ name: ByteSlice) -> String? {

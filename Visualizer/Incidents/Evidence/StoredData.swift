@@ -111,9 +111,9 @@ package struct StoredData {
                 readable = saved
             }
         } catch let failure as CommandFailure {
-            if failure.message.has("in use by", "ermission denied") { throw failure }
-            let reason = failure.message.has("sha256") ? "its checksum is wrong" : failure.hint ?? failure.message
-            databaseCorruption = reason.text(after: database + ", ", until: ".") ?? reason.cut(to: 200)
+            if failure.message.containsAny("in use by", "ermission denied") { throw failure }
+            let reason = failure.message.containsAny("sha256") ? "its checksum is wrong" : failure.hint ?? failure.message
+            databaseCorruption = reason.text(after: database + ", ", until: ".") ?? reason.abbreviated(to: 200)
         } catch { databaseCorruption = "\(error)" }
         guard let directory else { return }
         member = file

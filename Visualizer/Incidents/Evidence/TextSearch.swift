@@ -3,7 +3,7 @@
 // A JSON parser rejects a line that was cut, and it decodes all fields although only two or three are needed. A search
 // for `"took":` has neither problem. It cannot match inside a string, where each quote has a backslash before it.
 //
-// READ NEXT  MetricsPage.swift
+// READ NEXT  MetricsScrape.swift
 
 import Bytes
 import JSON
@@ -24,7 +24,7 @@ extension ByteView {
     }
 
     /// Whether it contains a time of day, as every line of a log does.
-    var hasClock: Bool {
+    var containsTimeOfDay: Bool {
         (0..<Swift.max(0, count - 7)).contains {
             self[$0 + 2] == UInt8(ascii: ":") && self[$0 + 5] == UInt8(ascii: ":") && digits($0, 2) != nil
         }
@@ -42,7 +42,7 @@ extension ByteSlice {
 
     /// The value of a field of this JSON object: the contents of a string, or the text of a number or a list.
     /// Nil if the value is cut off, because `115ms` without its end means 115 minutes.
-    func field(_ name: ByteSlice) -> ByteSlice? {
+    func jsonField(_ name: ByteSlice) -> ByteSlice? {
         let (text, quote) = (view, UInt8(ascii: "\""))
         var start = 1
         while let found = text.find(name.view, from: start) {
@@ -73,7 +73,7 @@ extension ByteSlice {
 }
 
 extension String {
-    package func has(_ phrases: String...) -> Bool { phrases.contains { rest(after: $0) != nil } }
+    package func containsAny(_ phrases: String...) -> Bool { phrases.contains { rest(after: $0) != nil } }
 
     package func occurrences(of phrase: String) -> Int {
         let (text, wanted) = (ByteSlice(utf8: self), ByteSlice(utf8: phrase))
@@ -97,7 +97,7 @@ extension String {
     }
 
     /// Leaves out the middle of a long text. Errors name their reason at the end.
-    package func cut(to length: Int) -> String {
+    package func abbreviated(to length: Int) -> String {
         count <= length ? self : "\(prefix(length / 2 - 2)) ... \(suffix(length / 2 - 3))"
     }
 

@@ -94,7 +94,7 @@ package struct Timestamp {
     package var day: String { Self.twoDigits(date.year, date.month, date.day).joined(separator: "-") }
 
     /// In UTC, such as `07:51:45`.
-    package var clock: String {
+    package var timeOfDay: String {
         let second = Int(seconds) % 86400
         return Self.twoDigits(second / 3600, second / 60 % 60, second % 60).joined(separator: ":")
     }

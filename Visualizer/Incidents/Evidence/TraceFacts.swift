@@ -20,7 +20,7 @@ extension Evidence {
     mutating func add(_ history: CausalHistory, file: String) {
         for lane in history.lanes where !lane.isInferred {
             let origin = TraceOrigin(member: lane.member, epoch: lane.epoch)
-            let run = tracedRuns[origin] ?? Run()
+            let run = tracedRuns[origin] ?? ProcessRun()
             let isNew = tracedRuns.updateValue(run, forKey: origin) == nil
             if isNew { runs.append(run) }
             run.id = "\(lane.member)"
@@ -34,7 +34,7 @@ extension Evidence {
                 Self.translate(record.event.payload) {
                     let fact = Fact($0, $1, $2, file: location, time: run.end)
                     run.facts.append(fact)
-                    if fact.kind == .noSpace { run.complaints.append(fact.known(as: Catalogue["space-exceeded"])) }
+                    if fact.kind == .noSpace { run.warnings.append(fact.classified(as: Catalogue["space-exceeded"])) }
                 }
             }
         }
@@ -51,13 +51,13 @@ extension Evidence {
             && !phases.contains(where: \.value.hasUnknown)
 
         for outage in phases.outages {
-            outside.append(Fact(.outage, "writes were unavailable", during: outage, of: .none, history))
+            externalFacts.append(Fact(.outage, "writes were unavailable", during: outage, of: .none, history))
         }
         for (member, name) in history.names.sorted(by: { $0.key < $1.key }) {
-            for interval in phases.joined(by: { $0.members[member].flatMap(Trouble.init) }) {
+            for interval in phases.joined(by: { $0.members[member].flatMap(TracedFault.init) }) {
                 let fact = Fact(interval.value.kind, interval.value.text, during: interval, of: member, history)
                 fact.member = name
-                outside.append(fact)
+                externalFacts.append(fact)
             }
         }
     }
@@ -86,14 +86,14 @@ extension Evidence {
         case is TransferChanged: add(.transfer, "is transferring leadership", [:])
         case let event as LogSynced where event.nanoseconds >= 1_000_000_000:
             let took = GoText.duration(Int64(clamping: event.nanoseconds))
-            add(.slowSync, "a WAL fsync took \(took)", ["took": took])
+            add(.slowFsync, "a WAL fsync took \(took)", ["took": took])
         case let event as AlarmChanged where event.active:
-            add(event.alarm == .nospace ? .noSpace : .hashDiffers, "raised the \(event.alarm) alarm", [:])
+            add(event.alarm == .nospace ? .noSpace : .hashMismatch, "raised the \(event.alarm) alarm", [:])
         // The alarm may have been raised before the trace begins.
         case let event as SymptomObserved where event.symptom == .nospaceAlarm && event.active:
             add(.noSpace, "the NOSPACE alarm is active", [:])
         case let event as SymptomObserved where event.symptom == .corruptAlarm && event.active:
-            add(.hashDiffers, "the CORRUPT alarm is active", [:])
+            add(.hashMismatch, "the CORRUPT alarm is active", [:])
         case let event as FaultInjected: add(.injected, "injected fault: \(event.fault)", [:])
         case let event as RevisionWritten:
             let key = event.key.slice.lossyText
@@ -104,12 +104,12 @@ extension Evidence {
 }
 
 /// What a member's lane shows to be wrong.
-private struct Trouble: Equatable {
+private struct TracedFault: Equatable {
     let kind: Fact.Kind
     let text: String
 }
 
-extension Trouble {
+extension TracedFault {
     init?(_ state: MemberState) {
         switch (state.presence, state.impairment) {
         case (.crashed, _): self.init(kind: .crashed, text: "was down after a crash")
@@ -134,9 +134,9 @@ extension Fact {
         let end = Double(interval.end &- history.clockOffset(of: member, at: interval.end)) / 1e9
         let length = Double(interval.length) / 1e9
         let isOpen = interval.end == history.span.upperBound
-        let until = isOpen ? "the end of the traces" : Timestamp(seconds: end).clock
+        let until = isOpen ? "the end of the traces" : Timestamp(seconds: end).timeOfDay
         self.init(
-            kind, "\(text) from \(Timestamp(seconds: end - length).clock) until \(until)",
+            kind, "\(text) from \(Timestamp(seconds: end - length).timeOfDay) until \(until)",
             isOpen ? ["is-open": ""] : [:],
             file: "timeline", time: end)
         seconds = length

@@ -9,8 +9,8 @@
 //
 //     KeyHistory --> Write --> Writers.swift: who?     --> Story --+--> StoryText.swift
 //                              Triggers.swift: why?          ^     +--> StoryDiagram.swift --> StoryPage.swift
-//                              Sentences.swift: what?        |
-//     traces of our members --> Conflicts.swift -------------'
+//                              WriteDescriptions.swift: what?        |
+//     traces of our members --> WriteConflict.swift -------------'
 //
 // RULES    Keep facts and guesses apart. What was written is always recorded. The writer may be recorded, inferred or
 //          unknown, and every output format says which. The reason for a write is always inferred.

@@ -32,7 +32,7 @@ struct PodColumn {
 
     var width: Double { pods.isEmpty ? 0 : max(30, 13 * Double(pods.count) + 6) }
 
-    init(_ steps: [Step]) {
+    init(_ steps: [StoryStep]) {
         for write in steps.map(\.write) where write.kind == "Pod" && write.isReadable {
             if !pods.contains(where: { $0.uid == write.uid }) { pods.append(write) }
         }
@@ -50,8 +50,8 @@ struct PodColumn {
         }
     }
 
-    func drawHead(on canvas: inout Canvas, at point: Point) {
-        if !pods.isEmpty { canvas.text(Words("pods", size: 8.5, isBold: true), at: point, classes: "lane") }
+    func drawHeader(on canvas: inout Canvas, at point: Point) {
+        if !pods.isEmpty { canvas.text(RichText("pods", size: 8.5, isBold: true), at: point, classes: "lane") }
     }
 
     func draw(step: Int, on canvas: inout Canvas, at point: Point) {
@@ -68,15 +68,15 @@ struct PodColumn {
         var point = Point(corner.x + 12, corner.y + 4)
         func add(_ state: State, _ tint: UInt64, _ label: String) {
             Self.draw(state, tint: tint, on: &canvas, at: point)
-            canvas.text(Words(label, size: 8.5, color: Palette.quiet), at: Point(point.x + 9, point.y))
-            point.x += Lettering.width(label, size: 8.5) + 36
+            canvas.text(RichText(label, size: 8.5, color: Palette.muted), at: Point(point.x + 9, point.y))
+            point.x += Typography.width(label, size: 8.5) + 36
         }
         for state in State.allCases where rows.values.contains(where: { $0.contains(state) }) {
             add(state, tint(of: first), state.rawValue)
         }
         if firstOfOwners.count == 2 {
             for pod in firstOfOwners {
-                add(.ready, tint(of: pod), "of " + Lettering.shortened(pod.owner?.name ?? "no owner", limit: 24))
+                add(.ready, tint(of: pod), "of " + Typography.shortened(pod.owner?.name ?? "no owner", limit: 24))
             }
         }
         return point.y + 14
@@ -92,11 +92,11 @@ struct PodColumn {
         classes: String = ""
     ) {
         let ink = Palette.tint(tint).line
-        let fill = state == .ready ? ink : state == .scheduled ? Palette.tint(tint).ground : Palette.paper
+        let fill = state == .ready ? ink : state == .scheduled ? Palette.tint(tint).ground : Palette.white
         canvas.box(
             at: point, width: 10, height: 10,
             .square(fill: fill, line: ink),
-            words: state == .terminating ? Words("×", color: ink, isBold: true) : nil, tooltip: tooltip,
+            words: state == .terminating ? RichText("×", color: ink, isBold: true) : nil, tooltip: tooltip,
             classes: classes)
     }
 }

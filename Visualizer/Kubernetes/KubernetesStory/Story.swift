@@ -3,7 +3,7 @@
 // This is the value that the text, the diagram and the page show. They add nothing to it.
 //
 // RULES    Each write in the chosen revisions is either a step, or counted in a note.
-// READ NEXT  Folding.swift
+// READ NEXT  OmittedWrites.swift
 
 import Diagrams
 import JSON
@@ -17,7 +17,7 @@ package struct StoryError: Error, CustomStringConvertible {
 }
 
 /// Which part of a history to tell. An empty choice means all after the startup.
-package struct StoryChoice {
+package struct StoryOptions {
     package var revisions: ClosedRange<Int>?
     /// Only the last command, and what followed it.
     package var isLastCommand = false
@@ -26,7 +26,7 @@ package struct StoryChoice {
     /// The object with this name, and those whose names begin with it and a dash, as the pods of a Deployment do.
     package var name: String?
     package var namespace: String?
-    package var foldsNothing = false
+    package var showsAll = false
     /// Also tell what a writer with this resourceVersion would meet.
     package var staleVersion: Int?
     package var title: String?
@@ -40,7 +40,7 @@ package struct StoryChoice {
         keys = command.filter.keys
         name = command[.name] ?? (command.subject == "all" ? nil : command.subject)
         namespace = command[.namespace]
-        foldsNothing = command.filter.showsAll
+        showsAll = command.filter.showsAll
         staleVersion = command.staleVersion
         title = command.title
     }
@@ -52,29 +52,29 @@ package struct StoryChoice {
     }
 }
 
-struct Step {
+struct StoryStep {
     /// For a write that was refused, the one that was in its way.
     let write: Write
     /// Nil for a write that was refused.
     let revision: Int?
     var writer: Writer
-    var deed: String
+    var action: String
     /// A second line.
-    var remark: String?
+    var detail: String?
     /// In a conflict: the resourceVersion of the writer's copy, and the step at which etcd had that version.
     var heldVersion: Int?
     var readStep: Int?
 
-    var sentence: String { Lettering.printable("\(writer.name) \(deed)").clipped(to: 400) }
+    var sentence: String { Typography.printable("\(writer.name) \(action)").clipped(to: 400) }
     var trigger: Int? { revision == nil ? nil : write.trigger?.revision }
     var isCommand: Bool { revision != nil && write.isCommand }
     /// Whether a controller only keeps its books.
-    var isMinor: Bool { heldVersion == nil && revision != nil && write.isReport && writer.role == .controller }
+    var isControllerStatusUpdate: Bool { heldVersion == nil && revision != nil && write.isStatusUpdate && writer.role == .controller }
 }
 
 package struct Story {
     let title: String
-    private(set) var steps: [Step]
+    private(set) var steps: [StoryStep]
     /// The names of the writers, from left to right.
     private(set) var lanes: [String] = []
     private(set) var notes: [String] = []
@@ -83,19 +83,19 @@ package struct Story {
 
     private static let (stepLimit, laneLimit) = (200, 8)
 
-    package init(_ history: KeyHistory, refusals: [Refusal], _ choice: StoryChoice) throws(StoryError) {
+    package init(_ history: KeyHistory, refusals: [WriteConflict], _ choice: StoryOptions) throws(StoryError) {
         var history = history
         let all = history.decode()
         self.all = all
-        Families.explain(all)
+        WriteIndex.attribute(all)
         var range = choice.revisions ?? 0...Int.max
         if choice.isLastCommand, let start = all.filter({ range ~= $0.revision && choice.includes($0) }).lastCommand {
             range = start...range.upperBound
         }
         let startup = all.endOfStartup ?? 0
-        func fold(_ write: Write) -> Fold? {
+        func fold(_ write: Write) -> OmissionReason? {
             guard choice.includes(write) else { return .unselected }
-            return choice.foldsNothing ? nil : write.revision < startup ? .startup : write.fold
+            return choice.showsAll ? nil : write.revision < startup ? .startup : write.omissionReason
         }
         var writes = all.filter { range ~= $0.revision }
         var told = writes.filter { fold($0) == nil }
@@ -112,21 +112,21 @@ package struct Story {
             throw StoryError(([newest] + notes).joined(separator: " "))
         }
         title = choice.title ?? "What Kubernetes did in etcd, revisions \(first.revision) to \(last.revision)"
-        steps = told.map(Step.init)
-        for refusal in refusals where range ~= refusal.after { steps.insert(refusal) }
+        steps = told.map(StoryStep.init)
+        for refusal in refusals where range ~= refusal.storeRevision { steps.insert(refusal) }
         if let version = choice.staleVersion {
             let count = steps.count
-            steps.insert(try Refusal.supposing(version, in: all))
+            steps.insert(try WriteConflict.hypothetical(version, in: all))
             if steps.count == count { throw StoryError("the write that replaced \(version) is not among those shown") }
         }
         chooseLanes()
     }
 
     /// The lane of a step. If there are too many writers, the rarest ones share the last lane.
-    func lane(of step: Step) -> Int { lanes.firstIndex(of: step.writer.lane) ?? lanes.count - 1 }
+    func lane(of step: StoryStep) -> Int { lanes.firstIndex(of: step.writer.lane) ?? lanes.count - 1 }
 
     /// The step with the trigger of another one, if it is shown.
-    func triggerStep(of step: Step) -> Int? {
+    func triggerStep(of step: StoryStep) -> Int? {
         step.trigger == nil ? nil : steps.firstIndex { $0.revision != nil && $0.write === step.write.trigger }
     }
 
@@ -146,9 +146,9 @@ package struct Story {
         lanes = lanes.filter(kept.contains) + ["others"]
     }
 
-    private static func note(onFolded folds: [Fold]) -> [String] {
-        let counts = Fold.allCases.compactMap { fold in
-            folds.contains(fold) ? fold.counted(folds.count { $0 == fold }) : nil
+    private static func note(onFolded folds: [OmissionReason]) -> [String] {
+        let counts = OmissionReason.allCases.compactMap { fold in
+            folds.contains(fold) ? fold.summary(folds.count { $0 == fold }) : nil
         }
         let hint =
             folds.allSatisfy { $0 == .unselected } ? "" : " `visualizer kubernetes --all` shows the folded writes."
@@ -166,12 +166,12 @@ package struct Story {
     }
 }
 
-extension Step {
+extension StoryStep {
     /// A command also shows where the object is stored, and that its resourceVersion is the revision.
     fileprivate init(_ write: Write) {
-        self.init(write: write, revision: write.revision, writer: write.writer, deed: write.deed.clipped(to: 400))
+        self.init(write: write, revision: write.revision, writer: write.writer, action: write.action.clipped(to: 400))
         guard write.isCommand, !write.isDeletion else { return }
-        let key = Lettering.shortened(Lettering.printable(write.key), limit: 60)
-        remark = "\(key) now has resourceVersion \(write.revision)."
+        let key = Typography.shortened(Typography.printable(write.key), limit: 60)
+        detail = "\(key) now has resourceVersion \(write.revision)."
     }
 }

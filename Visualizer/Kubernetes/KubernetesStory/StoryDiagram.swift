@@ -37,7 +37,7 @@ struct StoryDiagram {
     private static let (sentenceWidth, fontSize, lineHeight) = (400.0, 10.0, 12.5)
     private var laneWidth: Double { story.lanes.count < 4 ? 84 : 62 }
     private var pillWidth: Double {
-        max(32, Lettering.width("\(story.steps.last?.write.revision ?? 0)", size: 10) + 14)
+        max(32, Typography.width("\(story.steps.last?.write.revision ?? 0)", size: 10) + 14)
     }
     private var etcdX: Double { laneWidth * Double(story.lanes.count) + 44 }
     private var sentenceX: Double { etcdX + max(26, pillWidth / 2 + 8) }
@@ -61,17 +61,17 @@ struct StoryDiagram {
 
     // MARK: Layout
 
-    private static func lines(of step: Step) -> [Words] {
-        let color = step.revision == nil ? Palette.failureInk : step.isMinor ? Palette.faint : Palette.text
+    private static func lines(of step: StoryStep) -> [RichText] {
+        let color = step.revision == nil ? Palette.failureText : step.isControllerStatusUpdate ? Palette.faint : Palette.text
         let isBold = step.isCommand || step.revision == nil
-        func wrapped(_ text: String, size: Double, color: Color, isBold: Bool) -> [Words] {
-            Lettering.wrapped(text, width: sentenceWidth, size: size, isBold: isBold).map {
-                let line = Lettering.fitted($0, width: sentenceWidth, size: size, isBold: isBold)
-                return Words(line, size: size, color: color, isBold: isBold)
+        func wrapped(_ text: String, size: Double, color: Color, isBold: Bool) -> [RichText] {
+            Typography.wrapped(text, width: sentenceWidth, size: size, isBold: isBold).map {
+                let line = Typography.fitted($0, width: sentenceWidth, size: size, isBold: isBold)
+                return RichText(line, size: size, color: color, isBold: isBold)
             }
         }
         return wrapped(step.sentence, size: fontSize, color: color, isBold: isBold)
-            + (step.remark.map { wrapped($0, size: 9, color: Palette.quiet, isBold: false) } ?? [])
+            + (step.detail.map { wrapped($0, size: 9, color: Palette.muted, isBold: false) } ?? [])
     }
 
     /// The height of the first line of a step.
@@ -100,50 +100,50 @@ struct StoryDiagram {
         switch story.ink(ofLane: lane) {
         case .entry:
             let earlier = (0..<lane).count { story.ink(ofLane: $0) == .entry }
-            return earlier % 2 == 0 ? (Palette.entry, Palette.entryGround) : (Palette.read, Palette.tint(3).ground)
+            return earlier % 2 == 0 ? (Palette.entry, Palette.entryBackground) : (Palette.read, Palette.tint(3).ground)
         case .vote: return (Palette.vote, Palette.tint(2).ground)
-        case .success: return (Palette.successInk, Palette.tint(0).ground)
+        case .success: return (Palette.successText, Palette.tint(0).ground)
         default: return (Palette.text, Color("#E4E4E4"))
         }
     }
 
     // MARK: Drawing
 
-    private mutating func line(_ from: Point, _ to: Point, _ look: ArrowLook, classes: String = "") {
-        let start = canvas.pin(at: from)
-        canvas.arrow(from: start, to: canvas.pin(at: to), look, classes: classes)
+    private mutating func line(_ from: Point, _ to: Point, _ look: ArrowStyle, classes: String = "") {
+        let start = canvas.addAnchor(at: from)
+        canvas.arrow(from: start, to: canvas.addAnchor(at: to), look, classes: classes)
     }
 
     private mutating func drawLanes() {
         let (top, bottom) = (Canvas.top + 22, tops[tops.count - 1])
         func head(_ name: String, x: Double, width: Double, _ colors: (ink: Color, ground: Color), text: Color) {
-            line(Point(x, top + 15), Point(x, bottom), ArrowLook(color: Color("#DDDDDD"), width: 1, head: .none))
+            line(Point(x, top + 15), Point(x, bottom), ArrowStyle(color: Color("#DDDDDD"), width: 1, head: .none))
             let lines = name.split(separator: " ", maxSplits: 1).map {
-                Lettering.fitted(String($0), width: width - 4, size: 8.5, isBold: true)
+                Typography.fitted(String($0), width: width - 4, size: 8.5, isBold: true)
             }
-            let words = Words(lines.joined(separator: "\n"), size: 8.5, color: text, isBold: true)
-            let look = BoxLook.rounded(fill: colors.ground, line: colors.ink)
+            let words = RichText(lines.joined(separator: "\n"), size: 8.5, color: text, isBold: true)
+            let look = BoxStyle.rounded(fill: colors.ground, line: colors.ink)
             canvas.box(at: Point(x, top), width: width, height: 30, look, words: words, tooltip: name, classes: "lane")
         }
         for (lane, name) in story.lanes.enumerated() {
-            let name = Lettering.printable(name.prefix(60))
+            let name = Typography.printable(name.prefix(60))
             head(name, x: x(lane: lane), width: laneWidth - 3, colors(ofLane: lane), text: Palette.text)
         }
-        head("etcd revision", x: etcdX, width: 48, (Palette.text, Palette.text), text: Palette.paper)
+        head("etcd revision", x: etcdX, width: 48, (Palette.text, Palette.text), text: Palette.white)
         let hint = "Every arrow passes through the API server, the only client of etcd."
-        canvas.text(Words(hint, color: Palette.faint), at: Point(sentenceX + 6, top), classes: "lane")
-        pods.drawHead(on: &canvas, at: Point(width - pods.width, top))
+        canvas.text(RichText(hint, color: Palette.faint), at: Point(sentenceX + 6, top), classes: "lane")
+        pods.drawHeader(on: &canvas, at: Point(width - pods.width, top))
     }
 
     private mutating func draw(_ thread: Thread) {
         let (x, top, bottom) = (x(lane: thread.lane, slot: thread.slot), y(thread.start) + 7, y(thread.ends.last!))
         let colors = colors(ofLane: thread.lane)
         let classes = thread.ends.map { "to-\($0)" }.joined(separator: " ")
-        let isMinor = thread.ends.allSatisfy { story.steps[$0].isMinor }
+        let isMinor = thread.ends.allSatisfy { story.steps[$0].isControllerStatusUpdate }
         var look = Self.watchEvent(isMinor ? colors.ground : colors.ink)
         if let version = thread.version {
             look = Self.copy
-            let label = Words("has \(version)", size: 8.5, color: Palette.readInk)
+            let label = RichText("has \(version)", size: 8.5, color: Palette.readText)
             canvas.text(label, at: Point(x + 5, top + 9), classes: classes)
         }
         line(Point(etcdX - pillWidth / 2 + 4, top), Point(x + 2, top), look, classes: classes)
@@ -152,30 +152,30 @@ struct StoryDiagram {
             .square(fill: colors.ground, line: isMinor ? nil : colors.ink), classes: classes)
     }
 
-    private static func watchEvent(_ color: Color) -> ArrowLook {
-        ArrowLook(color: color, width: 0.9, stroke: .dashed, head: .vee)
+    private static func watchEvent(_ color: Color) -> ArrowStyle {
+        ArrowStyle(color: color, width: 0.9, stroke: .dashed, head: .vee)
     }
 
-    private static let copy = ArrowLook(color: Palette.read, width: 1.1, stroke: .dotted, head: .vee)
+    private static let copy = ArrowStyle(color: Palette.read, width: 1.1, stroke: .dotted, head: .vee)
 
     private mutating func drawStep(_ index: Int) {
         let (step, y, classes) = (story.steps[index], y(index), "step-\(index)")
         let lane = story.lane(of: step)
-        let colors = step.revision == nil ? (ink: Palette.failure, ground: Palette.paper) : colors(ofLane: lane)
-        let ground = step.revision == nil ? Palette.failureGround : Color(step.isCommand ? "#0000000C" : "#FFFFFF01")
+        let colors = step.revision == nil ? (ink: Palette.failure, ground: Palette.white) : colors(ofLane: lane)
+        let ground = step.revision == nil ? Palette.failureBackground : Color(step.isCommand ? "#0000000C" : "#FFFFFF01")
         canvas.box(
             at: Point(width / 2, (tops[index] + tops[index + 1]) / 2), width: width,
             height: tops[index + 1] - tops[index] - 1, .square(fill: ground, line: nil), isGround: true,
             classes: "row \(classes)")
         let position = Point(x(lane: lane, slot: threads.first { $0.ends.contains(index) }?.slot ?? 0), y)
         let marks: [Certainty: Mark] = [.recorded: .dot, .inferred: .ring, .unknown: .question]
-        let tip = Lettering.printable(step.writer.reason)
+        let tip = Typography.printable(step.writer.reason)
         canvas.mark(marks[step.writer.certainty]!, at: position, colors.ink, tooltip: tip, classes: classes)
         let end = Point(etcdX - (step.revision == nil ? 7 : pillWidth / 2), y)
-        line(position, end, ArrowLook(color: colors.ink, width: step.isMinor ? 0.6 : 1.5), classes: classes)
+        line(position, end, ArrowStyle(color: colors.ink, width: step.isControllerStatusUpdate ? 0.6 : 1.5), classes: classes)
         if let revision = step.revision {
-            let words = Words("\(revision)", color: step.isMinor ? Palette.quiet : Palette.text, isBold: !step.isMinor)
-            let look = BoxLook.rounded(fill: step.isMinor ? Palette.paper : colors.ground, line: colors.ink)
+            let words = RichText("\(revision)", color: step.isControllerStatusUpdate ? Palette.muted : Palette.text, isBold: !step.isControllerStatusUpdate)
+            let look = BoxStyle.rounded(fill: step.isControllerStatusUpdate ? Palette.white : colors.ground, line: colors.ink)
             canvas.box(at: Point(etcdX, y), width: pillWidth, height: 16, look, words: words, classes: classes)
         } else {
             canvas.mark(.cross, at: Point(etcdX, y), Palette.failure, classes: classes)
@@ -187,7 +187,7 @@ struct StoryDiagram {
     }
 
     private mutating func drawLegend() {
-        var items: [LegendItem] = [.arrow(ArrowLook(color: Palette.text, width: 1.5), "a write")]
+        var items: [LegendItem] = [.arrow(ArrowStyle(color: Palette.text, width: 1.5), "a write")]
         if threads.contains(where: { $0.version == nil }) {
             items.append(.arrow(Self.watchEvent(Palette.text), "the watch event that led to a write (inferred)"))
         }
@@ -200,8 +200,8 @@ struct StoryDiagram {
         }
         var y = canvas.legend(items, at: Point(0, tops[tops.count - 1] + 8), width: width)
         y = pods.drawLegend(on: &canvas, at: Point(0, y))
-        for line in story.notes.flatMap({ Lettering.wrapped($0, width: width, size: 8.5) }) {
-            canvas.text(Words(line, size: 8.5, color: Palette.faint), at: Point(0, y + 6), classes: "remark")
+        for line in story.notes.flatMap({ Typography.wrapped($0, width: width, size: 8.5) }) {
+            canvas.text(RichText(line, size: 8.5, color: Palette.faint), at: Point(0, y + 6), classes: "remark")
             y += 12
         }
     }

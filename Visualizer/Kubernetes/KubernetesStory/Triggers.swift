@@ -13,13 +13,13 @@
 //
 // A controller that lags may have acted on an earlier write than the one that is named.
 //
-// READ NEXT  Sentences.swift
+// READ NEXT  WriteDescriptions.swift
 
 import JSON
 import Kubernetes
 
 /// The writes so far, by the objects that they concern.
-struct Families {
+struct WriteIndex {
     private var byObject: [String: [Write]] = [:]
     private var byFamily: [String: [Write]] = [:]
     private var latestByName: [[String]: Write] = [:]
@@ -27,8 +27,8 @@ struct Families {
     private var deletionEvents: [String: [Write]] = [:]
 
     /// Finds the writer and the trigger of each write.
-    static func explain(_ writes: [Write]) {
-        var families = Families()
+    static func attribute(_ writes: [Write]) {
+        var families = WriteIndex()
         for event in writes where event.kind == "Event" && event.after?["reason"]?.string == "SuccessfulDelete" {
             families.deletionEvents[event.after?["involvedObject"]?["uid"]?.string ?? "", default: []].append(event)
         }
@@ -59,7 +59,7 @@ struct Families {
     func deletionEvent(for pod: Write) -> Write? {
         // The pods of a StatefulSet reuse their names, so the Event must be about this deletion and not a later one.
         deletionEvents[pod.owner?.uid ?? ""]?.first { event in
-            (pod.revision..<pod.revision + 30).contains(event.revision) && event.words.contains(pod.name[...])
+            (pod.revision..<pod.revision + 30).contains(event.revision) && event.messageWords.contains(pod.name[...])
         }
     }
 
@@ -74,8 +74,8 @@ struct Families {
         case .client:
             // An operator reacts as a controller does. A person does not.
             let isOperator = !write.writer.mayBePerson
-            guard isOperator, write.isReport || write.owner != nil else { return nil }
-            let family = family(of: write.isReport ? write.uid : write.owner?.uid ?? "")
+            guard isOperator, write.isStatusUpdate || write.owner != nil else { return nil }
+            let family = family(of: write.isStatusUpdate ? write.uid : write.owner?.uid ?? "")
             return family.last { $0.writer.program != write.writer.program }
         case .controller: return triggerOfController(write)
         }
@@ -114,7 +114,7 @@ struct Families {
         let count = { (object: JSONValue?) in object?["status"]?["replicas"]?.integer(Int.self) ?? 0 }
         let (oldCount, newCount) = (count(write.before), count(write.after))
         guard Self.workloads.contains(write.kind) else { return spec }
-        if write.fields.contains(where: { $0.path == "status.observedGeneration" }) || !write.isReport { return spec }
+        if write.fields.contains(where: { $0.path == "status.observedGeneration" }) || !write.isStatusUpdate { return spec }
         if let match = Self.lastReaching(write.podCounts.after, in: family.filter { $0.uid != write.uid }),
             write.podCounts.before != write.podCounts.after
         {

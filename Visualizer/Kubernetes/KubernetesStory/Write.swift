@@ -11,7 +11,7 @@ import JSON
 import Kubernetes
 
 /// A field that has changed. Its values are printable, and nil if it is missing.
-struct Field {
+struct ChangedField {
     let path: String
     let old: String?
     let new: String?
@@ -44,8 +44,8 @@ final class Write {
     let owner: Owner?
     /// What the value is, if it cannot be read.
     let unreadableValue: String?
-    let isOfKubernetes: Bool
-    private(set) var fields: [Field] = []
+    let isKubernetesData: Bool
+    private(set) var fields: [ChangedField] = []
     /// What it costs to keep this write, in the unit of `KubernetesObject.size`.
     private(set) var size: Int
     /// The object after the write, or before a deletion.
@@ -70,7 +70,7 @@ final class Write {
         // Such as /registry/secrets/default/db.
         let parts = key.split(separator: "/").map(String.init)
         let isInRegistry = parts.count > 2 && (parts[0] == "registry" || value?.summary != nil)
-        isOfKubernetes = isInRegistry || object != nil
+        isKubernetesData = isInRegistry || object != nil
         let clipped = { (name: String) in name.clipped(to: Self.nameLimit) }
         kind = (object?.kind ?? (isInRegistry ? parts[1] : "key")).clipped(to: 80)
         namespace = clipped(object?.namespace ?? (isInRegistry && parts.count > 3 ? parts[parts.count - 2] : ""))
@@ -82,8 +82,8 @@ final class Write {
         guard let old = old?.object, let new = new?.object else { return }
         fields = new.changes(since: old, limit: 200).first.filter { $0.path != "metadata.generation" }.map { change in
             let isSecret = kind == "Secret" && ["data", "metadata.annotations"].contains(where: change.path.hasPrefix)
-            let text = { (value: JSONValue) in isSecret ? Field.hidden : value.oneLine.clipped(to: 200) }
-            return Field(path: change.path.clipped(to: 400), old: change.old.map(text), new: change.new.map(text))
+            let text = { (value: JSONValue) in isSecret ? ChangedField.hidden : value.oneLine.clipped(to: 200) }
+            return ChangedField(path: change.path.clipped(to: 400), old: change.old.map(text), new: change.new.map(text))
         }
         size += fields.reduce(0) { $0 + $1.path.utf8.count }
     }
@@ -97,7 +97,7 @@ final class Write {
 
     /// `kubectl apply` copies the values into an annotation.
     private static func hidingValues(of tree: JSONValue, isSecret: Bool = false) -> JSONValue {
-        guard let members = tree.members else { return isSecret ? .string(Field.hidden) : tree }
+        guard let members = tree.members else { return isSecret ? .string(ChangedField.hidden) : tree }
         return .object(
             members.map { member in
                 let isSecret = isSecret || ["data", "stringData", "annotations"].contains(member.name)
@@ -108,12 +108,12 @@ final class Write {
     var isReadable: Bool { unreadableValue == nil }
     var isCreation: Bool { !isDeletion && previousRevision == nil }
     var isWarning: Bool { after?["type"]?.string == "Warning" }
-    var managers: [JSONValue] { after?["metadata"]?["managedFields"]?.elements ?? [] }
+    var managedFields: [JSONValue] { after?["metadata"]?["managedFields"]?.elements ?? [] }
     var node: String? { after?["spec"]?["nodeName"]?.string }
     var isBinding: Bool { kind == "Pod" && fields.contains { $0.path == "spec.nodeName" && $0.old == nil } }
     lazy var changesSpec = isCreation || fields.contains { $0.path.hasPrefix("spec") }
     /// Whether only the status has changed. A controller may change its own annotations with it.
-    var isReport: Bool {
+    var isStatusUpdate: Bool {
         let others = fields.filter { !$0.path.hasPrefix("metadata.annotations") }
         return !others.isEmpty && others.allSatisfy { $0.path.hasPrefix("status") }
     }
@@ -132,7 +132,7 @@ final class Write {
 
     lazy var podCounts = (before: PodCounts(before), after: PodCounts(after))
     /// The words of an Event's message.
-    lazy var words = Set((after?["message"]?.string ?? "").clipped(to: 2000).split(separator: " "))
+    lazy var messageWords = Set((after?["message"]?.string ?? "").clipped(to: 2000).split(separator: " "))
 
     /// Whether a pod has become ready, has stopped to be or has ended, or a status counts another number of such pods.
     lazy var changesReadiness: Bool = {

@@ -12,7 +12,7 @@
 //
 // A client chooses the name of its manager, so this is no audit log.
 //
-// READ NEXT  OwnershipSearch.swift
+// READ NEXT  FieldManagerSearch.swift
 
 import JSON
 import Kubernetes
@@ -88,7 +88,7 @@ struct Writer {
     }
 }
 
-extension Families {
+extension WriteIndex {
     func writer(of write: Write) -> Writer {
         if write.isDeletion || write.beginsDeletion || write.endsGracePeriod { return deleter(write) }
         guard write.isReadable else { return .unknown("The value cannot be read, so the writer is unknown.") }
@@ -96,7 +96,7 @@ extension Families {
             let reason = "A pod binding doesn't identify the writer, but binding is the scheduler's job."
             return Writer(program: .scheduler, reason: reason)
         }
-        if let entry = OwnershipSearch.entry(for: write) { return Self.writer(entry, of: write) }
+        if let entry = FieldManagerSearch.entry(for: write) { return Self.writer(entry, of: write) }
         return Self.writerWithoutEntry(write) ?? .unknown("`managedFields` does not name the writer of this change.")
     }
 
@@ -147,7 +147,7 @@ extension Families {
         let finalizerOwners = write.removedFinalizer.map { name in
             earlier.filter { $0["fieldsV1"]?["f:metadata"]?["f:finalizers"]?["v:\"\(name)\""] != nil }
         }
-        let candidates = finalizerOwners ?? earlier.filter { write.isReport && $0["subresource"]?.string == "status" }
+        let candidates = finalizerOwners ?? earlier.filter { write.isStatusUpdate && $0["subresource"]?.string == "status" }
         if candidates.count == 1, case let writer = writer(candidates[0], of: write), writer.role != .client {
             return writer.inferred("A removed field has no manager. This one had set it.")
         }

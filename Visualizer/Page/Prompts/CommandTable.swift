@@ -7,29 +7,29 @@
 // any other word in capitals for a value of your choice. An argument in brackets can be omitted. After `...`, more
 // words may follow.
 //
-// A row with `flags` is a request, so it also accepts `--endpoints`. A row with `only` needs something that the other cluster
+// A row with `flags` is a request, so it also accepts `--endpoints`. A row with `onlyAt` needs something that the other cluster
 // lacks, such as real files or a clock that can be stopped.
 //
 // READ NEXT  Grammar.swift
 
-struct Syntax: Sendable {
+struct CommandSyntax: Sendable {
     let name: String
     let arguments: [String]
-    let about: String
+    let helpText: String
     let example: String
     /// Such as `--prefix` or `--rev=NUMBER`.
     var flags: [String]
     /// Nil if both prompts have the command.
-    let only: Grammar.Prompt?
+    let onlyAt: Grammar.Prompt?
 
     init(_ usage: String, _ about: String, _ example: String, flags: String? = nil, only: Grammar.Prompt? = nil) {
         let words = usage.split(separator: " ").map { String($0) }
         name = words[0]
         arguments = Array(words.dropFirst())
-        self.about = about
+        self.helpText = about
         self.example = example
         self.flags = flags.map { "--endpoints=MEMBER \($0)".split(separator: " ").map { String($0) } } ?? []
-        self.only = only
+        self.onlyAt = only
     }
 
     /// The only commands that the live page may send. None of them runs another program or takes a path, except for `draw`,
@@ -52,7 +52,7 @@ struct Syntax: Sendable {
     ]
 
     /// The arguments that are numbers. `Int` has 32 bits in a browser.
-    static let numbers: [String: ClosedRange<Int64>] = [
+    static let numberRanges: [String: ClosedRange<Int64>] = [
         "SECONDS": 1...1_000_000, "MILLISECONDS": 1...60_000, "TIME": 0...Int64(Int32.max), "NUMBER": 0...Int64.max,
         "SIZE": 1...4000, "BYTE": 0...100_000_000, "SECTOR": 0...200_000,
     ]
@@ -60,87 +60,87 @@ struct Syntax: Sendable {
     static let groups = [("Look", look), ("Use", use), ("Break", destroy), ("Disks", disks), ("Operate", operate)]
 
     private static let look = [
-        Syntax("status", "show all members", "status"),
-        Syntax(
+        CommandSyntax("status", "show all members", "status"),
+        CommandSyntax(
             "endpoint status|health", "query each member, as with etcdctl", "endpoint status -w table",
             flags: "--cluster --write-out=simple|table"),
-        Syntax("draw [ARGUMENT]...", "show the timeline; `draw 3` opens an episode, and a FILE saves it", "draw"),
-        Syntax("replay [ARGUMENT]...", "write a web page that steps through what happened", "replay run.html"),
-        Syntax("logs [MEMBER] [follow]", "show the last lines of the logs, or follow them", "logs n1"),
-        Syntax("commands", "show how to start these members by hand", "commands", only: .playground),
-        Syntax("help [COMMAND]", "show a command's arguments", "help get"),
+        CommandSyntax("draw [ARGUMENT]...", "show the timeline; `draw 3` opens an episode, and a FILE saves it", "draw"),
+        CommandSyntax("replay [ARGUMENT]...", "write a web page that steps through what happened", "replay run.html"),
+        CommandSyntax("logs [MEMBER] [follow]", "show the last lines of the logs, or follow them", "logs n1"),
+        CommandSyntax("commands", "show how to start these members by hand", "commands", only: .playground),
+        CommandSyntax("help [COMMAND]", "show a command's arguments", "help get"),
     ]
 
     private static let use = [
-        Syntax("put KEY VALUE...", "write a key", "put color blue", flags: "--lease=ID --prev-kv"),
-        Syntax(
+        CommandSyntax("put KEY VALUE...", "write a key", "put color blue", flags: "--lease=ID --prev-kv"),
+        CommandSyntax(
             "get KEY [END]", "read a key, or all keys with a prefix", "get /config/*",
             flags: "--prefix --rev=NUMBER --limit=NUMBER --keys-only --consistency=l|s"),
-        Syntax("del KEY [END]", "delete a key, or all keys with a prefix", "del color", flags: "--prefix --prev-kv"),
-        Syntax(
+        CommandSyntax("del KEY [END]", "delete a key, or all keys with a prefix", "del color", flags: "--prefix --prev-kv"),
+        CommandSyntax(
             "watch KEY [END]", "print each change, until `watch stop`", "watch /config/*",
             flags: "--prefix --rev=NUMBER"),
-        Syntax(
+        CommandSyntax(
             "txn CLAUSE...", "compare keys, and `then` or `else` change them", "txn mod(x) = 0 then put x 1", flags: ""),
-        Syntax(
+        CommandSyntax(
             "lease grant|keep-alive|timetolive|revoke|list [TTL|ID]", "use leases; the ID `last` is the newest one",
             "lease grant 5", flags: "--keys --once"),
-        Syntax("compact NUMBER", "discard earlier revisions", "compact 1", flags: ""),
-        Syntax("data kubernetes|config", "write realistic example keys", "data kubernetes"),
-        Syntax("load [SECONDS|stop]", "write and read steadily, and check that no write is lost", "load 10"),
-        Syntax("etcdctl ARGUMENT...", "run etcdctl on this cluster", "etcdctl member list", only: .playground),
-        Syntax("etcdutl ARGUMENT...", "run etcdutl on a member's files", "etcdutl wal dump n1", only: .playground),
-        Syntax("kubectl ARGUMENT...", "run kubectl; needs `--kubernetes`", "kubectl get pods", only: .playground),
+        CommandSyntax("compact NUMBER", "discard earlier revisions", "compact 1", flags: ""),
+        CommandSyntax("data kubernetes|config", "write realistic example keys", "data kubernetes"),
+        CommandSyntax("load [SECONDS|stop]", "write and read steadily, and check that no write is lost", "load 10"),
+        CommandSyntax("etcdctl ARGUMENT...", "run etcdctl on this cluster", "etcdctl member list", only: .playground),
+        CommandSyntax("etcdutl ARGUMENT...", "run etcdutl on a member's files", "etcdutl wal dump n1", only: .playground),
+        CommandSyntax("kubectl ARGUMENT...", "run kubectl; needs `--kubernetes`", "kubectl get pods", only: .playground),
     ]
 
     private static let destroy = [
-        Syntax("kill MEMBER", "crash a member (kill -9)", "kill leader"),
-        Syntax("pause MEMBER", "pause a member, like a long GC pause", "pause leader"),
-        Syntax("resume MEMBER", "resume a paused member", "resume n1"),
-        Syntax("cut MEMBER MEMBER", "cut a network link, until `heal n1 n2`", "cut n1 n2"),
-        Syntax("isolate MEMBER", "partition a member from the rest", "isolate leader"),
-        Syntax("partition MEMBER...", "split the network into groups", "partition n1 | n2 n3"),
-        Syntax("delay MEMBER MILLISECONDS|0", "delay its messages (ms each way); 0 ends it", "delay n3 200"),
-        Syntax("drop MEMBER MEMBER [TIME]", "drop the next message on this link", "drop n1 n2", only: .sandbox),
-        Syntax("timeout MEMBER", "make a member start an election now", "timeout n2", only: .sandbox),
-        Syntax("slow-disk MEMBER [MILLISECONDS]", "make each fsync take longer", "slow-disk n1 200"),
-        Syntax("hang-disk MEMBER", "make every fsync hang", "hang-disk follower"),
-        Syntax("heal [MEMBER] [MEMBER]", "end all faults except `kill`, or one member's or link's", "heal"),
+        CommandSyntax("kill MEMBER", "crash a member (kill -9)", "kill leader"),
+        CommandSyntax("pause MEMBER", "pause a member, like a long GC pause", "pause leader"),
+        CommandSyntax("resume MEMBER", "resume a paused member", "resume n1"),
+        CommandSyntax("cut MEMBER MEMBER", "cut a network link, until `heal n1 n2`", "cut n1 n2"),
+        CommandSyntax("isolate MEMBER", "partition a member from the rest", "isolate leader"),
+        CommandSyntax("partition MEMBER...", "split the network into groups", "partition n1 | n2 n3"),
+        CommandSyntax("delay MEMBER MILLISECONDS|0", "delay its messages (ms each way); 0 ends it", "delay n3 200"),
+        CommandSyntax("drop MEMBER MEMBER [TIME]", "drop the next message on this link", "drop n1 n2", only: .sandbox),
+        CommandSyntax("timeout MEMBER", "make a member start an election now", "timeout n2", only: .sandbox),
+        CommandSyntax("slow-disk MEMBER [MILLISECONDS]", "make each fsync take longer", "slow-disk n1 200"),
+        CommandSyntax("hang-disk MEMBER", "make every fsync hang", "hang-disk follower"),
+        CommandSyntax("heal [MEMBER] [MEMBER]", "end all faults except `kill`, or one member's or link's", "heal"),
     ]
 
     private static let disks = [
-        Syntax("disk MEMBER|close", "show a member's WAL and database", "disk n1", only: .sandbox),
-        Syntax("fill KEY SIZE", "write a value of this many bytes", "fill photo 1200", flags: ""),
-        Syntax("defrag", "release a database's free pages", "defrag", flags: ""),
-        Syntax(
+        CommandSyntax("disk MEMBER|close", "show a member's WAL and database", "disk n1", only: .sandbox),
+        CommandSyntax("fill KEY SIZE", "write a value of this many bytes", "fill photo 1200", flags: ""),
+        CommandSyntax("defrag", "release a database's free pages", "defrag", flags: ""),
+        CommandSyntax(
             "power-cut MEMBER [log|db] [BYTE]", "lose unsynced data: at random, or from an offset", "power-cut n1",
             only: .sandbox),
-        Syntax("flip MEMBER log|db BYTE", "stop a member and flip a bit", "flip n1 log 100", only: .sandbox),
-        Syntax("zero MEMBER log|db SECTOR", "stop a member and zero a sector", "zero n1 db 0", only: .sandbox),
-        Syntax("wipe MEMBER", "kill a member and delete all its files", "wipe n3"),
+        CommandSyntax("flip MEMBER log|db BYTE", "stop a member and flip a bit", "flip n1 log 100", only: .sandbox),
+        CommandSyntax("zero MEMBER log|db SECTOR", "stop a member and zero a sector", "zero n1 db 0", only: .sandbox),
+        CommandSyntax("wipe MEMBER", "kill a member and delete all its files", "wipe n3"),
     ]
 
     private static let operate = [
-        Syntax("start [MEMBER] [--force-new-cluster]", "start a member, or all that are not running", "start n1"),
-        Syntax("stop [MEMBER]", "gracefully stop a member, or all of them", "stop n1"),
-        Syntax("restart MEMBER", "stop a member and start it again", "restart n1"),
-        Syntax("transfer [MEMBER]", "make another member the leader", "transfer n2"),
-        Syntax("add", "add a member: first a learner, then a voter", "add"),
-        Syntax("remove MEMBER", "remove a member from the cluster", "remove n3"),
-        Syntax(
+        CommandSyntax("start [MEMBER] [--force-new-cluster]", "start a member, or all that are not running", "start n1"),
+        CommandSyntax("stop [MEMBER]", "gracefully stop a member, or all of them", "stop n1"),
+        CommandSyntax("restart MEMBER", "stop a member and start it again", "restart n1"),
+        CommandSyntax("transfer [MEMBER]", "make another member the leader", "transfer n2"),
+        CommandSyntax("add", "add a member: first a learner, then a voter", "add"),
+        CommandSyntax("remove MEMBER", "remove a member from the cluster", "remove n3"),
+        CommandSyntax(
             "member add|promote|remove|list [NAME|ID]", "change membership step by step, as with etcdctl",
             "member list",
             flags: "--learner --peer-urls=URL --write-out=simple|table"),
-        Syntax(
+        CommandSyntax(
             "snapshot save|status|restore FILE", "save, check or restore a backup; $CLUSTER lists all machines",
             "snapshot save backup.db",
             flags: "--name=NAME --initial-cluster=LIST --initial-cluster-token=WORD --data-dir=DIRECTORY "
                 + "--bump-revision=NUMBER --mark-compacted --write-out=simple|table", only: .sandbox),
-        Syntax("exit", "leave the prompt", "exit"),
+        CommandSyntax("exit", "leave the prompt", "exit"),
     ]
 }
 
-extension TypedCommand {
+extension PromptCommand {
     /// What both prompts print once a fault has begun or ended. Nil for commands with output of their own.
     package var confirmation: String? {
         let (member, all) = (words.first ?? "", words.joined(separator: " "))

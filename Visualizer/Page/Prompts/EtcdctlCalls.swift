@@ -1,6 +1,6 @@
 // EtcdctlCalls.swift: turns commands into gRPC requests, and prints their responses as etcdctl would.
 //
-// The playground sends a `Call` over a real connection and the sandbox hands it to a simulated member. Nothing else differs, so a
+// The playground sends a `EtcdctlCall` over a real connection and the sandbox hands it to a simulated member. Nothing else differs, so a
 // command can't mean one thing in the browser and another in the terminal.
 //
 // etcdctl reads a transaction from several lines. Here it is one, with `;` between comparisons or operations:
@@ -16,7 +16,7 @@ package import EtcdAPI
 package import Identifiers
 package import Protobuf
 
-package struct Call {
+package struct EtcdctlCall {
     /// These two methods are streams, but we only ever send one message and read one reply.
     package static let keepAlivePath = "/etcdserverpb.Lease/LeaseKeepAlive"
     package static let snapshotPath = "/etcdserverpb.Maintenance/Snapshot"
@@ -27,7 +27,7 @@ package struct Call {
     /// A few letters for its log entry. Empty if it doesn't create one.
     package let label: String
     /// What etcdctl prints for a response.
-    package let printout: (ByteSlice) throws(WireError) -> String
+    package let formatResponse: (ByteSlice) throws(WireError) -> String
     /// For a call about one lease, the part of the output that follows the lease ID.
     package private(set) var leaseStatus: ((ByteSlice) throws(WireError) -> String)?
 
@@ -38,7 +38,7 @@ package struct Call {
         self.path = path
         self.request = request
         self.label = label
-        self.printout = printout
+        self.formatResponse = printout
     }
 
     /// The new lease, if this call asked for one.
@@ -47,7 +47,7 @@ package struct Call {
     }
 }
 
-extension Call {
+extension EtcdctlCall {
     package init<Request: UnaryRequest>(
         _ request: Request, _ label: String, _ lines: @escaping (Request.Response) -> [String]
     ) {
@@ -56,7 +56,7 @@ extension Call {
         }
     }
 
-    package init(_ command: TypedCommand, lastLease: LeaseID) throws(Mistake) {
+    package init(_ command: PromptCommand, lastLease: LeaseID) throws(PromptError) {
         switch command.name {
         case "put":
             let put = try command.put(lastLease)
@@ -87,8 +87,8 @@ extension Call {
     private static func leaseCall(
         path: String, request: ByteSlice, label: String = "",
         describe: @escaping (ByteSlice) throws(WireError) -> (id: LeaseID, status: String)
-    ) -> Call {
-        var call = Call(path: path, request: request, label: label) { bytes throws(WireError) in
+    ) -> EtcdctlCall {
+        var call = EtcdctlCall(path: path, request: request, label: label) { bytes throws(WireError) in
             let lease = try describe(bytes)
             return "lease \(lease.id.padded) \(lease.status)"
         }
@@ -96,10 +96,10 @@ extension Call {
         return call
     }
 
-    private static func lease(_ command: TypedCommand, _ last: LeaseID) throws(Mistake) -> Call {
+    private static func lease(_ command: PromptCommand, _ last: LeaseID) throws(PromptError) -> EtcdctlCall {
         let (word, wantsKeys) = (command.words.dropFirst().joined(), command.flags["--keys"] != nil)
         guard word.isEmpty == (command.words[0] == "list") else {
-            throw Mistake("usage: lease grant 5, lease list, or lease keep-alive|timetolive|revoke ID")
+            throw PromptError("usage: lease grant 5, lease list, or lease keep-alive|timetolive|revoke ID")
         }
         switch command.words[0] {
         case "grant":
@@ -111,7 +111,7 @@ extension Call {
                 return (reply.id, "granted with TTL(\(reply.ttl)s)")
             }
         case "list":
-            return Call(LeaseLeasesRequest(), "") { (reply: LeaseLeasesResponse) in
+            return EtcdctlCall(LeaseLeasesRequest(), "") { (reply: LeaseLeasesResponse) in
                 ["found \(reply.leases.count) leases"] + reply.leases.map { $0.id.padded }
             }
         case "keep-alive":
@@ -140,9 +140,9 @@ extension Call {
 
 // MARK: - Requests
 
-extension TypedCommand {
+extension PromptCommand {
 
-    fileprivate func put(_ lastLease: LeaseID) throws(Mistake) -> PutRequest {
+    fileprivate func put(_ lastLease: LeaseID) throws(PromptError) -> PutRequest {
         PutRequest(
             key: ByteSlice(utf8: words[0]), value: ByteSlice(utf8: words.dropFirst().joined(separator: " ")),
             lease: try LeaseID(flags["--lease"] ?? "0", last: lastLease), prevKV: flags["--prev-kv"] != nil)
@@ -158,9 +158,9 @@ extension TypedCommand {
         DeleteRangeRequest(key: keys.key, rangeEnd: keys.end, prevKV: flags["--prev-kv"] != nil)
     }
 
-    fileprivate func transaction(_ lastLease: LeaseID) throws(Mistake) -> TxnRequest {
+    fileprivate func transaction(_ lastLease: LeaseID) throws(PromptError) -> TxnRequest {
         guard words.contains("then") else {
-            throw Mistake("usage: txn value(\"x\") = \"1\" then put y 2 else get x")
+            throw PromptError("usage: txn value(\"x\") = \"1\" then put y 2 else get x")
         }
         var (request, part, clause) = (TxnRequest(), "if", [String]())
         for word in words + [";"] {
@@ -179,31 +179,31 @@ extension TypedCommand {
         return request
     }
 
-    private static func operation(_ words: [String], _ lastLease: LeaseID) throws(Mistake) -> RequestOp {
-        let parse = { () throws(Mistake) in try Grammar(of: .sandbox).parse(words) }
+    private static func operation(_ words: [String], _ lastLease: LeaseID) throws(PromptError) -> RequestOp {
+        let parse = { () throws(PromptError) in try Grammar(of: .sandbox).parse(words) }
         return switch words[0] {
         case "put": RequestOp(request: .requestPut(try parse().put(lastLease)))
         case "get": RequestOp(request: .requestRange(try parse().get))
         case "del": RequestOp(request: .requestDeleteRange(try parse().delete))
-        default: throw Mistake("a transaction can put, get and del, but not `\(words[0])`")
+        default: throw PromptError("a transaction can put, get and del, but not `\(words[0])`")
         }
     }
 
-    private static func comparison(_ words: [String]) throws(Mistake) -> Compare {
+    private static func comparison(_ words: [String]) throws(PromptError) -> Compare {
         let results: [String: Compare.CompareResult] = ["=": .equal, "!=": .notEqual, "<": .less, ">": .greater]
         guard words.count == 3, words[0].hasSuffix(")"), let open = words[0].firstIndex(of: "("),
             let result = results[words[1]], !words.contains(where: Grammar.isFlag)
-        else { throw Mistake("a comparison looks like this: value(\"x\") = \"1\"") }
+        else { throw PromptError("a comparison looks like this: value(\"x\") = \"1\"") }
         var compare = Compare(result: result, key: ByteSlice(utf8: String(words[0][open...].dropFirst().dropLast())))
         // The trace has this number as an `Int`, which has 32 bits in the browser.
-        func number() throws(Mistake) -> Int64 { try Grammar.number(words[2], in: 0...Int64(Int32.max)) }
+        func number() throws(PromptError) -> Int64 { try Grammar.number(words[2], in: 0...Int64(Int32.max)) }
         (compare.target, compare.targetUnion) =
             switch String(words[0][..<open]) {
             case "value", "val": (.value, .value(ByteSlice(utf8: words[2])))
             case "version", "ver": (.version, .version(try number()))
             case "create", "c": (.create, .createRevision(Revision(rawValue: try number())))
             case "mod", "m": (.mod, .modRevision(Revision(rawValue: try number())))
-            default: throw Mistake("a transaction can compare value, version, create and mod")
+            default: throw PromptError("a transaction can compare value, version, create and mod")
             }
         return compare
     }
@@ -211,10 +211,10 @@ extension TypedCommand {
 
 extension LeaseID {
     /// A number in hexadecimal, or `last`.
-    fileprivate init(_ word: String, last: LeaseID) throws(Mistake) {
-        if word == "last", last == .none { throw Mistake("there is no lease yet; try `lease grant 5`") }
+    fileprivate init(_ word: String, last: LeaseID) throws(PromptError) {
+        if word == "last", last == .none { throw PromptError("there is no lease yet; try `lease grant 5`") }
         guard let number = word == "last" ? last.rawValue : Int64(word, radix: 16) else {
-            throw Mistake("`\(word)` is not a lease ID; use `last` for the newest one")
+            throw PromptError("`\(word)` is not a lease ID; use `last` for the newest one")
         }
         self.init(rawValue: number)
     }
@@ -231,18 +231,18 @@ extension ByteSlice {
         let isPlain = text.unicodeScalars.allSatisfy {
             $0 == "\n" || $0 == "\t" || $0.value >= 32 && !(127..<160).contains($0.value) && $0.value != 0xFFFD
         }
-        return isPlain ? text : Lettering.printable(self, limit: .max)
+        return isPlain ? text : Typography.printable(self, limit: .max)
     }
 }
 
 extension KeyValue {
     fileprivate var lines: [String] {
-        [key.shown, KubernetesWords.value(value).map { "(Kubernetes: \($0))" } ?? value.shown]
+        [key.shown, KubernetesFormatter.value(value).map { "(Kubernetes: \($0))" } ?? value.shown]
     }
 }
 
 extension WatchResponse {
-    package var printout: String {
+    package var formatted: String {
         events.flatMap { [$0.type == .put ? "PUT" : "DELETE"] + ($0.kv?.lines ?? []) }.joined(separator: "\n")
     }
 }

@@ -13,16 +13,16 @@ package struct LoadReport: Sendable {
     var longestPause: UInt64 = 0
     var lastWrite: UInt64?
     /// Confirmed writes that were missing at the end.
-    package var lost: Int?
+    package var lostWrites: Int?
 
     package init() {}
 
-    package var line: String { "load: \(writes) writes, \(reads) reads, \(errors) failed; longest pause \(pause)" }
-    var pause: String { Waterfall.spelled(Int64(longestPause)) }
+    package var statusLine: String { "load: \(writes) writes, \(reads) reads, \(errors) failed; longest pause \(longestPauseText)" }
+    var longestPauseText: String { Waterfall.formatDuration(Int64(longestPause)) }
 
     package var summary: String {
         let result =
-            switch lost {
+            switch lostWrites {
             case nil: "The cluster did not reply, so the keys could not be checked."
             case 0?: "All \(writes) acknowledged writes are there."
             case let lost?: "\(lost) of \(writes) acknowledged writes are LOST."
@@ -30,11 +30,11 @@ package struct LoadReport: Sendable {
         return """
             \(writes) writes and \(reads) reads succeeded, and \(errors) failed or were not acknowledged.
             \(result)
-            The longest time without an acknowledged write was \(pause).
+            The longest time without an acknowledged write was \(longestPauseText).
             """
     }
 
-    package mutating func noteWrite(at now: UInt64) {
+    package mutating func recordWrite(at now: UInt64) {
         writes += 1
         if let lastWrite { longestPause = max(longestPause, now - lastWrite) }
         lastWrite = now

@@ -10,38 +10,38 @@ import GoText
 package import Identifiers
 import Protobuf
 
-extension Call {
+extension EtcdctlCall {
     /// Unlike etcdctl, the prompts accept a name in place of an ID, so they pass the `ids` they know. `peerURL` gives the URL
     /// that a new member would have.
     package static func member(
-        _ command: TypedCommand, ids: [String: MemberID], peerURL: (String) throws(Mistake) -> String
-    ) throws(Mistake) -> Call {
+        _ command: PromptCommand, ids: [String: MemberID], peerURL: (String) throws(PromptError) -> String
+    ) throws(PromptError) -> EtcdctlCall {
         if command.words[0] == "list" {
-            return Call(MemberListRequest(linearizable: true), "") { (reply: MemberListResponse) in
+            return EtcdctlCall(MemberListRequest(linearizable: true), "") { (reply: MemberListResponse) in
                 reply.members.map { $0.row }
             }
         }
-        guard let word = command.words.dropFirst().first else { throw Mistake("name a member, such as n3") }
+        guard let word = command.words.dropFirst().first else { throw PromptError("name a member, such as n3") }
         if command.words[0] == "add" { return try addition(of: word, at: peerURL(word), command) }
         guard let id = ids[word] ?? UInt64(word, radix: 16).map({ MemberID(rawValue: $0) }) else {
-            throw Mistake("the cluster has no member `\(word)`; `member list` shows the names and IDs")
+            throw PromptError("the cluster has no member `\(word)`; `member list` shows the names and IDs")
         }
         guard command.words[0] == "remove" else {
-            return Call(MemberPromoteRequest(id: id), "") { (reply: MemberPromoteResponse) in
+            return EtcdctlCall(MemberPromoteRequest(id: id), "") { (reply: MemberPromoteResponse) in
                 [sentence(id, "promoted in", reply.header)]
             }
         }
-        return Call(MemberRemoveRequest(id: id), "") { (reply: MemberRemoveResponse) in
+        return EtcdctlCall(MemberRemoveRequest(id: id), "") { (reply: MemberRemoveResponse) in
             [sentence(id, "removed from", reply.header)]
         }
     }
 
-    private static func addition(of name: String, at url: String, _ command: TypedCommand) throws(Mistake) -> Call {
+    private static func addition(of name: String, at url: String, _ command: PromptCommand) throws(PromptError) -> EtcdctlCall {
         guard command.flags["--peer-urls"] ?? url == url else {
-            throw Mistake("\(name)'s peer URL must be \(url) here")
+            throw PromptError("\(name)'s peer URL must be \(url) here")
         }
         let request = MemberAddRequest(peerURLs: [url], isLearner: command.flags["--learner"] != nil)
-        return Call(request, "") { (reply: MemberAddResponse) in
+        return EtcdctlCall(request, "") { (reply: MemberAddResponse) in
             let id = reply.member?.id ?? .none
             let list = reply.members.map { "\($0.id == id ? name : $0.name)=\($0.peerURLs.joined())" }
             return [
@@ -66,17 +66,17 @@ extension ClusterMember {
 
 /// Collects the members' answers to `endpoint status` or `endpoint health`.
 package struct EndpointReport {
-    private let command: TypedCommand
+    private let command: PromptCommand
     package private(set) var rows: [String] = []
     package private(set) var errors: [String] = []
 
-    package init(_ command: TypedCommand) { self.command = command }
+    package init(_ command: PromptCommand) { self.command = command }
 
     private var isStatus: Bool { command.words[0] == "status" }
 
     /// What to ask each member. A linearizable read needs a quorum, so its reply proves that the member can reach one.
-    package var call: Call {
-        isStatus ? Call(StatusRequest(), "") { [$0.row] } : Call(RangeRequest(key: "health"), "") { _ in ["healthy"] }
+    package var call: EtcdctlCall {
+        isStatus ? EtcdctlCall(StatusRequest(), "") { [$0.row] } : EtcdctlCall(RangeRequest(key: "health"), "") { _ in ["healthy"] }
     }
 
     /// `text` is the call's output, or its error message.
@@ -85,7 +85,7 @@ package struct EndpointReport {
         switch (isStatus, isError) {
         case (true, false): rows.append("\(name), \(text)")
         case (true, true): errors.append("Failed to get the status of endpoint \(name) (\(text))")
-        case _ where !command.titles.isEmpty: rows.append("\(name), \(!isError), \(took), \(isError ? text : "")")
+        case _ where !command.tableHeader.isEmpty: rows.append("\(name), \(!isError), \(took), \(isError ? text : "")")
         case (false, false): rows.append("\(name) is healthy: successfully committed proposal: took = \(took)")
         case (false, true): errors.append("\(name) is unhealthy: failed to commit proposal: \(text)")
         }
@@ -102,9 +102,9 @@ extension StatusResponse {
     }
 }
 
-extension TypedCommand {
+extension PromptCommand {
     /// The first row of its table. Empty if it prints no table.
-    package var titles: String {
+    package var tableHeader: String {
         guard flags["--write-out"] == "table" else { return "" }
         return switch "\(name) \(words[0])" {
         case "member list": "ID, STATUS, NAME, PEER ADDRS, CLIENT ADDRS, IS LEARNER"

@@ -6,7 +6,7 @@
 //
 // The `draw` command has subcommands and options of its own, which `visualizer` shares (DrawTable.swift).
 //
-// READ NEXT  TypedLine.swift
+// READ NEXT  InputLine.swift
 
 /// The directory that holds every playground, each in a subdirectory named after its `--tag`.
 package func playgroundRoot(environment: [(name: String, value: String)]) -> String {

@@ -1,6 +1,6 @@
 // MemberFacts.swift: the role, the faults and the log of each member, at every step.
 //
-// `Chronicle` replays the events. After each step, this file compares the result with the facts that hold, and replaces
+// `HistoryCursor` replays the events. After each step, this file compares the result with the facts that hold, and replaces
 // those that have changed.
 //
 // READ NEXT  RingFacts.swift
@@ -15,38 +15,38 @@ struct MemberFacts: Sendable {
     private enum EntryType: String { case request, empty, confChange }
     private enum FaultKind: String { case cutLinks, slowDisk, hungDisk }
 
-    private let contents: LogStates
+    private let contents: LogHistory
     private let isRingOnly: Bool
-    private var (roles, faults, unrecorded) = (Facts(), Facts(), Facts())
-    private var (logs, entries, conflicts) = (Facts(), Facts(), Facts())
+    private var (roles, faults, unrecorded) = (FactTable(), FactTable(), FactTable())
+    private var (logs, entries, conflicts) = (FactTable(), FactTable(), FactTable())
 
-    var tables: [(String, Facts)] {
+    var tables: [(String, FactTable)] {
         [
             ("roles", roles), ("faults", faults), ("unrecorded", unrecorded), ("logs", logs), ("entries", entries),
             ("conflicts", conflicts),
         ]
     }
 
-    init(_ script: Script, isRingOnly: Bool) {
-        contents = LogStates(script.history)
+    init(_ script: ReplayContext, isRingOnly: Bool) {
+        contents = LogHistory(script.history)
         self.isRingOnly = isRingOnly
     }
 
-    mutating func add(_ step: Step, _ chronicle: Chronicle, _ script: Script) {
+    mutating func add(_ step: ReplayStep, _ chronicle: HistoryCursor, _ script: ReplayContext) {
         let id = step.record.member
         guard !(isRingOnly && step.isMessage), let replica = chronicle.replicas[id] else { return }
-        let subject = Facts.Subject(member: step.member)
+        let subject = FactTable.Subject(member: step.member)
         addRole(step, replica, isKnown: chronicle.knowsRole(of: id), script)
         // If the trace begins in the middle, an index may not have been reported yet.
-        let known = { (index: LogIndex) in replica.isWhole || index > .zero ? Cell(index) : Cell(nil) }
+        let known = { (index: LogIndex) in replica.isLogStartKnown || index > .zero ? FactValue(index) : FactValue(nil) }
         let isInferred = script.history.isInferred(id)
         logs.set(
             subject, at: step.number,
             [
-                "member": Cell(step.member), "first": Cell(replica.first), "last": Cell(replica.last),
-                "isWhole": Cell(replica.isWhole), "commit": known(replica.commit),
-                "durable": isInferred ? Cell(nil) : known(replica.durable),
-                "applied": isInferred ? Cell(nil) : known(replica.applied),
+                "member": FactValue(step.member), "first": FactValue(replica.first), "last": FactValue(replica.last),
+                "isWhole": FactValue(replica.isLogStartKnown), "commit": known(replica.commit),
+                "durable": isInferred ? FactValue(nil) : known(replica.durable),
+                "applied": isInferred ? FactValue(nil) : known(replica.applied),
             ])
         addEntries(step, replica, script)
         if step.isAny(of: Milestone.disturbances) { addFaults(step, script) }
@@ -55,18 +55,18 @@ struct MemberFacts: Sendable {
         if step.occurrence.milestone != nil { addConflicts(step, chronicle.replicas, script) }
     }
 
-    private mutating func addRole(_ step: Step, _ replica: Replica, isKnown: Bool, _ script: Script) {
+    private mutating func addRole(_ step: ReplayStep, _ replica: Replica, isKnown: Bool, _ script: ReplayContext) {
         let running = isKnown ? script.narrator.role(of: replica) : "unknown"
         let role = replica.activity == .running ? running : "\(replica.activity)"
         roles.set(
-            Facts.Subject(member: step.member), at: step.number,
+            FactTable.Subject(member: step.member), at: step.number,
             [
-                "member": Cell(step.member), "role": .text(role), "term": isKnown ? Cell(replica.term) : Cell(nil),
-                "isRemoved": Cell(replica.activity == .down && replica.isRemoved),
+                "member": FactValue(step.member), "role": .text(role), "term": isKnown ? FactValue(replica.term) : FactValue(nil),
+                "isRemoved": FactValue(replica.activity == .down && replica.isRemoved),
             ])
     }
 
-    private mutating func addEntries(_ step: Step, _ replica: Replica, _ script: Script) {
+    private mutating func addEntries(_ step: ReplayStep, _ replica: Replica, _ script: ReplayContext) {
         let (first, last) = (Int(clamping: replica.first.rawValue), Int(clamping: replica.last.rawValue))
         var new = replica.entries.count
         switch step.occurrence.milestone {
@@ -81,13 +81,13 @@ struct MemberFacts: Sendable {
                 LogIndex(rawValue: replica.first.rawValue &+ UInt64(position)), replica.entries[position]
             )
             entries.set(
-                Facts.Subject(member: step.member, first: Int(clamping: index.rawValue)), at: step.number,
+                FactTable.Subject(member: step.member, first: Int(clamping: index.rawValue)), at: step.number,
                 [
-                    "member": Cell(step.member), "index": Cell(index), "term": Cell(entry.term),
+                    "member": FactValue(step.member), "index": FactValue(index), "term": FactValue(entry.term),
                     "type": .text(entryType(of: entry, at: index).rawValue),
                     "command": .text(script.narrator.command(entry, at: index, in: contents)),
                     "label": .text(script.narrator.label(at: index, in: replica, contents)),
-                    "beginsTerm": Cell(replica.term(at: LogIndex(rawValue: index.rawValue &- 1)) != entry.term),
+                    "beginsTerm": FactValue(replica.term(at: LogIndex(rawValue: index.rawValue &- 1)) != entry.term),
                 ])
         }
     }
@@ -98,29 +98,29 @@ struct MemberFacts: Sendable {
     }
 
     /// The entries that differ from the leader's. They depend on two logs, so a step of one member can change all.
-    private mutating func addConflicts(_ step: Step, _ replicas: [MemberID: Replica], _ script: Script) {
+    private mutating func addConflicts(_ step: ReplayStep, _ replicas: [MemberID: Replica], _ script: ReplayContext) {
         let leader = script.names.members.compactMap { replicas[$0] }.leader
         for (member, id) in script.names.members.enumerated() {
             let indexes = leader.flatMap { replicas[id]?.conflicts(with: $0) } ?? []
             guard let first = indexes.first, let last = indexes.last else {
-                conflicts.end(Facts.Subject(member: member), at: step.number)
+                conflicts.end(FactTable.Subject(member: member), at: step.number)
                 continue
             }
             conflicts.set(
-                Facts.Subject(member: member), at: step.number,
-                ["member": Cell(member), "first": Cell(first), "last": Cell(last)])
+                FactTable.Subject(member: member), at: step.number,
+                ["member": FactValue(member), "first": FactValue(first), "last": FactValue(last)])
         }
     }
 
     /// A member can have one fault of its links and one of its disk.
-    private mutating func addFaults(_ step: Step, _ script: Script) {
+    private mutating func addFaults(_ step: ReplayStep, _ script: ReplayContext) {
         let own = script.history.ownFaults(after: step.event)
-        let links = own.contains(where: \.isOfLink) ? FaultKind.cutLinks : nil
+        let links = own.contains(where: \.isLinkFault) ? FaultKind.cutLinks : nil
         let disk = own.last(where: \.target.isDisk).map { $0.target == .hangingDisk ? FaultKind.hungDisk : .slowDisk }
         for (part, kind) in [links, disk].enumerated() {
-            let subject = Facts.Subject(member: step.member, first: part)
+            let subject = FactTable.Subject(member: step.member, first: part)
             if let kind {
-                faults.set(subject, at: step.number, ["member": Cell(step.member), "kind": .text(kind.rawValue)])
+                faults.set(subject, at: step.number, ["member": FactValue(step.member), "kind": .text(kind.rawValue)])
             } else {
                 faults.end(subject, at: step.number)
             }
@@ -128,12 +128,12 @@ struct MemberFacts: Sendable {
     }
 
     /// Marks the members whose traces do not cover this step. The page shows their last state, and says so.
-    private mutating func addCoverage(_ step: Step, _ script: Script) {
+    private mutating func addCoverage(_ step: ReplayStep, _ script: ReplayContext) {
         for (member, id) in script.names.members.enumerated() {
             if member == step.member || script.history.isRecorded(id, at: step.event) {
-                unrecorded.end(Facts.Subject(member: member), at: step.number)
+                unrecorded.end(FactTable.Subject(member: member), at: step.number)
             } else {
-                unrecorded.set(Facts.Subject(member: member), at: step.number, ["member": Cell(member)])
+                unrecorded.set(FactTable.Subject(member: member), at: step.number, ["member": FactValue(member)])
             }
         }
     }

@@ -1,11 +1,11 @@
-// Recording.swift: one pass over a `Chronicle`, which collects the facts for all views.
+// Recording.swift: one pass over a `HistoryCursor`, which collects the facts for all views.
 //
 //     steps, messages                                   here                  the sentence, and the arrows
 //     roles, faults, unrecorded, logs, entries, ...     MemberFacts.swift     the members and their logs
 //     timers, votes, cuts, progress, headlines          RingFacts.swift       what only the ring shows
 //     stores, revisions, leases, watchers               StoreFacts.swift      the keys
 //     requests, parts                                   RequestFacts.swift    where the time of a request went
-//     questions                                         Questions.swift       what a viewer can predict
+//     questions                                         QuestionFacts.swift       what a viewer can predict
 //
 // READ NEXT  MemberFacts.swift
 
@@ -16,7 +16,7 @@ import Trace
 import TraceModel
 
 /// A history with its events numbered as steps.
-struct Script: Sendable {
+struct ReplayContext: Sendable {
     let history: CausalHistory
     let names: MemberNames
     let narrator: Narrator
@@ -52,13 +52,13 @@ struct Script: Sendable {
     }
 
     /// A key in full, so that two keys never look the same.
-    static func text(ofKey key: TraceBytes) -> String { Lettering.printable(key, limit: 4096) }
+    static func text(ofKey key: TraceBytes) -> String { Typography.printable(key, limit: 4096) }
 }
 
 /// One step, as the collectors of facts see it.
-struct Step {
+struct ReplayStep {
     let number: Int
-    let occurrence: Occurrence
+    let occurrence: AnnotatedEvent
     /// The column of its member.
     let member: Int
     var narration: Narration
@@ -79,13 +79,13 @@ struct Step {
 
 /// All facts of one history.
 struct Recording: Sendable {
-    private let script: Script
+    private let script: ReplayContext
     private let title: String?
-    private var (steps, messages) = (Facts(), Facts())
+    private var (steps, messages) = (FactTable(), FactTable())
     private var members: MemberFacts
     private var ring = RingFacts()
     private var stores = StoreFacts()
-    private var questions = Questions()
+    private var questions = QuestionFacts()
     private let requests: RequestFacts?
     private let timeline: TimelineStrip
 
@@ -93,8 +93,8 @@ struct Recording: Sendable {
 
     init(_ request: DiagramRequest, outline: CausalHistory?, isRingOnly: Bool) {
         timeline = TimelineStrip(outline.map { DiagramRequest($0) } ?? request, omissions: request.history.omissions)
-        var chronicle = isRingOnly ? Chronicle(ofMembers: request.history) : Chronicle(request.history)
-        script = Script(request, events: chronicle.remainingEvents)
+        var chronicle = isRingOnly ? HistoryCursor(ofMembers: request.history) : HistoryCursor(request.history)
+        script = ReplayContext(request, events: chronicle.remainingEvents)
         title = request.title
         members = MemberFacts(script, isRingOnly: isRingOnly)
         requests = isRingOnly ? nil : RequestFacts(script)
@@ -102,7 +102,7 @@ struct Recording: Sendable {
         while let occurrence = chronicle.next(), let number = script.step(of: occurrence.event) {
             let member = occurrence.record.member
             if script.history.isExcerpt { chronicle.skipMissingEntries(of: member) }
-            var step = Step(
+            var step = ReplayStep(
                 number: number, occurrence: occurrence, member: script.column(of: member),
                 narration: script.narrator.narration(of: occurrence, in: chronicle))
             if let selection, !selection.isEmpty {
@@ -119,37 +119,37 @@ struct Recording: Sendable {
         }
     }
 
-    private mutating func addBriefly(_ step: Step) {
+    private mutating func addBriefly(_ step: ReplayStep) {
         steps.add(
             from: step.number, until: step.number + 1,
             [
-                "member": Cell(step.member), "time": .number(script.time(of: step.event)),
+                "member": FactValue(step.member), "time": .number(script.time(of: step.event)),
                 "event": .text(step.record.event.kind.name.description),
             ])
     }
 
-    private mutating func add(_ step: Step) {
+    private mutating func add(_ step: ReplayStep) {
         let (record, narration) = (step.record, step.narration)
         let reason = script.narrator.reason(for: step.event)
         let message = script.history.content(step.event)
         steps.add(
             from: step.number, until: step.number + 1,
             [
-                "member": Cell(step.member), "epoch": Cell(record.epoch), "sequence": Cell(record.sequence),
-                "time": .number(script.time(of: step.event)), "words": .text(narration.words),
-                "sign": .text(narration.symbol), "ink": .text(narration.ink.name),
-                "isMajor": Cell(narration.isMajor), "cause": Cell(script.step(of: reason?.cause)),
+                "member": FactValue(step.member), "epoch": FactValue(record.epoch), "sequence": FactValue(record.sequence),
+                "time": .number(script.time(of: step.event)), "words": .text(narration.text),
+                "sign": .text(narration.symbol), "ink": .text(narration.color.cssClass),
+                "isMajor": FactValue(narration.isMajor), "cause": FactValue(script.step(of: reason?.cause)),
                 "opening": .text(reason?.opening ?? ""), "reason": .text(reason?.clause ?? ""),
-                "isInferred": Cell(reason?.isInferred ?? false), "landmark": .text(landmark(step)),
-                "term": Cell(record.event.terms.last ?? .zero), "key": .text(record.event.key.map(Script.text) ?? ""),
+                "isInferred": FactValue(reason?.isInferred ?? false), "landmark": .text(landmark(step)),
+                "term": FactValue(record.event.terms.last ?? .zero), "key": .text(record.event.key.map(ReplayContext.text) ?? ""),
                 "kind": .text(message.map(script.narrator.group) ?? ""),
                 "event": .text(record.event.kind.name.description),
-                "peer": Cell(message.map { script.column(of: $0.from == record.member ? $0.to : $0.from) }),
+                "peer": FactValue(message.map { script.column(of: $0.from == record.member ? $0.to : $0.from) }),
             ])
     }
 
     /// The kind of jump that ends at this step. Empty for most steps.
-    private func landmark(_ step: Step) -> String {
+    private func landmark(_ step: ReplayStep) -> String {
         switch step.occurrence.milestone {
         case .campaign: "election"
         case .end: "crash"
@@ -159,22 +159,22 @@ struct Recording: Sendable {
     }
 
     /// A message is a fact from its sending to its receipt. It may wait for the sender's disk before it leaves.
-    private mutating func addMessage(_ step: Step, _ chronicle: Chronicle) {
-        guard let message = script.history.message(sentAt: step.event), message.fate != .merged else { return }
+    private mutating func addMessage(_ step: ReplayStep, _ chronicle: HistoryCursor) {
+        guard let message = script.history.message(sentAt: step.event), message.delivery != .merged else { return }
         let content = message.content
-        let (leaves, arrives) = (script.step(of: message.departure), script.step(of: message.receipt))
+        let (leaves, arrives) = (script.step(of: message.departure), script.step(of: message.receiveEvent))
         messages.add(
             from: step.number, until: (arrives ?? leaves ?? step.number) + 1,
             [
-                "member": Cell(step.member), "receiver": Cell(script.column(of: content.to)),
-                "leaves": Cell(leaves ?? step.number), "arrives": Cell(arrives), "fate": .text("\(message.fate)"),
-                "kind": .text(script.narrator.group(of: content)), "isRejection": Cell(content.reject),
-                "isResponse": Cell(script.narrator.isResponse(content)),
+                "member": FactValue(step.member), "receiver": FactValue(script.column(of: content.to)),
+                "leaves": FactValue(leaves ?? step.number), "arrives": FactValue(arrives), "fate": .text("\(message.delivery)"),
+                "kind": .text(script.narrator.group(of: content)), "isRejection": FactValue(content.reject),
+                "isResponse": FactValue(script.narrator.isResponse(content)),
                 "label": .text(script.narrator.label(content, from: chronicle.replicas[content.from])),
-                "type": .text("\(content.type)"), "term": Cell(content.term), "index": Cell(content.index),
-                "entries": Cell(content.entries), "isForRead": Cell(content.round != 0), "hasLeft": Cell(leaves != nil),
-                "commit": Cell(content.commit), "logTerm": Cell(content.logTerm), "hint": Cell(content.rejectHint),
-                "snapshotIndex": Cell(content.snapshotIndex),
+                "type": .text("\(content.type)"), "term": FactValue(content.term), "index": FactValue(content.index),
+                "entries": FactValue(content.entries), "isForRead": FactValue(content.round != 0), "hasLeft": FactValue(leaves != nil),
+                "commit": FactValue(content.commit), "logTerm": FactValue(content.logTerm), "hint": FactValue(content.rejectHint),
+                "snapshotIndex": FactValue(content.snapshotIndex),
             ])
     }
 
@@ -184,7 +184,7 @@ struct Recording: Sendable {
     func firstDifference(from other: Recording) -> Int? {
         let step = (0..<min(count, other.count)).first { step in
             time(ofStep: step) != other.time(ofStep: step)
-                || !script.history.isAlike(script.events[step], other.script.events[step], of: other.script.history)
+                || !script.history.isEquivalent(script.events[step], other.script.events[step], of: other.script.history)
         }
         return step ?? (count == other.count ? nil : min(count, other.count))
     }
@@ -193,12 +193,12 @@ struct Recording: Sendable {
 
     func writeSummary(to json: inout JSONWriter) {
         json.field("title", .text(title ?? ""))
-        json.field("count", Cell(count))
+        json.field("count", FactValue(count))
         json.field("end", .number(time(ofStep: max(0, count - 1))))
-        json.field("hasTimes", Cell(script.history.hasTimes))
+        json.field("hasTimes", FactValue(script.history.hasTimes))
         json.field("members", texts: script.names.members.map { script.names[$0] })
         json.field("inferred", .list(script.names.members.filter(script.history.isInferred).map(script.column)))
-        json.field("remarks", texts: script.narrator.remarks)
+        json.field("remarks", texts: script.narrator.footnotes)
         json.list("timeline", count == 0 ? [] : timeline.items) { json, item in
             json.field("kind", item.kind.rawValue)
             json.field("start", .number(script.time(at: item.start)))
@@ -223,7 +223,7 @@ struct Recording: Sendable {
     /// Writes one chapter.
     func write(_ chapter: Range<Int>, to json: inout JSONWriter) {
         let own = [("steps", steps), ("messages", messages), ("questions", questions.facts)]
-        var texts = TextNumbers()
+        var texts = StringTable()
         json.beginObject()
         json.key("tables")
         json.beginObject()

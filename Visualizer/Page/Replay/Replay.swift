@@ -19,7 +19,7 @@
 // RULES    Replay-T1  Keys, values and names are always treated as text, so they can't inject markup. The JSON contains
 //              no `<`, and the page never parses them as HTML.
 // SHOWN BY   test_replays.py
-// READ NEXT  Facts.swift
+// READ NEXT  FactTable.swift
 
 import Bytes
 package import Diagrams
@@ -70,9 +70,9 @@ package struct Replay: Sendable {
     private func writeContents(to json: inout JSONWriter) {
         json.beginObject()
         json.field("title", .text(title))
-        json.field("predicts", Cell(predicts))
-        json.field("chapterLength", Cell(Self.chapterLength))
-        if futures.count == 2 { json.field("difference", Cell(futures[0].firstDifference(from: futures[1]))) }
+        json.field("predicts", FactValue(predicts))
+        json.field("chapterLength", FactValue(Self.chapterLength))
+        if futures.count == 2 { json.field("difference", FactValue(futures[0].firstDifference(from: futures[1]))) }
         json.key("recordings")
         json.beginArray()
         for future in futures {

@@ -3,7 +3,7 @@
 // COST     To follow one request, `TraceModel` reads thousands of events after it. Of a busy cluster, only the slowest
 //          requests and an even sample are followed. The others have their arrival and their reply,
 //          and the page names the command that draws the rest.
-// READ NEXT  Questions.swift
+// READ NEXT  QuestionFacts.swift
 
 import Diagrams
 import Identifiers
@@ -15,11 +15,11 @@ struct RequestFacts: Sendable {
     /// How many requests are followed at most.
     private static let limit = 2000
 
-    private var (requests, parts) = (Facts(), Facts())
+    private var (requests, parts) = (FactTable(), FactTable())
 
-    var tables: [(String, Facts)] { [("requests", requests), ("parts", parts)] }
+    var tables: [(String, FactTable)] { [("requests", requests), ("parts", parts)] }
 
-    init(_ script: Script) {
+    init(_ script: ReplayContext) {
         let history = script.history
         let arrivals = script.events.filter { event in
             history.request(at: event).map { $0.method == .range || WriteEpisode.methods.contains($0.method) } ?? false
@@ -39,7 +39,7 @@ struct RequestFacts: Sendable {
         return Set(slowest + (0..<limit / 2).map { arrivals[$0 * arrivals.count / (limit / 2)] })
     }
 
-    private mutating func add(_ arrival: Int, _ reply: Int?, isFollowed: Bool, _ script: Script) {
+    private mutating func add(_ arrival: Int, _ reply: Int?, isFollowed: Bool, _ script: ReplayContext) {
         let history = script.history
         guard let request = history.request(at: arrival), let first = script.step(of: arrival) else { return }
         var events: [Int?] = []
@@ -57,19 +57,19 @@ struct RequestFacts: Sendable {
         requests.add(
             from: first, until: until,
             [
-                "member": Cell(script.column(of: history.member(at: arrival))),
-                "number": Cell(Int(clamping: history.sequences[arrival])),
-                "command": .text(script.narrator.command(request)), "key": .text(Script.text(ofKey: request.key)),
-                "picture": .text(request.method == .range ? "read" : "write"), "isFollowed": Cell(isFollowed),
-                "steps": .list(steps), "reply": Cell(script.step(of: reply)),
-                "total": .text(total > 0 ? Waterfall.spelled(total) : ""),
+                "member": FactValue(script.column(of: history.member(at: arrival))),
+                "number": FactValue(Int(clamping: history.sequences[arrival])),
+                "command": .text(script.narrator.command(request)), "key": .text(ReplayContext.text(ofKey: request.key)),
+                "picture": .text(request.method == .range ? "read" : "write"), "isFollowed": FactValue(isFollowed),
+                "steps": .list(steps), "reply": FactValue(script.step(of: reply)),
+                "total": .text(total > 0 ? Waterfall.formatDuration(total) : ""),
             ])
-        for part in waterfall?.stretches ?? [] where total > 0 {
+        for part in waterfall?.segments ?? [] where total > 0 {
             parts.add(
                 from: first, until: until,
                 [
                     "name": .text(part.name), "nanoseconds": .number(part.nanoseconds),
-                    "duration": .text(Waterfall.spelled(part.nanoseconds)), "ink": .text(part.ink.name),
+                    "duration": .text(Waterfall.formatDuration(part.nanoseconds)), "ink": .text(part.textColor.cssClass),
                 ])
         }
     }
@@ -82,7 +82,7 @@ struct RequestFacts: Sendable {
     }
 
     private static func events(of path: ReadPath, in history: CausalHistory) -> [Int?] {
-        let own = [path.roundStarted, path.roundConfirmed, path.known, path.caughtUp, path.evaluated, path.flushed]
+        let own = [path.roundStarted, path.roundConfirmed, path.indexKnown, path.caughtUp, path.evaluated, path.flushed]
         return own + path.messages.flatMap { [$0, history.partner(of: $0)] }
     }
 }

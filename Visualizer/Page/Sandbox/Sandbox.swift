@@ -3,8 +3,8 @@
 // The sandbox lets you break a cluster in your browser and watch how it reacts. Each command is either an operator's
 // action or a client request. The resulting trace and command output make up the "film", the data that the page shows:
 //
-//     "kill n1" -------> Operating.swift --> Cluster --> trace --.
-//     "put x 1" -------> Client.swift ---------^                 +--> Film.swift --> the page in the browser
+//     "kill n1" -------> CommandDispatch.swift --> Cluster --> trace --.
+//     "put x 1" -------> ClientCommands.swift ---------^                 +--> Animation.swift --> the page in the browser
 //                           '--> what etcdctl would print -------'
 //
 // The stories, sandbox and challenges in Visualizer/Page/Browser all use this class. It never reads a real clock, so
@@ -36,7 +36,7 @@ package final class Sandbox {
         /// Whether `load`, `data` or `endpoint` has made this request. The prompt does not show it.
         var isAutomatic = false
         /// If the output is a table, its first row.
-        var titles = ""
+        var tableHeader = ""
         var outputs: [CommandOutput] = []
     }
 
@@ -59,13 +59,13 @@ package final class Sandbox {
     var lines: [Line] = []
     /// The line of each request that has reached its member, by the ID in the trace.
     var requests: [UInt64: Int] = [:]
-    var load: Load?
+    var load: RunningLoad?
     /// How many writes `load` and `data` have made.
     var automaticWrites = 0
-    var referee = Referee()
+    var lostWriteDetector = LostWriteDetector()
     var watches: [(stream: WatchStreamID, member: MemberID)] = []
-    var diskFilm = DiskFilm()
-    var surveyor = Surveyor()
+    var diskAnimation = DiskAnimation()
+    var inventoryRecorder = InventoryRecorder()
     var backups: [String: Backup] = [:]
     var lastLease = LeaseID.none
     /// The messages to drop on each link: those that arrive at `time`, or just the next one if `time` is nil.
@@ -74,51 +74,51 @@ package final class Sandbox {
     package init(_ setup: Setup) {
         self.setup = setup
         cluster = trace.cluster(setup.settings, seed: setup.seed)
-        cluster.intercepts = { [unowned self] link in isDropped(on: link) || isRefused(on: link) }
-        surveyor.isOn = setup.style == .operated
-        for id in cluster.ids { cluster.noteTimeout(of: id) }
+        cluster.dropsOnDelivery = { [unowned self] link in isDropped(on: link) || isRefused(on: link) }
+        inventoryRecorder.isEnabled = setup.style == .operated
+        for id in cluster.ids { cluster.traceElectionTimeout(of: id) }
         cluster.reportConnections()
     }
 
     /// Lets the simulated time pass until `time`, in milliseconds.
     package func run(until time: Int) {
         while cluster.now < time {
-            let next = min(time, diskFilm.member == nil ? (cluster.now / 10 + 1) * 10 : cluster.now + 1)
+            let next = min(time, diskAnimation.member == nil ? (cluster.now / 10 + 1) * 10 : cluster.now + 1)
             let recorded = trace.records.count
             cluster.run(until: next)
-            if trace.records.count != recorded { survey() }
-            diskFilm.inspect(cluster)
-            if next % 10 == 0 { referee.inspect(cluster) }
-            if next % 2000 == 0 { forgetOldEvents() }
+            if trace.records.count != recorded { recordInventory() }
+            diskAnimation.captureFrame(cluster)
+            if next % 10 == 0 { lostWriteDetector.check(cluster) }
+            if next % 2000 == 0 { pruneOldEvents() }
         }
     }
 
     /// Executes a line of the prompt. What it prints, now or later, is part of the film.
     package func perform(_ text: String) {
         lines.append(Line(text: text, time: cluster.now))
-        do throws(Mistake) {
-            guard text.utf8.count <= 200 else { throw Mistake("a line can be at most 200 bytes here") }
+        do throws(PromptError) {
+            guard text.utf8.count <= 200 else { throw PromptError("a line can be at most 200 bytes here") }
 
             // The server's advice mentions this flag, so accept and ignore it. `start` does the equivalent
             // automatically.
-            let words = try TypedLine(text).completeWords().drop { $0 == "etcdctl" || $0 == "etcdutl" }
+            let words = try InputLine(text).completeWords().drop { $0 == "etcdctl" || $0 == "etcdutl" }
                 .filter { $0 != "--initial-cluster-state=existing" }
             if let name = words.first, let advice = Self.missingCommands[name] {
-                throw Mistake("this page has no `\(name)`; \(advice)")
+                throw PromptError("this page has no `\(name)`; \(advice)")
             }
             let command = try grammar.parse(words)
-            lines[lines.count - 1].titles = command.titles
-            try operate(command)
+            lines[lines.count - 1].tableHeader = command.tableHeader
+            try dispatch(command)
             if let words = command.confirmation { print(words) }
         } catch { printError(error.description, as: .invalidCommand) }
-        cluster.noteLinks()
+        cluster.traceLinkChanges()
         cluster.reportConnections()
         cluster.run(for: 0)
-        survey()
+        recordInventory()
 
         // A restore or replacement changes the member's ID, so look up the disk being displayed by member name.
-        if let open = diskFilm.member { diskFilm.member = members(in: [cluster.name(of: open)]).first ?? open }
-        diskFilm.inspect(cluster)
+        if let open = diskAnimation.member { diskAnimation.member = members(in: [cluster.name(of: open)]).first ?? open }
+        diskAnimation.captureFrame(cluster)
     }
 
     /// What Tab could turn the last word into.
@@ -129,8 +129,8 @@ package final class Sandbox {
     /// Adds to the output of a line, by default of the last one.
     func print(_ text: String, as kind: CommandOutput.Kind = .text, detail: String? = nil, for line: Int? = nil) {
         let line = line ?? lines.count - 1
-        let isTable = !kind.isError && !text.isEmpty && !lines[line].titles.isEmpty
-        let text = isTable ? table(of: text, titles: lines[line].titles) : text
+        let isTable = !kind.isError && !text.isEmpty && !lines[line].tableHeader.isEmpty
+        let text = isTable ? table(of: text, titles: lines[line].tableHeader) : text
         lines[line].outputs.append(
             CommandOutput(time: cluster.now, kind: kind, text: text, detail: detail ?? text, isTable: isTable))
     }
@@ -141,26 +141,26 @@ package final class Sandbox {
     }
 
     /// The members that have not learned of their removal, sorted by name.
-    var present: [MemberID] {
+    var currentMembers: [MemberID] {
         cluster.ids.filter { !cluster.member($0).wasRemoved }.sorted { cluster.name(of: $0) < cluster.name(of: $1) }
     }
 
     var grammar: Grammar {
-        var grammar = Grammar(of: .sandbox, members: present.map(cluster.name))
-        grammar.memberInRole = { role throws(Mistake) in self.cluster.name(of: try self.member(inRole: role)) }
+        var grammar = Grammar(of: .sandbox, members: currentMembers.map(cluster.name))
+        grammar.memberInRole = { role throws(PromptError) in self.cluster.name(of: try self.member(inRole: role)) }
         grammar.keys = { self.history.storedKeys }
         return grammar
     }
 
     /// The members that these words name.
     func members(in words: some Sequence<String>) -> [MemberID] {
-        words.compactMap { word in present.first { cluster.name(of: $0) == word } }
+        words.compactMap { word in currentMembers.first { cluster.name(of: $0) == word } }
     }
 
     /// The `leader`, or a `follower`.
-    func member(inRole role: String) throws(Mistake) -> MemberID {
-        let follower = present.first { cluster.member($0).isRunning && cluster.member($0).role == .follower }
-        guard let id = role == "leader" ? cluster.leader : follower else { throw Mistake("there is no \(role) now") }
+    func member(inRole role: String) throws(PromptError) -> MemberID {
+        let follower = currentMembers.first { cluster.member($0).isRunning && cluster.member($0).role == .follower }
+        guard let id = role == "leader" ? cluster.leader : follower else { throw PromptError("there is no \(role) now") }
         return id
     }
 

@@ -1,6 +1,6 @@
 // Setup.swift: the cluster with which a sandbox begins.
 //
-// READ NEXT  Operating.swift
+// READ NEXT  CommandDispatch.swift
 
 import Disasters
 import Member
@@ -35,19 +35,19 @@ package struct Setup {
     let seed: UInt64
     let style: Style
     /// The rule that is off.
-    let rule: SafetyRule?
+    let disabledRule: SafetyRule?
 
     /// The words are the number of members, the seed, the style, and perhaps the name of a rule.
-    package init(_ words: [String]) throws(Mistake) {
+    package init(_ words: [String]) throws(PromptError) {
         guard words.count >= 3, let size = Int(words[0]), Self.sizes.contains(size) else {
-            throw Mistake("a simulated cluster must have 1 to 7 members")
+            throw PromptError("a simulated cluster must have 1 to 7 members")
         }
-        guard let seed = UInt64(words[1]) else { throw Mistake("the seed `\(words[1])` is not a number below 2^64") }
+        guard let seed = UInt64(words[1]) else { throw PromptError("the seed `\(words[1])` is not a number below 2^64") }
         guard let style = Style(rawValue: words[2]) else {
-            throw Mistake("the style must be etcd, operated, legacy, paper, manual, stepwise or forgetful")
+            throw PromptError("the style must be etcd, operated, legacy, paper, manual, stepwise or forgetful")
         }
-        rule = SafetyRule.all.first { $0.name == words.dropFirst(3).first && !$0.raftFlaws.isEmpty }
-        if rule == nil, words.count > 3 { throw Mistake("Raft has no rule `\(words[3])`") }
+        disabledRule = SafetyRule.all.first { $0.name == words.dropFirst(3).first && !$0.raftFlaws.isEmpty }
+        if disabledRule == nil, words.count > 3 { throw PromptError("Raft has no rule `\(words[3])`") }
         self.size = size
         self.seed = seed
         self.style = style
@@ -66,11 +66,11 @@ package struct Setup {
         settings.member.raft.heartbeatTicks = 3
         settings.member.raft.preVote = style == .etcd || style == .operated
         settings.member.raft.checkQuorum = settings.member.raft.preVote || style == .legacy
-        settings.member.raft.flaws = rule?.raftFlaws ?? []
+        settings.member.raft.flaws = disabledRule?.raftFlaws ?? []
         if style == .manual || style == .stepwise { settings.member.raft.electionTicks = 1_000_000 }
         if style == .stepwise { settings.member.raft.maxMessageBytes = 1 }
         if style == .forgetful { (settings.member.snapshotCount, settings.member.keptEntries) = (6, 0) }
-        if style == .operated { (settings.founders, settings.announces) = (founders, true) }
+        if style == .operated { (settings.foundingMembers, settings.announces) = (founders, true) }
         return settings
     }
 

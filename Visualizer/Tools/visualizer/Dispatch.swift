@@ -2,7 +2,7 @@
 //
 // The playground's `draw` has the same grammar (DrawGrammar.swift). Only the parts that need a file system are here.
 //
-// READ NEXT  Futures.swift
+// READ NEXT  SkipEventDemo.swift
 
 import Catalogue
 import CommandTree
@@ -37,9 +37,9 @@ extension Visualizer {
         case .diagram(let kind): try draw(kind, command)
         case .replay:
             try replay(DiagramRequest(try load(command.sources), filter: command.filter, title: command.title), command)
-        case .explain where command.has(.list): StandardStream.output.write(Catalogue.page)
+        case .explain where command.has(.list): StandardStream.output.write(Catalogue.referencePage)
         case .explain: try explain(command)
-        case .kubernetes: try tellKubernetes(command)
+        case .kubernetes: try drawKubernetes(command)
         case .storage: try drawStorage(command)
         case .export: try export(try load(command.sources), command.format ?? .ndjson, command)
         case .demo where command.has(.list): listScenarios()
@@ -58,7 +58,7 @@ extension Visualizer {
     }
 
     private static func listScenarios() {
-        for demo in KnownScenario.all {
+        for demo in BuiltInScenario.all {
             StandardStream.output.write(TextPage.fitted(demo.name, 21) + "\(demo.title) (\(demo.diagram))\n")
         }
     }

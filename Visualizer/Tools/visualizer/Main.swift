@@ -63,7 +63,7 @@ enum Visualizer {
             }
             history =
                 try outlinesLongTraces
-                ? HistoryLoader.overview(of: files, on: disk) : HistoryLoader.everything(in: files, on: disk)
+                ? HistoryLoader.overview(of: files, on: disk) : HistoryLoader.fullHistory(in: files, on: disk)
         } catch { throw Failure(reason: "\(error)") }
         guard history.count > 0 else {
             let first = history.problems.list.first.map { " The first problem: \($0)." } ?? ""
@@ -73,14 +73,14 @@ enum Visualizer {
                     + "`visualizer timeline LOG...` draws the members' roles from ordinary server logs.")
         }
         if let playground, let typed = try? disk.contents(of: joinPath(playground, "requests"), limit: 1 << 22) {
-            history.typedRequests = typed.lossyText.split(separator: "\n").compactMap { TypedRequest(line: String($0)) }
+            history.promptRequests = typed.lossyText.split(separator: "\n").compactMap { PromptRequest(line: String($0)) }
         }
         return history
     }
 
     static func show(demo name: String, _ command: DrawCommand) throws(Failure) {
-        guard let demo = KnownScenario.named(name) else {
-            let names = KnownScenario.all.map(\.name).joined(separator: ", ")
+        guard let demo = BuiltInScenario.named(name) else {
+            let names = BuiltInScenario.all.map(\.name).joined(separator: ", ")
             throw Failure(reason: "unknown scenario `\(name)`; use \(names)", code: 2)
         }
         if command.has(.listEvents) { return try listEvents(of: demo, seed: command.seed) }
@@ -93,7 +93,7 @@ enum Visualizer {
     }
 
     /// Runs a scenario. Its trace is written and read as lines, in the same way as the traces of real members.
-    static func play(_ demo: KnownScenario, seed: UInt64, whatIf: WhatIf? = nil) throws(Failure) -> CausalHistory {
+    static func runScenario(_ demo: BuiltInScenario, seed: UInt64, whatIf: WhatIf? = nil) throws(Failure) -> CausalHistory {
         let trace = ClusterTrace()
         do { _ = try Scenario(tracingTo: trace, whatIf: whatIf).run(demo.script(seed: seed)) } catch {
             let location = "line \(error.line) of the scenario `\(demo.name)`"
@@ -130,25 +130,25 @@ enum Visualizer {
 
     private static func draw(_ named: DiagramKind, _ request: DiagramRequest, _ command: DrawCommand) throws(Failure) {
         var request = request
-        let kind = try drawing { try command.choose(in: &request, as: named) }
+        let kind = try mappingDiagramErrors { try command.choose(in: &request, as: named) }
         // These traces may come from machines whose clocks disagree, so we can't cut out the episode by time.
         if command.episode != nil, request.history.isExcerpt { request.history = try load(command.sources) }
         do { try command.setLevel(of: &request, for: kind) } catch { throw Failure(reason: error.description, code: 2) }
         // A scenario's title is about its whole run. A short diagram or a single request begins with its own answer.
         if request.level != .details || kind == .write || kind == .read { request.title = command.title }
-        try write(drawing { try kind.draw(request, width: textWidth(command)) }, command)
+        try write(mappingDiagramErrors { try kind.draw(request, width: textWidth(command)) }, command)
     }
 
     /// Turns a `DiagramError` into a failure of the program.
-    static func drawing<Value>(_ body: () throws -> Value) throws(Failure) -> Value {
+    static func mappingDiagramErrors<Value>(_ body: () throws -> Value) throws(Failure) -> Value {
         do { return try body() } catch { throw Failure(reason: "\(error)") }
     }
 
     static func write(_ diagram: Diagram, _ command: DrawCommand) throws(Failure) {
         var output = ByteBuffer()
         switch command.format ?? .txt {
-        case .txt: output.append(printed(diagram.text, command))
-        case .mermaid: output.append(try drawing(diagram.mermaidSource))
+        case .txt: output.append(terminalText(diagram.text, command))
+        case .mermaid: output.append(try mappingDiagramErrors(diagram.mermaidSource))
         case let format: output = try encoded(diagram.canvas, as: format)
         }
         try write(output.view, command)
@@ -159,8 +159,8 @@ enum Visualizer {
         return command.width ?? (isTerminal ? StandardStream.output.columns : nil) ?? 100
     }
 
-    static func printed(_ page: TextPage, _ command: DrawCommand) -> String {
-        command.printed(page, terminalWantsColor: StandardStream.output.wantsColor)
+    static func terminalText(_ page: TextPage, _ command: DrawCommand) -> String {
+        command.terminalText(page, terminalWantsColor: StandardStream.output.wantsColor)
     }
 
     static func encoded(_ canvas: Canvas, as format: OutputFormat) throws(Failure) -> ByteBuffer {
@@ -204,8 +204,8 @@ enum Visualizer {
             try write(buffer.view, command)
         case .tla:
             let export = TLAExport(history)
-            guard export.remarks.isEmpty else {
-                let list = export.remarks.map { "  \($0)" }.joined(separator: "\n")
+            guard export.warnings.isEmpty else {
+                let list = export.warnings.map { "  \($0)" }.joined(separator: "\n")
                 let reason = "the public specification does not model parts of this history, so nothing was written:"
                 throw Failure(reason: "\(reason)\n\(list)", code: 3)
             }

@@ -7,8 +7,8 @@
 //     visualizer 3 DIRECTORY                               episode 3 of that timeline, such as an election
 //     visualizer election DIRECTORY --format svg -o election.svg
 //     visualizer replay DIRECTORY -o run.html              a web page for stepping through the run
-//     visualizer explain LOG...                            diagnose any etcd cluster (Explaining.swift)
-//     visualizer kubernetes SNAPSHOT                       what Kubernetes did in etcd (TellingKubernetes.swift)
+//     visualizer explain LOG...                            diagnose any etcd cluster (ExplainCommand.swift)
+//     visualizer kubernetes SNAPSHOT                       what Kubernetes did in etcd (KubernetesCommand.swift)
 //     visualizer demo --list                               list the simulator's scenarios
 //     visualizer demo leader-dies                          run a scenario and draw it
 //     visualizer demo --without-rule persist-vote          what goes wrong if one rule is turned off

@@ -37,7 +37,7 @@ extension Command {
                 Flag("backup-dir", .text, "the directory to create"),
                 Flag("backup-wal-dir", .text, "a separate WAL directory for the copy"),
                 Flag("with-v3", .boolean, initial: "\(withV3)", "false keeps only the v2 keys"),
-            ], formats: OutputFormat.ofEtcd, example: "etcdutl backup --data-dir s1.etcd --backup-dir copy.etcd",
+            ], formats: OutputFormat.etcdFormats, example: "etcdutl backup --data-dir s1.etcd --backup-dir copy.etcd",
             details: "A snapshot is smaller, and can be saved while the server is running: etcdctl snapshot save FILE"
         ) { (invocation) throws(CommandFailure) in
             let target = invocation["backup-dir"]

@@ -26,7 +26,7 @@ extension Command {
         "v2store", "Checks whether a data directory has v2 keys",
         flags: [
             dataDirectory, Flag("wal-dir", .text, "the WAL directory, if the member was started with this flag"),
-        ], formats: OutputFormat.ofEtcd, example: "etcdutl check v2store --data-dir s1.etcd"
+        ], formats: OutputFormat.etcdFormats, example: "etcdutl check v2store --data-dir s1.etcd"
     ) { (invocation) throws(CommandFailure) in
         let member = try StoppedMember.named(by: invocation)
         let other = invocation["wal-dir"]
@@ -36,7 +36,7 @@ extension Command {
                 "detected custom content in v2store",
                 hint: "\(found)\n\(Command.importAdvice)")
         }
-        Printout.write { $0.line("No custom content found in v2store.") }
+        OutputBuffer.write { $0.line("No custom content found in v2store.") }
     }
 }
 

@@ -140,7 +140,7 @@ struct Publishing {
 
         // Don't publish for the first time until one of the leader's entries is on disk here. Client URLs in the member
         // list then prove that this member once had such an entry in its WAL. If it comes back without one, it has lost
-        // data and must not rejoin (FirstContact.swift). The list used for that check includes URLs from unapplied
+        // data and must not rejoin (WipedMemberCheck.swift). The list used for that check includes URLs from unapplied
         // entries, because a peer that has just restarted may not know that they're committed.
         if members.own?.clientURLs.isEmpty ?? true, !hasLog {
             isStale = true

@@ -10,7 +10,7 @@
 // There is one request at a time. After a complete response, the connection can be used again.
 //
 // SILENCE. A server that loses power cannot close its connections. If a protocol guarantees that the server sends
-// something regularly, set `silenceLimit`: the connection is closed when nothing has arrived for that time.
+// something regularly, set `inactivityTimeout`: the connection is closed when nothing has arrived for that time.
 //
 // SHOWN BY  HTTP1ClientTests
 // READ NEXT  HTTP2Client.swift
@@ -70,7 +70,7 @@ package final class HTTP1ClientConnection {
     private let watchdog = Deadline()
     private var isOverdue = false
     /// How long the server may send nothing, in nanoseconds, from now on. Nil for any time.
-    package var silenceLimit: UInt64? {
+    package var inactivityTimeout: UInt64? {
         didSet {
             receivedAt = transport.loop.now
             watchForSilence()
@@ -91,7 +91,7 @@ package final class HTTP1ClientConnection {
     }
 
     /// Call this if the connection carries Raft's messages (EventLoop/LongTurns.swift).
-    package func markAsBetweenMembers() { transport.socket.isBetweenMembers = true }
+    package func markAsPeerConnection() { transport.socket.isPeerConnection = true }
 
     package var isReusable: Bool { isOpen && handler == nil && keepsAlive }
 
@@ -165,7 +165,7 @@ package final class HTTP1ClientConnection {
     /// reached.
     private func watchForSilence() {
         let loop = transport.loop
-        guard let limit = silenceLimit, isOpen else {
+        guard let limit = inactivityTimeout, isOpen else {
             loop.deadlines?.cancel(watchdog)
             return
         }

@@ -30,12 +30,12 @@ internal import Work
 /// The accounts of all connections. Several servers on one event loop can share it.
 package final class ClientMemory {
     /// What was done to a connection because of the limit.
-    package enum Measure: String, CaseIterable, Sendable {
+    package enum PressureAction: String, CaseIterable, Sendable {
         case waited, refused, closed
     }
 
     /// Up to this size, a response is short and a connection holds little.
-    package static let littleBytes = 128 << 10
+    package static let smallUsageBytes = 128 << 10
 
     package let limit: Int
     /// The sum of all accounts, and `sharedBytes`.
@@ -43,9 +43,9 @@ package final class ClientMemory {
     /// What all accounts hold for each use.
     package private(set) var held = HeldBytes()
     /// How often each measure was taken.
-    package private(set) var counts: [Measure: Int] = [:]
+    package private(set) var counts: [PressureAction: Int] = [:]
     /// Receives a measure and its connection, at most once in ten seconds for each kind of measure.
-    package var report: ((Measure, MemoryAccount) -> Void)?
+    package var report: ((PressureAction, MemoryAccount) -> Void)?
     /// Memory for clients that belongs to no account. Its owner must keep it far below the limit.
     package var sharedBytes = 0 { didSet { if sharedBytes != oldValue { add(sharedBytes - oldValue) } } }
 
@@ -64,7 +64,7 @@ package final class ClientMemory {
     private var lastQueuePosition = 0
     private let alarm = Deadline()
     private let nextCheck = Deadline()
-    private var reportedAt: [Measure: UInt64] = [:]
+    private var reportedAt: [PressureAction: UInt64] = [:]
 
     package init(limit: Int = 1 << 30, on loop: EventLoop) {
         self.limit = limit
@@ -81,22 +81,22 @@ package final class ClientMemory {
     package var reservable: Int { limit - limit / 4 }
 
     /// What is used, and will not be free soon.
-    var staying: Int { used - leaving }
+    var retainedBytes: Int { used - leaving }
 
     /// M1. The events of one connection may take half of the space.
     func admits(_ bytes: Int, as use: MemoryUse, for account: MemoryAccount) -> Bool {
         let (unread, events) = (account.unreadBytes, use == .events ? account.held[.events] : 0)
-        if unread + bytes <= Self.littleBytes { return true }
+        if unread + bytes <= Self.smallUsageBytes { return true }
         let promised = pressure.first === account ? 0 : pressure.promisedBytes
         return used + promised + bytes + 32 * unread + events <= reservable
     }
 
     /// M2.
-    func isOverdrawn(_ account: MemoryAccount) -> Bool { account.total > max(Self.littleBytes, limit - used) }
+    func isOverdrawn(_ account: MemoryAccount) -> Bool { account.total > max(Self.smallUsageBytes, limit - used) }
 
     /// M3. It frees an eighth of the limit, so that the accounts need not be sorted again for the next byte.
     private func closeLargest() {
-        for account in largest(above: 0) where staying > limit - limit / 8 { close(underPressure: account) }
+        for account in largest(above: 0) where retainedBytes > limit - limit / 8 { close(underPressure: account) }
     }
 
     func close(underPressure account: MemoryAccount) {
@@ -147,11 +147,11 @@ package final class ClientMemory {
     private func add(_ bytes: Int) {
         used += bytes
         if used > limit / 16 { checkSoon() }
-        if staying > limit { closeLargest() }
+        if retainedBytes > limit { closeLargest() }
         if bytes < 0, !waiting.isEmpty { wakeSoon() }
     }
 
-    func count(_ measure: Measure, _ account: MemoryAccount) {
+    func count(_ measure: PressureAction, _ account: MemoryAccount) {
         counts[measure, default: 0] += 1
         if let last = reportedAt[measure], loop.now - last < 10_000_000_000 { return }
         reportedAt[measure] = loop.now
@@ -187,7 +187,7 @@ package final class ClientMemory {
         var passedOver = 0
         while passedOver < waiting.count, let account = waiting.popFirst() {
             let hasBegun = account.beginNext()
-            if account.staysInLine() {
+            if account.staysQueued() {
                 waiting.append(account)
                 passedOver += 1
             }

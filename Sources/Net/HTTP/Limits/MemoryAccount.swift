@@ -45,7 +45,7 @@ package final class MemoryAccount {
     package var undrainedEventBytes = 0 { didSet { if undrainedEventBytes < oldValue { memory.pressure.noteDrain() } } }
     /// Whether bytes wait for the client to read them.
     var hasOutput: () -> Bool = { false }
-    var pace = Pace()
+    var transferRate = TransferRate()
     /// Greater if its next work began to wait later.
     var queuePosition = 0
     let memory: ClientMemory
@@ -126,7 +126,7 @@ package final class MemoryAccount {
         return false
     }
 
-    func staysInLine() -> Bool {
+    func staysQueued() -> Bool {
         isInLine = next != nil
         return isInLine
     }

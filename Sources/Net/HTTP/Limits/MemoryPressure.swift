@@ -22,7 +22,7 @@
 internal import EventLoop
 
 /// Measures whether a connection is slow.
-struct Pace {
+struct TransferRate {
     /// What the connection held when this measurement began, and the bytes in both directions since then.
     private var heldBytes = 0
     var transferredBytes = 0
@@ -63,20 +63,20 @@ extension ClientMemory {
     /// The three steps above.
     func relievePressure() {
         let all = openAccounts.map { (account: $0, bytes: $0.bytesAwaitingClient) }
-        for (account, bytes) in all { account.pace.check(holding: bytes) }
+        for (account, bytes) in all { account.transferRate.check(holding: bytes) }
 
         let first = all.lazy.map(\.account).filter(isStarved).min { $0.queuePosition < $1.queuePosition }
         let wanted = first?.wantedBytes ?? 0
         // Work that needs most of the budget must not stop all other work.
         pressure.promise(min(wanted, limit / 8), to: first)
-        guard first != nil || eventsLackMemory || staying > limit - limit / 16 else {
+        guard first != nil || eventsLackMemory || retainedBytes > limit - limit / 16 else {
             return pressure = MemoryPressure()
         }
         pressure.checks += 1
 
         let holders = all.sorted { ($0.bytes, $0.account.number) > ($1.bytes, $1.account.number) }
-        if closeSlow(holders.filter(\.account.pace.isSlow)) { return serveNewestFirst() }
-        guard pressure.checks >= 20, let largest = holders.first, largest.bytes > max(wanted, Self.littleBytes) else {
+        if closeSlow(holders.filter(\.account.transferRate.isSlow)) { return serveNewestFirst() }
+        guard pressure.checks >= 20, let largest = holders.first, largest.bytes > max(wanted, Self.smallUsageBytes) else {
             return
         }
         close(underPressure: largest.account)
@@ -86,7 +86,7 @@ extension ClientMemory {
     /// Whether its next work waits for other clients, and not for its own.
     private func isStarved(_ account: MemoryAccount) -> Bool {
         guard let bytes = account.wantedBytes else { return false }
-        return account.unreadBytes <= Self.littleBytes && staying + bytes > reservable
+        return account.unreadBytes <= Self.smallUsageBytes && retainedBytes + bytes > reservable
     }
 
     /// Returns whether it has closed any.
@@ -94,7 +94,7 @@ extension ClientMemory {
         let before = slow.reduce(0) { $0 + $1.bytes }
         var held = before
         // A client with thousands of idle watches holds much, too. Those that do not read come before it.
-        let notReading = slow.filter { $0.bytes > $0.account.held[.requests] + Self.littleBytes }
+        let notReading = slow.filter { $0.bytes > $0.account.held[.requests] + Self.smallUsageBytes }
         for (account, bytes) in notReading + slow where held > limit / 16 && !account.isClosed {
             held -= bytes
             close(underPressure: account)

@@ -11,7 +11,7 @@
 // MEMORY. An exchange counts its head and its send buffer on the account of its connection (ClientMemory.swift). A
 // service reports what else it keeps with `hold`, or asks first with `reserve`. All of it is released with the exchange.
 //
-// READ NEXT  WholeBody.swift
+// READ NEXT  BodyCollector.swift
 
 package import Bytes
 package import HTTP2Session
@@ -142,7 +142,7 @@ package final class HTTPExchange {
     package func yieldReservation(then resume: @escaping () -> Void) {
         let (account, bytes) = (connection.account, held[.responses])
         guard waitingWork == nil else { return }
-        guard bytes > ClientMemory.littleBytes, !isEnded, let first = account.memory.pressure.first, first !== account
+        guard bytes > ClientMemory.smallUsageBytes, !isEnded, let first = account.memory.pressure.first, first !== account
         else { return resume() }
         waitingWork = (bytes, .responses, resume)
         account.wait(self)

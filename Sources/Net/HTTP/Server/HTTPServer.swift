@@ -35,8 +35,8 @@ package final class HTTPServer {
     /// While true, new connections wait in the kernel. A process that is still starting uses this, so that its clients
     /// wait instead of getting an error. It may wait for other members for days, while clients connect and give up. If
     /// it accepted their connections, they would use all file descriptors, and it could not reach the members.
-    package var isHolding = false {
-        didSet { for listener in listeners { listener.isHolding = isHolding } }
+    package var isAcceptPaused = false {
+        didSet { for listener in listeners { listener.isAcceptPaused = isAcceptPaused } }
     }
 
     let loop: EventLoop
@@ -77,7 +77,7 @@ package final class HTTPServer {
         let listener = try Listener(at: address, sharesPort: sharesPort, on: loop) { [weak self] socket in
             if let self { accept(socket, tls: tls, acceptsPlain: acceptsPlain) } else { socket.close() }
         }
-        listener.isHolding = isHolding
+        listener.isAcceptPaused = isAcceptPaused
         listeners.append(listener)
         return listener.address
     }

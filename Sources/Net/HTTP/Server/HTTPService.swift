@@ -92,7 +92,7 @@ package final class ConnectionInfo {
     }
 
     /// Call this if the connection carries Raft's messages (EventLoop/LongTurns.swift).
-    package func markAsBetweenMembers() { socket.isBetweenMembers = true }
+    package func markAsPeerConnection() { socket.isPeerConnection = true }
 }
 
 /// Transfers a response if there is no HTTP/2 stream: to an HTTP/1.1 client, or to a caller in the same process (see

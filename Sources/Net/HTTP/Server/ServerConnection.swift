@@ -136,7 +136,7 @@ extension ServerConnection: TransportHandler {
 
     func transport(_ transport: Transport, received bytes: ByteView) {
         server.counters.receivedBytes &+= UInt64(bytes.count)
-        account.pace.transferredBytes &+= bytes.count
+        account.transferRate.transferredBytes &+= bytes.count
         if isUndecided { return decide(bytes) }
         http2?.receive(bytes)
         http1?.receive(bytes)
@@ -152,7 +152,7 @@ extension ServerConnection: TransportHandler {
         let before = output.count
         defer {
             server.counters.sentBytes &+= UInt64(output.count - before)
-            account.pace.transferredBytes &+= output.count - before
+            account.transferRate.transferredBytes &+= output.count - before
         }
         return http2?.produce(into: &output, limit: limit) ?? http1?.produce(into: &output, limit: limit) ?? false
     }

@@ -26,7 +26,7 @@
 package import Bytes
 
 /// Why a WebSocket is closed. A client's browser shows the code to the script (RFC 6455, 7.4.1).
-package struct WebSocketEnd: Error, Hashable, Sendable {
+package struct WebSocketCloseReason: Error, Hashable, Sendable {
     package let code: UInt16
     package let reason: String
 
@@ -36,9 +36,9 @@ package struct WebSocketEnd: Error, Hashable, Sendable {
     }
 
     /// Everything was sent.
-    package static let complete = WebSocketEnd(code: 1000, reason: "")
+    package static let complete = WebSocketCloseReason(code: 1000, reason: "")
 
-    static func violation(_ reason: String) -> WebSocketEnd { WebSocketEnd(code: 1002, reason: reason) }
+    static func violation(_ reason: String) -> WebSocketCloseReason { WebSocketCloseReason(code: 1002, reason: reason) }
 
     /// Whether a close frame may contain this code. Some are reserved for reports within a program, such as 1006 for a
     /// connection that broke.
@@ -97,7 +97,7 @@ package struct WebSocketReader: ~Copyable {
     package init(limit: Int) { self.limit = limit }
 
     /// Removes the next event from `input`. Returns nil if `input` contains no complete one.
-    package mutating func next(from input: inout ByteBuffer) throws(WebSocketEnd) -> WebSocketEvent? {
+    package mutating func next(from input: inout ByteBuffer) throws(WebSocketCloseReason) -> WebSocketEvent? {
         while let (frame, isLast, payload) = try takeFrame(from: &input) {
             switch frame {
             case .pong: continue
@@ -116,21 +116,21 @@ package struct WebSocketReader: ~Copyable {
         return nil
     }
 
-    private mutating func complete(_ bytes: ByteSlice) throws(WebSocketEnd) -> WebSocketEvent {
-        if kind == .text, bytes.utf8Text == nil { throw WebSocketEnd(code: 1007, reason: "the text is not UTF-8") }
+    private mutating func complete(_ bytes: ByteSlice) throws(WebSocketCloseReason) -> WebSocketEvent {
+        if kind == .text, bytes.utf8Text == nil { throw WebSocketCloseReason(code: 1007, reason: "the text is not UTF-8") }
         kind = nil
         message = ByteBuffer()
         return .message(bytes)
     }
 
     /// A close frame is empty, or has a code and a reason.
-    private static func checked(close payload: ByteSlice) throws(WebSocketEnd) -> ByteSlice {
+    private static func checked(close payload: ByteSlice) throws(WebSocketCloseReason) -> ByteSlice {
         guard !payload.isEmpty else { return payload }
-        guard payload.count >= 2, WebSocketEnd.isSendable(payload.view.bigEndian(at: 0)) else {
+        guard payload.count >= 2, WebSocketCloseReason.isSendable(payload.view.bigEndian(at: 0)) else {
             throw .violation("a close frame without a valid code")
         }
         guard payload.dropFirst(2).utf8Text != nil else {
-            throw WebSocketEnd(code: 1007, reason: "the reason is not UTF-8")
+            throw WebSocketCloseReason(code: 1007, reason: "the reason is not UTF-8")
         }
         return payload
     }
@@ -138,7 +138,7 @@ package struct WebSocketReader: ~Copyable {
     /// Removes the next frame from `input`, without its mask. Returns nil if it is incomplete.
     private func takeFrame(
         from input: inout ByteBuffer
-    ) throws(WebSocketEnd) -> (WebSocketFrame, isLast: Bool, payload: ByteSlice)? {
+    ) throws(WebSocketCloseReason) -> (WebSocketFrame, isLast: Bool, payload: ByteSlice)? {
         let bytes = input.view
         guard bytes.count >= 2 else { return nil }
         guard bytes[0] & 0x70 == 0, let frame = WebSocketFrame(rawValue: bytes[0] & 0x0F) else {
@@ -160,7 +160,7 @@ package struct WebSocketReader: ~Copyable {
         }
         // HTTP-W1. The length of a control frame was checked above.
         if !frame.isControl, length > UInt64(limit - message.count) {
-            throw WebSocketEnd(code: 1009, reason: "the message exceeds \(limit) bytes")
+            throw WebSocketCloseReason(code: 1009, reason: "the message exceeds \(limit) bytes")
         }
         let end = start + 4 + Int(length)
         guard bytes.count >= end else { return nil }

@@ -24,14 +24,14 @@ extension StoreImage {
     /// A finished compaction leaves one row for each key, and no deletion before its own revision.
     mutating func findPagesFromBeforeCompaction() {
         var (pages, stale): ([ByteView: UInt32], Set<UInt32>) = ([:], [])
-        for row in rows.prefix(while: { $0.main <= finished }) {
+        for row in rows.prefix(while: { $0.main <= finishedCompaction }) {
             if let earlier = pages.updateValue(row.page, forKey: row.key) { stale.insert(earlier) }
-            if !row.isPut, row.main < finished { stale.insert(row.page) }
+            if !row.isPut, row.main < finishedCompaction { stale.insert(row.page) }
         }
         guard !stale.isEmpty else { return }
         var after: [Gap] = []
         for (index, row) in rows.enumerated() where stale.contains(row.page) {
-            if row.isPut, row.main <= finished { staleRows.insert(row.revision) }
+            if row.isPut, row.main <= finishedCompaction { staleRows.insert(row.revision) }
             // The leaf may have grown since.
             let next = index + 1 < rows.count ? rows[index + 1] : nil
             if next?.page != row.page, next?.revision.follows(row.revision) != true {
@@ -42,7 +42,7 @@ extension StoreImage {
     }
 
     /// After the compaction, each change continues the row before it. Call it when the gaps are filled.
-    mutating func findBrokenChains() {
+    mutating func findBrokenVersionChains() {
         var exists: [ByteView: Bool] = [:]
         var (found, hasLostPut) = (missingRevisions(), false)
         for (index, row) in rows.enumerated() {
@@ -59,7 +59,7 @@ extension StoreImage {
                 hasLostPut = true
             }
         }
-        if hasLostPut, completeAfter > 1 { doubts.losses.append(Loss(after: 1, upTo: completeAfter)) }
+        if hasLostPut, completeAfter > 1 { warnings.losses.append(LostRevisions(after: 1, upTo: completeAfter)) }
         add(gaps: found)
     }
 
@@ -69,14 +69,14 @@ extension StoreImage {
         let first = rows.first?.revision ?? .end
         let last = rows.last?.revision ?? .end
         // The first page below an old root may be any leaf by now. A whole tree rarely ends before its compaction.
-        if !isNewestRoot, last.main.rawValue < compacted, gaps.last?.upperBound != .end {
+        if !isNewestRoot, last.main.rawValue < scheduledCompaction, gaps.last?.upperBound != .end {
             add(gaps: [KeyRevision.start..<first, last.successor..<KeyRevision.end])
             return 0
         }
         // If some of its pages were reused, its last leaf may have been reused, too.
         if !isNewestRoot, !gaps.isEmpty, !rows.isEmpty { add(gaps: [last.successor..<KeyRevision.end]) }
         func isOutside(_ row: Row) -> Bool {
-            row.isPut && row.main <= compacted && (row.revision < first || row.revision > last)
+            row.isPut && row.main <= scheduledCompaction && (row.revision < first || row.revision > last)
                 && gap(at: row.revision) == nil
         }
         guard others.contains(where: isOutside) else { return 0 }
@@ -85,11 +85,11 @@ extension StoreImage {
         let unexplained = all.newestRows().filter(isOutside)
         guard 2 * unexplained.count > rows.count else { return 0 }
         if isNewestRoot, !trustsFreePages {
-            for row in unexplained { doubts.add(.outdated, row.key) }
-            doubts.losses.append(Loss(after: 1, upTo: compacted))
+            for row in unexplained { warnings.add(.outdated, row.key) }
+            warnings.losses.append(LostRevisions(after: 1, upTo: scheduledCompaction))
             return unexplained.count
         }
-        let isEarly = rows.last.map { $0.main <= compacted } ?? false
+        let isEarly = rows.last.map { $0.main <= scheduledCompaction } ?? false
         add(gaps: [KeyRevision.start..<first] + (isEarly ? [last.successor..<KeyRevision.end] : []))
         return 0
     }

@@ -3,7 +3,7 @@
 // The log contains requests, not results. It does not say which branch a transaction has taken, or which revision a put
 // has got. Where we cannot apply an entry, we can still list the keys that it may have changed.
 //
-// READ NEXT  Alignment.swift
+// READ NEXT  LogAlignment.swift
 
 internal import Bytes
 internal import EtcdAPI
@@ -17,10 +17,10 @@ struct KeySpan: Hashable {
     let key: ByteSlice
     var end = ByteSlice()
 
-    var isOneKey: Bool { end.isEmpty }
+    var isSingleKey: Bool { end.isEmpty }
 
     func contains(_ other: ByteView) -> Bool {
-        isOneKey ? other == key.view : other >= key.view && (end == [0] || other < end.view)
+        isSingleKey ? other == key.view : other >= key.view && (end == [0] || other < end.view)
     }
 }
 
@@ -30,7 +30,7 @@ struct EntryEffects {
         /// Nil for a deletion.
         let put: PutRequest?
         /// Whether it is executed if the comparisons of the outermost transaction are true, and only then.
-        let isInSuccess: Bool
+        let isInSuccessBranch: Bool
     }
 
     let index: LogIndex
@@ -39,14 +39,14 @@ struct EntryEffects {
     /// Those of all branches.
     private(set) var writes: [Write] = []
     /// Including the keys that a put reads to keep their value or lease.
-    private(set) var compared: [KeySpan] = []
+    private(set) var comparedKeys: [KeySpan] = []
     private(set) var comparisons: [Compare] = []
     /// Whether it reads at a revision, which fails if that is compacted or in the future.
     private(set) var readsRevision = false
-    private(set) var granted: LeaseGrantRequest?
-    private(set) var revoked: LeaseID?
+    private(set) var leaseGrant: LeaseGrantRequest?
+    private(set) var revokedLease: LeaseID?
     /// Whether it changes users, roles or alarms, which decide whether later entries are rejected.
-    private(set) var changesRules = false
+    private(set) var changesAuthOrAlarms = false
 
     init?(_ entry: Entry) {
         defer { withExtendedLifetime(entry) {} }
@@ -57,17 +57,17 @@ struct EntryEffects {
             case .put: add(.requestPut(try command.request(PutRequest.self)), isInSuccess: true)
             case .deleteRange: add(.requestDeleteRange(try command.request(DeleteRangeRequest.self)), isInSuccess: true)
             case .txn: add(try command.request(TxnRequest.self), isOutermost: true)
-            case .leaseGrant: granted = try command.request(LeaseGrantRequest.self)
-            case .leaseRevoke: revoked = command.revokedLease
-            case .alarm: changesRules = try command.request(AlarmRequest.self).action != .get
-            default: changesRules = kind.changesUsers
+            case .leaseGrant: leaseGrant = try command.request(LeaseGrantRequest.self)
+            case .leaseRevoke: revokedLease = command.revokedLease
+            case .alarm: changesAuthOrAlarms = try command.request(AlarmRequest.self).action != .get
+            default: changesAuthOrAlarms = kind.changesUsers
             }
         } catch { return nil }
     }
 
     private mutating func add(_ txn: TxnRequest, isOutermost: Bool) {
         comparisons += txn.compare
-        compared += txn.compare.map { KeySpan(key: $0.key, end: $0.rangeEnd) }
+        comparedKeys += txn.compare.map { KeySpan(key: $0.key, end: $0.rangeEnd) }
         for operation in txn.success { add(operation.request, isInSuccess: isOutermost) }
         for operation in txn.failure { add(operation.request, isInSuccess: false) }
     }
@@ -75,10 +75,10 @@ struct EntryEffects {
     private mutating func add(_ request: RequestOp.Request?, isInSuccess: Bool) {
         switch request {
         case .requestPut(let put):
-            writes.append(Write(keys: KeySpan(key: put.key), put: put, isInSuccess: isInSuccess))
-            if put.keepsSomething { compared.append(KeySpan(key: put.key)) }
+            writes.append(Write(keys: KeySpan(key: put.key), put: put, isInSuccessBranch: isInSuccess))
+            if put.keepsValueOrLease { comparedKeys.append(KeySpan(key: put.key)) }
         case .requestDeleteRange(let range):
-            writes.append(Write(keys: KeySpan(key: range.key, end: range.rangeEnd), put: nil, isInSuccess: isInSuccess))
+            writes.append(Write(keys: KeySpan(key: range.key, end: range.rangeEnd), put: nil, isInSuccessBranch: isInSuccess))
         case .requestTxn(let nested): add(nested, isOutermost: false)
         case .requestRange(let range): if range.revision != .zero { readsRevision = true }
         case nil: break
@@ -87,12 +87,12 @@ struct EntryEffects {
 
     var puts: [PutRequest] { writes.compactMap(\.put) }
     var leases: [LeaseID] { puts.map(\.lease).filter { $0 != .none } }
-    var mayWrite: Bool { !writes.isEmpty || revoked != nil }
-    var isConditional: Bool { !compared.isEmpty || readsRevision }
+    var mayWrite: Bool { !writes.isEmpty || revokedLease != nil }
+    var isConditional: Bool { !comparedKeys.isEmpty || readsRevision }
 }
 
 extension PutRequest {
-    var keepsSomething: Bool { ignoreValue || ignoreLease }
+    var keepsValueOrLease: Bool { ignoreValue || ignoreLease }
 }
 
 extension Command.Kind {

@@ -19,11 +19,11 @@ internal import StateMachine
 internal import WriteAheadLog
 
 /// An entry of the log. It refers to the bytes of its source.
-struct LogSlot {
+struct SalvagedEntry {
     let index: LogIndex
     let term: Term
     let record: ByteView
-    var trust: Trust
+    var integrity: RecordIntegrity
     var isCommitted = false
 
     var position: LogPosition { LogPosition(term: term, index: index) }
@@ -34,7 +34,7 @@ struct MemberLog {
     let source: String
     private(set) var owner: Metadata?
     /// In ascending order.
-    private(set) var slots: [LogSlot] = []
+    private(set) var entries: [SalvagedEntry] = []
     private(set) var commit = LogIndex.zero
     /// Whether there is corruption after the last intact entry.
     private(set) var isTorn = false
@@ -45,24 +45,24 @@ struct MemberLog {
     /// The positions in the names of snapshot files.
     private(set) var snapshots: [LogPosition] = []
     private(set) var corruption: [String] = []
-    private var pieces = LogPieces()
+    private var pieces = WALScanner()
     /// The indices of the intact slots, so that no search passes the others again and again.
     private var intact: [Int] = []
     private var isAfterHole = false
     /// `commit` when the last entry was written.
     private var commitAtLastEntry = LogIndex.zero
 
-    static func reads(_ name: String) -> Bool {
+    static func isLogFile(_ name: String) -> Bool {
         name.hasSuffix(".wal") || name.hasSuffix(".wal.broken") || SnapshotFiles.position(named: name) != nil
     }
 
-    init(_ source: SalvageSource, _ tools: Salvage.Tools) throws {
+    init(_ source: SalvageSource, _ tools: Salvage.Environment) throws {
         self.source = source.name
         snapshots = source.files.compactMap { SnapshotFiles.position(named: $0.name) }
-            .filter { $0.index.rawValue < Row.highestNumber }
+            .filter { $0.index.rawValue < Row.maxPlausibleNumber }
         mayBeRestored = snapshots.contains { $0.term == 1 }
         let files = Self.logFiles(of: source)
-        var pieces = LogPieces()
+        var pieces = WALScanner()
         for (number, file) in files.enumerated() {
             tools.progress("reading the WAL of \(source.name)", number, files.count)
             let name = source.label(of: file.name)
@@ -72,7 +72,7 @@ struct MemberLog {
             guard number == files.count - 1 else { continue }
             if end == file.bytes.count { noteHole(at: end, in: name) }
             if let hole = interruption?.offset {
-                let isInside = hole > LogPieces.firstFrameBytes && end < file.bytes.count
+                let isInside = hole > WALScanner.firstFrameBytes && end < file.bytes.count
                 if !isInside || !Frame.mayBeTorn(at: hole, in: file.bytes) { interruption = nil }
             }
         }
@@ -88,31 +88,31 @@ struct MemberLog {
                 files.append(copy)
                 continue
             }
-            var pieces = LogPieces()
+            var pieces = WALScanner()
             let end = pieces.read(files[fileIndex].bytes) { _, _ in }
             if copy.bytes.starts(with: files[fileIndex].bytes.prefix(end)) { files[fileIndex] = copy }
         }
         return files.sorted { $0.name < $1.name }
     }
 
-    var last: LogPosition { intact.last.map { slots[$0].position } ?? LogPosition() }
+    var last: LogPosition { intact.last.map { entries[$0].position } ?? LogPosition() }
 
     // MARK: Records
 
-    private mutating func take(_ piece: LogPieces.Piece, at offset: Int, in file: String) throws(SalvageError) {
+    private mutating func take(_ piece: WALScanner.ScanEvent, at offset: Int, in file: String) throws(SalvageError) {
         switch piece {
         case .correction: corruption.append("\(file), byte \(offset): a flipped bit, which its checksum has corrected")
         case .hole:
             // The oldest file of a log continues from one that was deleted.
-            if offset > 0 || owner != nil || !slots.isEmpty { noteHole(at: offset, in: file) }
+            if offset > 0 || owner != nil || !entries.isEmpty { noteHole(at: offset, in: file) }
         case .record(let type, let data, .intact):
-            if try !take(type, data, isAtStart: offset == LogPieces.firstFrameBytes) { noteHole(at: offset, in: file) }
+            if try !take(type, data, isAtStart: offset == WALScanner.firstFrameBytes) { noteHole(at: offset, in: file) }
         case .record(let type, let data, let trust):
             noteHole(at: offset, in: file)
             guard type == .entry, let entry = try? Entry(decoding: data), Self.isPlausible(entry) else { return }
-            let next = (slots.last?.index ?? .zero).next
+            let next = (entries.last?.index ?? .zero).next
             if entry.index == next || (entry.index > next && trust == .unchecked) {
-                slots.append(LogSlot(index: entry.index, term: entry.term, record: data, trust: trust))
+                entries.append(SalvagedEntry(index: entry.index, term: entry.term, record: data, integrity: trust))
             }
         }
     }
@@ -128,7 +128,7 @@ struct MemberLog {
             }
             owner = found
         } else if type == .snapshot {
-            guard let record = try? SnapshotRecord(decoding: data), record.index.rawValue < Row.highestNumber else {
+            guard let record = try? SnapshotRecord(decoding: data), record.index.rawValue < Row.maxPlausibleNumber else {
                 return false
             }
             takeSnapshot(LogPosition(record))
@@ -136,7 +136,7 @@ struct MemberLog {
             guard Self.isPlausible(entry) else { return false }
             take(entry, in: data)
         } else {
-            guard let state = try? HardState(decoding: data), state.commit.rawValue < Row.highestNumber,
+            guard let state = try? HardState(decoding: data), state.commit.rawValue < Row.maxPlausibleNumber,
                 type == .state || state.commit > .zero
             else { return false }
             resume(in: state.term)
@@ -146,32 +146,32 @@ struct MemberLog {
     }
 
     private static func isPlausible(_ entry: Entry) -> Bool {
-        entry.index > .zero && entry.index.rawValue < Row.highestNumber
+        entry.index > .zero && entry.index.rawValue < Row.maxPlausibleNumber
     }
 
     private mutating func take(_ entry: Entry, in record: ByteView) {
         // No leader replaces a committed entry.
         if entry.index <= commit, entry.index <= last.index { return }
-        if entry.index > (slots.last?.index ?? .zero).next { isAfterHole = true }
+        if entry.index > (entries.last?.index ?? .zero).next { isAfterHole = true }
         resume(in: entry.term)
-        while let last = slots.last, last.index >= entry.index { removeLastSlot() }
+        while let last = entries.last, last.index >= entry.index { removeLastSlot() }
         let isKnown = ((try? Command(entry))?.kind ?? .unrecognized) != .unrecognized
-        if isKnown { intact.append(slots.count) }
-        slots.append(LogSlot(index: entry.index, term: entry.term, record: record, trust: isKnown ? .intact : .corrupt))
+        if isKnown { intact.append(entries.count) }
+        entries.append(SalvagedEntry(index: entry.index, term: entry.term, record: record, integrity: isKnown ? .intact : .corrupt))
         (isTorn, commitAtLastEntry) = (false, commit)
     }
 
     private mutating func removeLastSlot() {
-        if slots.removeLast().trust == .intact { intact.removeLast() }
+        if entries.removeLast().integrity == .intact { intact.removeLast() }
     }
 
     /// A snapshot from the leader replaces a log that does not contain its last entry.
     private mutating func takeSnapshot(_ snapshot: LogPosition) {
         // A restore writes one entry of term 1 for each member, and a snapshot after them.
         if snapshot.term == 1 { mayBeRestored = true }
-        let slotIndex = slots.countLeading { $0.index < snapshot.index }
-        if slotIndex == slots.count || slots[slotIndex].position != snapshot {
-            while let last = slots.last, last.index > snapshot.index, last.term < snapshot.term { removeLastSlot() }
+        let slotIndex = entries.partitionPoint { $0.index < snapshot.index }
+        if slotIndex == entries.count || entries[slotIndex].position != snapshot {
+            while let last = entries.last, last.index > snapshot.index, last.term < snapshot.term { removeLastSlot() }
             distrust(after: commitAtLastEntry, before: snapshot.term)
         }
         commit = max(commit, snapshot.index)
@@ -180,7 +180,7 @@ struct MemberLog {
     private mutating func noteHole(at offset: Int, in file: String) {
         if !isAfterHole { corruption.append("\(file), byte \(offset): records are corrupt or missing") }
         if interruption == nil { interruption = (offset, last.index) }
-        if slots.last?.term == 1 { mayBeRestored = true }
+        if entries.last?.term == 1 { mayBeRestored = true }
         (isAfterHole, isTorn) = (true, true)
     }
 
@@ -192,8 +192,8 @@ struct MemberLog {
 
     /// A leader never replaces entries of its own term, or those before them.
     private mutating func distrust(after index: LogIndex, before term: Term) {
-        while let slotIndex = intact.last, slots[slotIndex].index > index, slots[slotIndex].term < term {
-            slots[slotIndex].trust = .unchecked
+        while let slotIndex = intact.last, entries[slotIndex].index > index, entries[slotIndex].term < term {
+            entries[slotIndex].integrity = .unchecked
             intact.removeLast()
         }
     }
@@ -203,30 +203,30 @@ struct MemberLog {
     /// Up to 3.5, a lone etcd writes entries together with their commit index, which then does not prove a sync. Any
     /// other member commits only what is durable somewhere, so a client may have seen it.
     mutating func ignoreUnsyncedCommit(newest image: StoreImage) {
-        guard let interruption, commit == slots.last?.index, let version = image.version, version < .v3_6,
+        guard let interruption, commit == entries.last?.index, let version = image.version, version < .v3_6,
             image.peers.map(\.id) == [owner?.nodeID], image.corruptBuckets.isEmpty,
-            slots.allSatisfy({ $0.index <= image.position.index || $0.entry.type == .normal })
+            entries.allSatisfy({ $0.index <= image.position.index || $0.entry.type == .normal })
         else { return }
         commit = min(commit, max(interruption.after, image.position.index))
     }
 
     /// Removes an interrupted write as a start would, but keeps what is committed. Returns the removed entries.
-    mutating func dropInterruptedWrite(keeping committed: LogIndex) -> [LogSlot] {
+    mutating func dropInterruptedWrite(keeping committed: LogIndex) -> [SalvagedEntry] {
         guard let interruption else { return [] }
-        let dropped = slots.filter { $0.index > max(interruption.after, committed) }
+        let dropped = entries.filter { $0.index > max(interruption.after, committed) }
         for _ in dropped { removeLastSlot() }
         isTorn = false
         return dropped
     }
 
     /// If an entry is committed, so are the earlier entries of its term, and all before them.
-    mutating func noteCommitted(_ position: LogPosition) {
-        let found = slots.last { $0.index <= position.index && $0.term == position.term && $0.trust == .intact }
+    mutating func markCommitted(_ position: LogPosition) {
+        let found = entries.last { $0.index <= position.index && $0.term == position.term && $0.integrity == .intact }
         commit = max(commit, found?.index ?? .zero)
     }
 
     /// For a database of this member. That of etcd 3.4 has no term, but it has applied the entries of this log.
-    mutating func noteApplied(_ position: LogPosition) {
+    mutating func markApplied(_ position: LogPosition) {
         if position.term == .zero, !isTorn, position.index <= last.index { commit = max(commit, position.index) }
     }
 }

@@ -25,7 +25,7 @@ struct LeaseHistory {
     /// The event that decides whether the lease exists after this entry.
     func decidingEvent(at index: LogIndex, in log: SalvagedLog) -> Event? {
         guard let last = events.last(where: { $0.index <= index }) else { return nil }
-        return log.isWhole(from: last.index, to: index) ? last : nil
+        return log.isIntact(from: last.index, to: index) ? last : nil
     }
 }
 
@@ -36,7 +36,7 @@ extension Salvage {
         let index = past.position.index
         let attached = Set(past.newestRows().map(\.keyValue.lease))
         let used = Set(image.rows.lazy.map(\.keyValue.lease))
-        for (lease, history) in digest.leases {
+        for (lease, history) in logSummary.leases {
             guard let next = history.events.first(where: { $0.index > index }), next.index <= image.position.index
             else { continue }
             let isRevokedNext = next.ttl == nil
@@ -50,7 +50,7 @@ extension Salvage {
             } else {
                 // This is a guess, because the next event may have failed. It matters only if a put depends on it.
                 exists = isRevokedNext && !image.gaps.isEmpty
-                if history.lastUndecidedUse >= unconfirmed { past.doubts.hasLostLeases = true }
+                if history.lastUndecidedUse >= unconfirmed { past.warnings.hasLostLeases = true }
             }
             past.setLease(lease, ttl: exists ? ttl(of: lease) : nil)
         }
@@ -58,7 +58,7 @@ extension Salvage {
 
     /// Corrects the leases that the log decides. `mayReject`: permissions or alarms may have rejected a revocation.
     func auditLeases(of image: inout StoreImage, mayReject: Bool) {
-        for (lease, history) in digest.leases {
+        for (lease, history) in logSummary.leases {
             guard let last = history.decidingEvent(at: image.position.index, in: log), last.ttl != nil || !mayReject
             else { continue }
             // The stored TTL may differ because this grant was a second one, and failed. We only restore a lost bit.

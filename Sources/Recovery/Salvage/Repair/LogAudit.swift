@@ -26,9 +26,9 @@ internal import WriteAheadLog
 extension Salvage {
     /// Turns the gaps of an image into doubts. `isCut`: its position is later than its revision. `checksEnd`: it is not
     /// known whether it has the rows of its last entries.
-    func audit(_ image: inout StoreImage, _ alignment: Alignment, isCut: Bool, checksEnd: Bool) {
+    func audit(_ image: inout StoreImage, _ alignment: LogAlignment, isCut: Bool, checksEnd: Bool) {
         let lastAnchor = alignment.anchor(atOrBefore: image.revision)
-        var audit = LogAudit(image, alignment, digest)
+        var audit = LogAudit(image, alignment, logSummary)
         var end = isCut ? lastAnchor?.index ?? .zero : image.position.index
         for gap in image.gaps {
             let before = alignment.anchor(atOrBefore: gap.lowerBound.main.rawValue)
@@ -36,7 +36,7 @@ extension Salvage {
             let (first, last) = (
                 before?.index ?? .zero, min(after?.index ?? image.position.index, image.position.index)
             )
-            let isNamed = before != nil && log.isWhole(from: first, to: last) && !(isCut && last > end)
+            let isNamed = before != nil && log.isIntact(from: first, to: last) && !(isCut && last > end)
             if !isCut || last <= end { audit.windows.append((first, last, gap)) }
             image.noteUnknown(gap, isNamed: isNamed)
         }
@@ -50,10 +50,10 @@ extension Salvage {
         apply(audit, to: &image)
         if !isCut { auditLeases(of: &image, mayReject: audit.mayReject) }
         for row in image.newestRows() {
-            if row.isSuspect { image.doubts.add(.corrupt, row.key) }
-            if image.staleRows.contains(row.revision) { image.doubts.add(.outdated, row.key) }
+            if row.isSuspect { image.warnings.add(.corrupt, row.key) }
+            if image.staleRows.contains(row.revision) { image.warnings.add(.outdated, row.key) }
             if row.isPut, row.keyValue.lease != .none, !image.hasLease(row.keyValue.lease), !isCut {
-                image.doubts.hasLostLeases = true
+                image.warnings.hasLostLeases = true
             }
         }
         image.gaps = []
@@ -63,16 +63,16 @@ extension Salvage {
     private func doubtPosition(of image: inout StoreImage, after revision: Int64) {
         let first = max(revision, image.completeAfter)
         let early = image.rows.first {
-            $0.main > first && digest.entries(thatPut: $0)?.lowerBound ?? .zero > image.position.index
+            $0.main > first && logSummary.entries(thatPut: $0)?.lowerBound ?? .zero > image.position.index
         }
-        if let early { image.doubts.renumber(after: early.main - 1) }
+        if let early { image.warnings.markRenumbered(after: early.main - 1) }
     }
 
     private func apply(_ audit: LogAudit, to image: inout StoreImage) {
         var (added, removed): ([Row], Set<ByteView>) = ([], [])
-        for key in audit.inDoubt.sorted() { image.doubts.add(.guessed, key.view) }
+        for key in audit.inDoubt.sorted() { image.warnings.add(.guessed, key.view) }
         for (key, guess) in audit.guesses.sorted(by: { $0.key < $1.key }) {
-            image.doubts.add(.guessed, key.view)
+            image.warnings.add(.guessed, key.view)
             let old = audit.row(of: key)
             if let old { removed.insert(old.key) }
             guard let put = guess.put else { continue }
@@ -94,12 +94,12 @@ extension Salvage {
 extension StoreImage {
     fileprivate mutating func noteUnknown(_ gap: Gap, isNamed: Bool) {
         let (first, last) = (gap.lowerBound.main.rawValue, gap.upperBound.main.rawValue)
-        doubts.unknownRevisions.append(first...last)
-        if gap.upperBound == .end { doubts.renumber(after: min(revision, first)) }
+        warnings.unknownRevisions.append(first...last)
+        if gap.upperBound == .end { warnings.markRenumbered(after: min(revision, first)) }
         guard !isNamed else { return }
-        doubts.losses.append(Loss(after: max(1, first - 1), upTo: gap.upperBound == .end ? nil : last))
+        warnings.losses.append(LostRevisions(after: max(1, first - 1), upTo: gap.upperBound == .end ? nil : last))
         // Up to a finished compaction each key has one row, so a lost row cannot belong to a key that we have.
-        if last > finished { doubts.outdatedUpTo = max(doubts.outdatedUpTo, min(last, revision)) }
+        if last > finishedCompaction { warnings.outdatedUpTo = max(warnings.outdatedUpTo, min(last, revision)) }
     }
 }
 
@@ -136,17 +136,17 @@ private struct LogAudit {
     private(set) var inDoubt: Set<ByteSlice> = []
 
     private let image: StoreImage
-    private let alignment: Alignment
-    private let digest: LogDigest
+    private let alignment: LogAlignment
+    private let digest: LogSummary
     private let newest: [ByteView: Int]
     /// The keys without a row that any entry so far has put with a lease.
     private var leased: Set<ByteSlice> = []
     private lazy var sortedKeys = newest.keys.sorted()
     private lazy var keysOfLeases = Dictionary(grouping: newest.keys) { image.rows[newest[$0] ?? 0].keyValue.lease }
 
-    init(_ image: StoreImage, _ alignment: Alignment, _ digest: LogDigest) {
-        (self.image, self.alignment, self.digest, newest) = (image, alignment, digest, image.newest())
-        mayReject = image.hasAuth || !image[.alarm].isEmpty || !digest.ruleChanges.isEmpty
+    init(_ image: StoreImage, _ alignment: LogAlignment, _ digest: LogSummary) {
+        (self.image, self.alignment, self.digest, newest) = (image, alignment, digest, image.newestRowIndexes())
+        mayReject = image.hasAuth || !image[.alarm].isEmpty || !digest.authOrAlarmChanges.isEmpty
     }
 
     private var isCorrupt: Bool { !image.gaps.isEmpty || !image.staleRows.isEmpty }
@@ -163,7 +163,7 @@ private struct LogAudit {
                     take(write.put, of: key, by: effects, isSureIfAllowed: isSureIfAllowed(write, effects))
                 }
             }
-            for key in effects.revoked.map({ keys(of: $0) }) ?? [] {
+            for key in effects.revokedLease.map({ keys(of: $0) }) ?? [] {
                 // A key that is in doubt may not have had this lease.
                 take(nil, of: key, by: effects, isSureIfAllowed: !inDoubt.contains(key))
             }
@@ -198,7 +198,7 @@ private struct LogAudit {
 
     private func gap(of index: LogIndex, after row: Row?) -> Gap? {
         // The last window that contains the entry has the latest gap.
-        let count = windows.countLeading { $0.first <= index }
+        let count = windows.partitionPoint { $0.first <= index }
         guard let window = windows.prefix(count).last, index <= window.last else { return nil }
         return row?.revision ?? .start < window.gap.upperBound ? window.gap : nil
     }
@@ -217,7 +217,7 @@ private struct LogAudit {
     /// The image has probably lost the write, so we take it from the log.
     private mutating func noteMissing(_ write: Write) {
         if write.gap != nil { inDoubt.insert(write.key) }
-        guard write.put?.keepsSomething != true else { return }
+        guard write.put?.keepsValueOrLease != true else { return }
         let revision = max(alignment.revision(before: write.index) + 1, write.gap?.lowerBound.main.rawValue ?? 0)
         guesses[write.key] = Guess(
             put: write.put, revision: revision, needsWholeLog: write.gap == nil && !write.isAfterRow)
@@ -246,10 +246,10 @@ private struct LogAudit {
         let hadLeases = effects.leases.allSatisfy {
             image.hasLease($0) && digest.leases[$0]?.events.last?.index ?? .zero < effects.index
         }
-        guard write.isInSuccess, !effects.readsRevision, hadLeases else { return false }
+        guard write.isInSuccessBranch, !effects.readsRevision, hadLeases else { return false }
         guard effects.isConditional else { return true }
         // Kubernetes writes a key if its revision is still the one that it has read.
-        guard effects.compared == [write.keys], write.keys.isOneKey, let compare = effects.comparisons.first,
+        guard effects.comparedKeys == [write.keys], write.keys.isSingleKey, let compare = effects.comparisons.first,
             compare.result == .equal, compare.target == .mod, guesses[write.keys.key] == nil
         else { return false }
         guard let row = row(of: write.keys.key) else {
@@ -261,8 +261,8 @@ private struct LogAudit {
     }
 
     private mutating func keys(in span: KeySpan) -> [ByteSlice] {
-        if span.isOneKey { return [span.key] }
-        let own = sortedKeys.dropFirst(sortedKeys.countLeading { $0 < span.key.view }).prefix(while: span.contains)
+        if span.isSingleKey { return [span.key] }
+        let own = sortedKeys.dropFirst(sortedKeys.partitionPoint { $0 < span.key.view }).prefix(while: span.contains)
         return own.map { ByteSlice(copying: $0) } + guesses.keys.filter { span.contains($0.view) }
     }
 

@@ -9,7 +9,7 @@
 //
 // The log does not tell these two cases apart, so a difference only puts the users in doubt.
 //
-// READ NEXT  Replaying.swift
+// READ NEXT  WALReplay.swift
 
 internal import Backend
 internal import Bytes
@@ -23,13 +23,13 @@ extension Salvage {
     func auditUsers(of image: inout StoreImage) {
         let end = image.position.index
         var audit = UserAudit(image: image)
-        for index in digest.ruleChanges where index <= end && log.isWhole(from: index, to: end) {
-            for slot in log.slots(from: index, to: index) {
+        for index in logSummary.authOrAlarmChanges where index <= end && log.isIntact(from: index, to: end) {
+            for slot in log.entries(from: index, to: index) {
                 if let request = try? InternalRaftRequest(decoding: slot.entry.data) { audit.take(request) }
             }
         }
-        if !audit.differences.isEmpty || (!image.hasAuth && digest.showsAuth(at: end)) {
-            image.doubts.hasLostUsers = true
+        if !audit.differences.isEmpty || (!image.hasAuth && logSummary.showsAuth(at: end)) {
+            image.warnings.hasLostUsers = true
         }
     }
 }

@@ -16,7 +16,7 @@
 // If too many members register, the keys that were created first count. All members see the same revisions, so they
 // agree on the list without any other communication.
 //
-// READ NEXT  CorruptionChecks.swift
+// READ NEXT  InitialCorruptionCheck.swift
 
 internal import Bytes
 internal import EtcdAPI

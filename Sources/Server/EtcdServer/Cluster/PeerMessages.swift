@@ -18,7 +18,7 @@
 //
 // A single-member cluster has no peers, so its requests don't involve any of this.
 //
-// READ NEXT  FirstContact.swift
+// READ NEXT  WipedMemberCheck.swift
 // SHOWN BY  Tests/Processes/Cluster/test_mixed_crashes.py
 
 internal import Bytes
@@ -38,7 +38,7 @@ final class PeerMessages: PeersDelegate {
     private let log: ServerLog
     private let peers: Peers
     private let pages: PeerPages
-    let firstContact: FirstContact
+    let wipedMemberCheck: WipedMemberCheck
     let versions: PeerVersions
     let snapshots: PeerSnapshots
     /// The peer names that we've already recorded in the trace.
@@ -49,20 +49,20 @@ final class PeerMessages: PeersDelegate {
         log = server.log
         peers = server.peers
         pages = PeerPages(of: server)
-        firstContact = FirstContact(of: server)
+        wipedMemberCheck = WipedMemberCheck(of: server)
         versions = PeerVersions(of: server)
         snapshots = PeerSnapshots(of: server)
     }
 
     /// Starts exchanging messages with the peers. The member must already have started.
     func connect() {
-        firstContact.prepare()
+        wipedMemberCheck.prepare()
         peers.identity.member = server.member.id
         peers.identity.cluster = server.member.cluster
         peers.delegate = self
         peers.reportDeferredSend = { [weak self] in self?.reportTransmission($0, $1) }
         updatePeers()
-        firstContact.askPeers()
+        wipedMemberCheck.queryPeers()
     }
 
     /// Connects to new members and disconnects from removed ones.
@@ -84,9 +84,9 @@ final class PeerMessages: PeersDelegate {
 
     /// Tells the member whether its connection to the leader is congested, and whether the leader runs etcd. Call it
     /// before the member finishes a turn, since that's when it forwards proposals and reads.
-    func describeLeaderConnection() {
+    func updateLeaderConnection() {
         let leader = server.member.leader
-        let isToEtcd = if case .etcd? = peers.program(of: leader) { true } else { false }
+        let isToEtcd = if case .etcd? = peers.implementation(of: leader) { true } else { false }
         server.member.leaderConnection(isCongested: peers.checkCongestion(of: leader), isToEtcd: isToEtcd)
     }
 
@@ -94,9 +94,9 @@ final class PeerMessages: PeersDelegate {
 
     func peers(_ peers: Peers, received message: Message, as name: MessageName?) {
         // A new member ignores a peer until it has asked that peer whether it's really new or has lost its data
-        // (FirstContact.swift). We also drop a message that could lead us to send entries the peer's etcd version can't
+        // (WipedMemberCheck.swift). We also drop a message that could lead us to send entries the peer's etcd version can't
         // read (PeerVersions.swift). Both are safe, because Raft tolerates message loss.
-        if firstContact.ignores(message.from) || versions.refuses(message) { return }
+        if wipedMemberCheck.ignores(message.from) || versions.shouldDrop(message) { return }
         if message.type == .app { server.v2Service?.count(.receivedAppend) }
         server.prepareForInput()
         server.member.received(message, as: name ?? randomMessageName(), into: &server.output)
@@ -138,10 +138,10 @@ final class PeerMessages: PeersDelegate {
         switch report {
         case .connected(let id):
             server.member.peer(id, isConnected: true, into: &server.output)
-            if !firstContact.ignores(id) { logActive(id) }
+            if !wipedMemberCheck.ignores(id) { logActive(id) }
         case .disconnected(let id):
             server.member.peer(id, isConnected: false, into: &server.output)
-            if firstContact.ignores(id) { break }
+            if wipedMemberCheck.ignores(id) { break }
             log.warn("peer became inactive (message send to peer failed)") { $0.text("peer-id", "\(id)") }
         case .unreachable(let id): server.member.unreachable(id, into: &server.output)
 
@@ -179,8 +179,8 @@ final class PeerMessages: PeersDelegate {
     }
 
     /// Asks the other members for their keyspace hashes at the same revision as ours, to detect corruption.
-    func compare(_ own: KeyspaceHash) {
-        askOthers(KeyspaceHash.page, body: own.request, timeout: server.settings.requestMilliseconds) {
+    func requestHashes(_ own: KeyspaceHash) {
+        askOthers(KeyspaceHash.httpPath, body: own.requestBody, timeout: server.settings.requestMilliseconds) {
             HashReport(status: $0, body: $1, at: own.revision)
         } then: { [unowned self] hashes in
             server.member.hashesReported(hashes, comparedWith: own)

@@ -15,7 +15,7 @@
 // The follower applies backpressure by not reading from the connection while it writes a chunk. A slow disk therefore
 // slows down the transfer, and neither side holds more than a few hundred kilobytes in memory.
 //
-// READ NEXT  AskingMembers.swift
+// READ NEXT  BootstrapQueries.swift
 
 internal import Backend
 internal import BoltFile

@@ -59,7 +59,7 @@ final class PeerVersions {
         else { return }
         var possible = ClusterVersion.supported.upperBound
         for peer in server.member.membership.peers where peer.id != server.member.id {
-            switch server.peers.program(of: peer.id) {
+            switch server.peers.implementation(of: peer.id) {
             case .thisServer: break
             case .etcd(let text): possible = min(possible, ClusterVersion(text) ?? cluster)
             case nil: return
@@ -75,8 +75,8 @@ final class PeerVersions {
     }
 
     /// Whether to ignore a message, because it could lead to entries that its sender cannot read.
-    func refuses(_ message: Message) -> Bool {
-        guard case .etcd(let text)? = server.peers.program(of: message.from), let version = ClusterVersion(text),
+    func shouldDrop(_ message: Message) -> Bool {
+        guard case .etcd(let text)? = server.peers.implementation(of: message.from), let version = ClusterVersion(text),
             let versions = reported
         else { return false }
         let isReply = message.type == .appResp || message.type == .heartbeatResp

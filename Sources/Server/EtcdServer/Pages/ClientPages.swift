@@ -84,7 +84,7 @@ final class ClientPages: HTTPService {
             respond(exchange, 200, "text/plain; version=0.0.4; charset=utf-8", Metrics.text(of: server))
         case .health: health(exchange)
         case .version:
-            respond(exchange, 200, "application/json", ServerVersion.page(of: server.member.summary))
+            respond(exchange, 200, "application/json", ServerVersion.responseBody(of: server.member.summary))
         case .variables: respond(exchange, 200, "application/json; charset=utf-8", variablesText)
         case .probe(let probe): reply(probe, exchange)
         }
@@ -106,7 +106,7 @@ final class ClientPages: HTTPService {
         if exchange.head["origin"] != nil, allowsOrigin(exchange) == nil {
             return reject(exchange, 403, "The flag --cors does not allow this origin.\n")
         }
-        guard let acceptance = GatewaySocket.acceptance(of: exchange) else {
+        guard let acceptance = GatewaySocket.handshakeHeaders(of: exchange) else {
             return reject(exchange, 400, "Bad Request\n", [("sec-websocket-version", "13")])
         }
         exchange.receiver = GatewaySocket(call, exchange, of: server)
@@ -230,7 +230,7 @@ final class ClientPages: HTTPService {
     }
 
     private func respondHealth(_ exchange: HTTPExchange, because reason: String?) {
-        if reason == nil { server.metrics.healthy += 1 } else { server.metrics.unhealthy += 1 }
+        if reason == nil { server.metrics.healthSuccesses += 1 } else { server.metrics.healthFailures += 1 }
         var json = JSONWriter(escaping: .asGo)
         json.beginObject()
         json.key("health")

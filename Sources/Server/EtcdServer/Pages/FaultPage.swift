@@ -72,8 +72,8 @@ final class FaultPage: HTTPService {
     }
 
     private func receiveFault(from exchange: HTTPExchange, replacing old: Int?) {
-        exchange.receiver = WholeBody(upTo: 64 * 1024) { [unowned self] body in
-            do throws(Mistake) {
+        exchange.receiver = BodyCollector(upTo: 64 * 1024) { [unowned self] body in
+            do throws(InvalidFaultRequest) {
                 let fault = try read(body)
                 respond(exchange, [begin(fault, replacing: old): fault])
             } catch { reject(exchange, 400, error.description) }
@@ -118,7 +118,7 @@ final class FaultPage: HTTPService {
 
     // MARK: Requests
 
-    private struct Mistake: Error, CustomStringConvertible {
+    private struct InvalidFaultRequest: Error, CustomStringConvertible {
         let description: String
         init(_ description: String) { self.description = description }
     }
@@ -134,31 +134,31 @@ final class FaultPage: HTTPService {
         }
     }
 
-    private func read(_ body: ByteSlice) throws(Mistake) -> Fault {
+    private func read(_ body: ByteSlice) throws(InvalidFaultRequest) -> Fault {
         guard let request = try? JSONValue(parsing: body.view), let members = request.members else {
-            throw Mistake("the body is not a JSON object such as {\"fault\":\"cut\",\"peers\":[\"m2\"]}")
+            throw InvalidFaultRequest("the body is not a JSON object such as {\"fault\":\"cut\",\"peers\":[\"m2\"]}")
         }
         guard let kind = request["fault"]?.string.flatMap(Fault.Kind.init) else {
-            throw Mistake("\"fault\" must be one of \(Self.list(Fault.Kind.allCases.map(\.rawValue)))")
+            throw InvalidFaultRequest("\"fault\" must be one of \(Self.list(Fault.Kind.allCases.map(\.rawValue)))")
         }
         let fields = Self.fields(of: kind)
         // A misspelt "peers" would otherwise cut off all members.
         if let unknown = members.first(where: { $0.name != "fault" && !fields.contains($0.name) }) {
             let known = fields.isEmpty ? "it has none" : "use \(Self.list(fields))"
-            throw Mistake("the fault \(kind.rawValue) has no field \"\(unknown.name)\": \(known)")
+            throw InvalidFaultRequest("the fault \(kind.rawValue) has no field \"\(unknown.name)\": \(known)")
         }
         var fault = Fault(kind)
         if let unit = fields.first, unit == "percent" || unit == "milliseconds" {
             let limit = unit == "percent" ? 100 : 60_000
             guard let amount = request[unit]?.integer(Int.self), 1...limit ~= amount else {
-                throw Mistake("the fault \(kind.rawValue) needs \"\(unit)\", a number from 1 to \(limit)")
+                throw InvalidFaultRequest("the fault \(kind.rawValue) needs \"\(unit)\", a number from 1 to \(limit)")
             }
             fault.amount = amount
         }
         guard fields.contains("peers") else { return fault }
         if let direction = request["direction"] {
             guard let known = direction.string.flatMap(Fault.Direction.init) else {
-                throw Mistake("\"direction\" must be one of \(Self.list(Fault.Direction.allCases.map(\.rawValue)))")
+                throw InvalidFaultRequest("\"direction\" must be one of \(Self.list(Fault.Direction.allCases.map(\.rawValue)))")
             }
             fault.direction = known
         }
@@ -166,19 +166,19 @@ final class FaultPage: HTTPService {
         return fault
     }
 
-    private func readPeers(_ value: JSONValue?) throws(Mistake) -> [MemberID] {
+    private func readPeers(_ value: JSONValue?) throws(InvalidFaultRequest) -> [MemberID] {
         let others = server.member.membership.peers.filter { $0.id != server.member.id }
         guard let value else { return others.map(\.id) }
         let names = value.elements?.compactMap(\.string) ?? []
         guard !names.isEmpty, names.count == value.elements?.count else {
-            throw Mistake("\"peers\" must be a list of names or IDs, such as [\"m2\",\"m3\"]")
+            throw InvalidFaultRequest("\"peers\" must be a list of names or IDs, such as [\"m2\",\"m3\"]")
         }
         var peers: [MemberID] = []
         for name in names {
             guard let peer = others.first(where: { $0.name.exact == name.exact || "\($0.id)" == name }) else {
                 let names = Self.list(others.map { server.name(of: $0.id) })
                 let known = others.isEmpty ? "it has no others" : "use \(names)"
-                throw Mistake("\"\(name)\" is not another member of this cluster: \(known)")
+                throw InvalidFaultRequest("\"\(name)\" is not another member of this cluster: \(known)")
             }
             peers.append(peer.id)
         }

@@ -59,7 +59,7 @@ final class GatewaySocket: HTTPReceiver, ExchangeCarrier {
     }
 
     /// Returns the response headers that complete the WebSocket handshake, or nil if the request is invalid.
-    static func acceptance(of exchange: HTTPExchange) -> HeaderList? {
+    static func handshakeHeaders(of exchange: HTTPExchange) -> HeaderList? {
         guard exchange.head["sec-websocket-version"]?.equals("13") == true,
             let key = exchange.head["sec-websocket-key"],
             (try? Base64.decode(ByteSlice(copying: key)))?.count == 16
@@ -104,7 +104,7 @@ final class GatewaySocket: HTTPReceiver, ExchangeCarrier {
 
     /// Processes buffered frames until we need more input, the client falls behind, or it's time to yield.
     private func processFrames() {
-        do throws(WebSocketEnd) {
+        do throws(WebSocketCloseReason) {
             let loop = connection.connection.loop
             for _ in 0..<Self.framesPerTurn where loop.admitsInput {
                 // Apply backpressure if more than 1 MiB is waiting to be sent. Otherwise a client that keeps sending
@@ -154,7 +154,7 @@ final class GatewaySocket: HTTPReceiver, ExchangeCarrier {
         if !hasEnded { connection.send { frame.write(payload, into: &$0) } }
     }
 
-    private func end(because end: WebSocketEnd) {
+    private func end(because end: WebSocketCloseReason) {
         var payload = ByteBuffer()
         payload.append(bigEndian: end.code)
         payload.append(end.reason)

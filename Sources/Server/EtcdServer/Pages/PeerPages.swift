@@ -39,10 +39,10 @@ final class PeerPages {
         switch call {
         case .members: listMembers(exchange)
         case .version:
-            let text = ServerVersion.page(of: server.member.summary)
+            let text = ServerVersion.responseBody(of: server.member.summary)
             respond(exchange, 200, "application/json", ByteSlice(utf8: text), namesCluster: false)
         case .probing:
-            let now = Moment.preciseText(SystemClock.wallNanoseconds)
+            let now = RFC3339Time.preciseText(SystemClock.wallNanoseconds)
             respond(
                 exchange, 200, Self.plainText, ByteSlice(utf8: "{\"OK\":true,\"Now\":\"\(now)\"}\n"),
                 namesCluster: false)

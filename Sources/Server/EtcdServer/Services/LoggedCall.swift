@@ -56,7 +56,7 @@ final class LoggedCall: GRPCCallHandler {
         handler.callEnded(call, status)
         guard let request = requests.removeValue(forKey: ObjectIdentifier(call)) else { return }
         log.write(.debug, "request stats") {
-            $0.text("start time", Moment.localText(request.wall))
+            $0.text("start time", RFC3339Time.localText(request.wall))
             $0.text("time spent", GoText.duration(Int64(clamping: EventLoop.preciseNow &- request.began)))
             $0.text("remote", "\(call.exchange.connection.peer)")
             $0.text("response type", schema.path)

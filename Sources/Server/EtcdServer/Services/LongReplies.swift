@@ -10,7 +10,7 @@
 //
 // If that much memory isn't available, the call waits without holding any of it (HTTP/Limits/ClientMemory.swift).
 //
-// READ NEXT  LongMessage.swift
+// READ NEXT  ChunkedMessage.swift
 // SHOWN BY   Tests/Processes/Limits/test_client_memory.py
 
 internal import Bytes

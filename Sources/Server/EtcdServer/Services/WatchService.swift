@@ -13,7 +13,7 @@
 //     other responses   These answer the client's own requests, so we stop reading requests once more than 1 MiB is
 //                       waiting to be sent.
 //     long messages     A huge response, such as the events from deleting a million keys, is sent in parts
-//                       (LongMessage.swift). Later messages wait in `sendQueue`. You can skip this at first.
+//                       (ChunkedMessage.swift). Later messages wait in `sendQueue`. You can skip this at first.
 //
 // A client that has closed its sending side (half-closed) still receives events, until it cancels the stream or
 // disconnects.
@@ -41,7 +41,7 @@ final class WatchCall: GRPCCallHandler {
     /// A long message, or a short one that's queued behind a long one.
     private enum QueuedMessage {
         case short(ByteSlice)
-        case long(LongMessage)
+        case long(ChunkedMessage)
     }
 
     private let call: GRPCServerCall
@@ -128,7 +128,7 @@ final class WatchCall: GRPCCallHandler {
         guard !call.exchange.isLocal else { return call.send { parts.takeAll(into: &$0) } }
 
         // For a remote client, queue the message, and start sending it if there's nothing ahead of it.
-        let message = LongMessage(parts)
+        let message = ChunkedMessage(parts)
         sendQueue.append(.long(message))
         queuedBytes += parts.byteCount
         if sendQueue.count == 1, message.begin(on: call) { sendQueued() }

@@ -39,14 +39,14 @@ struct ReplicatedState: Hashable {
 extension Cluster {
     /// What the checks need to know about a member before its turn.
     struct StateBeforeTurn {
-        var durability: DurabilityRules.Before
+        var durability: DurabilityRules.PreviousState
         /// A copy of the whole Raft state. Only in every 16th turn, because it is expensive.
         var whole: Raft?
     }
 
     func stateBeforeTurn(of member: SimulatedMember) -> StateBeforeTurn {
         let raft = member.raft!
-        return StateBeforeTurn(durability: DurabilityRules.Before(raft), whole: counts[.turns] % 16 == 0 ? raft : nil)
+        return StateBeforeTurn(durability: DurabilityRules.PreviousState(raft), whole: counts[.turns] % 16 == 0 ? raft : nil)
     }
 
     /// Checks all rules that a turn could have violated.
@@ -78,9 +78,9 @@ extension Cluster {
         guard member.member?.isBusyWithJob == false, member.member?.hasFailed == false,
             let summary = member.member?.summary,
             let stored = member.member?.state.backend.applied.index, case let applied = summary.applied,
-            applied != member.checkedState, applied >= stored, applied >= member.raft?.log.base.index ?? .zero
+            applied != member.lastCheckedIndex, applied >= stored, applied >= member.raft?.log.base.index ?? .zero
         else { return }
-        member.checkedState = applied
+        member.lastCheckedIndex = applied
         let (alarms, leases) = (summary.alarms, member.member?.state.leases.ids ?? [])
         let state = ReplicatedState(
             revision: summary.revision, compacted: member.member?.state.store.compacted,
@@ -95,11 +95,11 @@ extension Cluster {
             fail(.hashesAreEqual, "a leader has found different data: \(alarms)")
         }
         states[applied] = state
-        noteStorage(of: member.id, summary)
-        if applied > configuredAt {
-            configuredAt = applied
-            noteLeases(leases)
-            noteVersion(of: summary)
+        recordStorageVersion(of: member.id, summary)
+        if applied > configurationIndex {
+            configurationIndex = applied
+            recordLeaseRevocations(leases)
+            checkClusterVersion(of: summary)
             count(configuration)
         }
     }

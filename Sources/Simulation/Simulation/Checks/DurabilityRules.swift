@@ -16,7 +16,7 @@ package import RaftMessages
 
 package struct DurabilityRules {
     /// What the rules need to know about a member before its turn.
-    package struct Before {
+    package struct PreviousState {
         let role: Raft.Role
         let committed: LogIndex
         let voters: Raft.JointMajority
@@ -32,7 +32,7 @@ package struct DurabilityRules {
 
     package init(synced: @escaping (MemberID) -> SyncedState?) { self.synced = synced }
 
-    package func check(_ raft: Raft, since before: Before) throws(RuleViolation) {
+    package func check(_ raft: Raft, since before: PreviousState) throws(RuleViolation) {
         guard raft.role == .leader else { return }
         if before.role != .leader, before.voters.result({ synced($0)?.votes[raft.term] == raft.id }) != .won {
             throw RuleViolation(

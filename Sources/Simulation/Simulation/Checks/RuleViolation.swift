@@ -8,7 +8,7 @@
 //     Simulation-C7, C10          no correct member stops because of an error, or works      Simulation.swift
 //                                 for long without a pause
 //     Simulation-C11, C12         versions rise on request, and older ones can take over     VersionChanges.swift
-//     Simulation-K1...K10         what clients and watchers may rely on                      Truth.swift
+//     Simulation-K1...K10         what clients and watchers may rely on                      ReferenceHistory.swift
 //
 // READ NEXT  Clients.swift
 
@@ -67,25 +67,25 @@ package struct RuleViolation: Error, Hashable, Sendable, CustomStringConvertible
     /// The name of the rule, such as `Simulation-C4` or `Raft-E2`.
     package var rule: String
     /// What was observed.
-    package var what: String
+    package var explanation: String
 
     package init(_ rule: Rule, _ what: String) {
         self.rule = rule.rawValue
-        self.what = what
+        self.explanation = what
     }
 
     package init(_ violation: Raft.Violation) {
         rule = violation.rule.rawValue
-        what = violation.description
+        explanation = violation.description
     }
 
-    package var description: String { "\(rule): \(what)" }
+    package var description: String { "\(rule): \(explanation)" }
 }
 
 /// An error of a member's storage. The member stops immediately, before it can acknowledge data that is not durable.
-struct StorageStop: Error, CustomStringConvertible {
+struct FatalStorageError: Error, CustomStringConvertible {
     let reason: String
     /// Whether the member has accepted its files, although they lack data that was durable.
-    var hasForgotten = false
+    var hasLostDurableData = false
     var description: String { reason }
 }

@@ -52,12 +52,12 @@ package struct SyncedState {
     mutating func logBecameDurable(_ ticket: Raft.Ticket) {
         while let write = writes.first, write.ticket <= ticket {
             last = write.last ?? last
-            if let state = write.state { keep(state) }
+            if let state = write.state { recordDurable(state) }
             writes.removeFirst()
         }
     }
 
-    package mutating func keep(_ state: HardState) {
+    package mutating func recordDurable(_ state: HardState) {
         self.state = state
         if state.vote != .none { votes[state.term] = state.vote }
     }
@@ -66,7 +66,7 @@ package struct SyncedState {
     mutating func databaseBecameDurable(_ applied: LogIndex) { self.applied = applied }
 
     /// Compares the recorded state with what a start has found, which must be durable from now on.
-    mutating func recover(_ persistentState: Raft.PersistentState, applied found: LogIndex) throws(StorageStop) {
+    mutating func recover(_ persistentState: Raft.PersistentState, applied found: LogIndex) throws(FatalStorageError) {
         let foundLast = persistentState.entries.last.map { Raft.Position(index: $0.index, term: $0.term) }
         let end = foundLast ?? Raft.Position(index: persistentState.snapshot.index, term: persistentState.snapshot.term)
         let floor = writes.reduce(last.index) { min($0, $1.keeps ?? $0) }
@@ -74,14 +74,14 @@ package struct SyncedState {
         let keepsVote =
             now.term > state.term || now.term == state.term && (state.vote == .none || now.vote == state.vote)
         guard keepsVote, end.index >= floor, found >= applied else {
-            throw StorageStop(
+            throw FatalStorageError(
                 reason:
                     "term \(state.term), vote \(state.vote), the log up to \(floor) and the database up to \(applied) "
                     + "were durable, but the disk has term \(now.term), vote \(now.vote), the log up to \(end.index) "
                     + "and the database up to \(found)",
-                hasForgotten: true)
+                hasLostDurableData: true)
         }
         (last, applied, writes) = (end, found, [])
-        keep(now)
+        recordDurable(now)
     }
 }

@@ -4,7 +4,7 @@
 // serializable reads, and compactions. At the end of a random run, they also request the hash of each member's data.
 //
 // In random runs there are also clients that watch a range and receive its events. The first of them, the observer,
-// watches all keys and records their real history (Truth.swift).
+// watches all keys and records their real history (ReferenceHistory.swift).
 //
 // If a member crashes, its clients never learn what happened to their requests, as with a real server. A client that
 // watches keys continues at another member, after the last revision that it received.
@@ -12,7 +12,7 @@
 // One check happens at once: a linearizable response must not be older than one that was received before the request
 // (Simulation-K5). The content of every response is checked at the end of the run, when the history is complete.
 //
-// READ NEXT  Guests.swift
+// READ NEXT  TemporaryUsers.swift
 
 import Bytes
 import EtcdAPI
@@ -27,12 +27,12 @@ struct ClientRequest {
         case put(key: String, value: [UInt8], lease: LeaseID = .none)
         case delete(from: String, to: String)
         /// Writes the key if it still has this modification revision, and reads it otherwise.
-        case swap(key: String, ifModified: Int64, value: [UInt8])
+        case compareAndSwap(key: String, ifModified: Int64, value: [UInt8])
         case read(from: String, to: String, serializable: Bool)
         case compact(Int64)
         case hash(Int64)
-        /// Gives a guest permissions, or deletes it (Guests.swift).
-        case welcome(Int), expel(Int)
+        /// Gives a guest permissions, or deletes it (TemporaryUsers.swift).
+        case grantRole(Int), deleteUser(Int)
         case grant(LeaseID, ttl: Int64)
         case renew(LeaseID)
         /// A step of a client that shares a lock (LockClients.swift).
@@ -46,7 +46,7 @@ struct ClientRequest {
                 return (.put, PutRequest(key: bytes(key), value: ByteSlice(value), lease: lease).encoded())
             case .delete(let from, let to):
                 return (.deleteRange, DeleteRangeRequest(key: bytes(from), rangeEnd: bytes(to)).encoded())
-            case .swap(let key, let modified, let value):
+            case .compareAndSwap(let key, let modified, let value):
                 let guarded = Compare(
                     result: .equal, target: .mod, key: bytes(key),
                     targetUnion: .modRevision(Revision(rawValue: modified)))
@@ -65,13 +65,13 @@ struct ClientRequest {
             case .renew(let lease): return (.leaseKeepAlive, LeaseKeepAliveRequest(id: lease).encoded())
             case .lock(let client, let step): return client.message(step)
             case .hash(let revision): return (.hashKV, HashKVRequest(revision: Revision(rawValue: revision)).encoded())
-            case .welcome(let guest):
-                let name = Guest.name(guest).lossyText
+            case .grantRole(let guest):
+                let name = TemporaryUser.name(guest).lossyText
                 return (
                     .command(.authUserGrantRole), AuthUserGrantRoleRequest(user: name, role: "guests").encoded()
                 )
-            case .expel(let guest):
-                return (.command(.authUserDelete), AuthUserDeleteRequest(name: Guest.name(guest).lossyText).encoded())
+            case .deleteUser(let guest):
+                return (.command(.authUserDelete), AuthUserDeleteRequest(name: TemporaryUser.name(guest).lossyText).encoded())
             }
         }
     }
@@ -85,7 +85,7 @@ struct ClientRequest {
     /// request must not be older (Simulation-K5).
     var minimumRevision: Int64
     /// The user, if it is a guest.
-    var guest: Int?
+    var user: Int?
     /// Whether the guest was already deleted, and the response must not be older.
     var isForbidden = false
 }
@@ -96,15 +96,15 @@ extension ClientRequest {
         switch kind {
         case .read(_, _, let serializable): !serializable
         // The leader answers a renewal, but its header is that of the member that received it.
-        case .hash, .renew, .lock(_, .ask(serializable: true)): false
-        case .put, .delete, .swap, .compact, .grant, .lock, .welcome, .expel: true
+        case .hash, .renew, .lock(_, .poll(serializable: true)): false
+        case .put, .delete, .compareAndSwap, .compact, .grant, .lock, .grantRole, .deleteUser: true
         }
     }
 }
 
 /// The content of a response, to be checked when the history is complete.
 struct ClientResponse {
-    enum What {
+    enum Content {
         /// The revision of the response consists of exactly this put.
         case written(key: String, value: [UInt8])
         /// A range was deleted, which had `count` keys.
@@ -115,7 +115,7 @@ struct ClientResponse {
         case read(from: String, to: String, [String: KeyState])
     }
 
-    var what: What
+    var content: Content
     var revision: Int64
     var by: MemberID
 }
@@ -135,7 +135,7 @@ final class WatchingClient {
     /// All events that it has received, in order.
     var received: [Received] = []
     /// Revisions that it could not receive because they were compacted. The member has reported each gap.
-    var holes: [ClosedRange<Int64>] = []
+    var compactedRanges: [ClosedRange<Int64>] = []
     /// The current watch and its member.
     var stream: WatchStreamID?
     var member: MemberID?
@@ -164,10 +164,10 @@ extension KeyState {
 }
 
 /// Compares what clients received with the real history.
-extension Truth {
+extension ReferenceHistory {
     func check(_ response: ClientResponse) throws(RuleViolation) {
         let at = "member \(response.by) reported at revision \(response.revision)"
-        switch response.what {
+        switch response.content {
         case .written(let key, let value):
             let changes = changes(at: response.revision) ?? []
             guard changes.count == 1, changes[0].key == key, changes[0].state?.value == value else {
@@ -216,7 +216,7 @@ extension Truth {
     func check(_ watcher: WatchingClient) throws(RuleViolation) {
         var expected: [WatchingClient.Received] = []
         for revision in 1...min(watcher.revision, revision)
-        where !watcher.holes.contains(where: { $0.contains(revision) }) {
+        where !watcher.compactedRanges.contains(where: { $0.contains(revision) }) {
             for change in changes(at: revision) ?? [] where change.key >= watcher.from && change.key < watcher.to {
                 expected.append(.init(revision: revision, change: change))
             }

@@ -48,7 +48,7 @@ extension Cluster {
     }
 
     /// A response has shown that the lease was granted or renewed. The client sent the request at `time`.
-    func relyOn(_ lease: LeaseID, since time: Int) {
+    func recordLeaseRenewal(_ lease: LeaseID, since time: Int) {
         let position = Int(lease.rawValue) - 1
         leases[position].grantedAt = min(leases[position].grantedAt, now)
         leases[position].aliveUntil = max(leases[position].aliveUntil, time + leases[position].ttl)
@@ -57,7 +57,7 @@ extension Cluster {
 
     /// A client has learned that its lease does not exist. That is correct if it sent the request before it knew that
     /// the lease was granted, or if it can no longer rely on the lease.
-    func missed(_ lease: LeaseID, since time: Int, by member: MemberID) {
+    func checkLeaseNotFound(_ lease: LeaseID, since time: Int, by member: MemberID) {
         let held = leases[Int(lease.rawValue) - 1]
         leases[Int(lease.rawValue) - 1].isActive = false
         guard time >= held.grantedAt, now < held.aliveUntil else { return }
@@ -68,7 +68,7 @@ extension Cluster {
     }
 
     /// Finds the leases that the newest applied entries have revoked. `current` contains those that still exist.
-    func noteLeases(_ current: [LeaseID]) {
+    func recordLeaseRevocations(_ current: [LeaseID]) {
         for lease in newestLeases where !current.contains(lease) {
             counts[.expirations] += 1
             let position = Int(lease.rawValue) - 1
@@ -93,17 +93,17 @@ extension Cluster {
         let leader = member.member?.leader ?? .none
         let (there, back) = (Link(from: member.id, to: leader), Link(from: leader, to: member.id))
         let delay = random.roll(1...50)
-        plan(after: delay) { [unowned self] in
+        schedule(after: delay) { [unowned self] in
             guard let target = members[leader], target.role == .leader, target.isRunning,
                 !network.cutLinks.contains(there), !network.cutLinks.contains(back)
             else { return receivedLeaseResponse(request, status: 0, ByteSlice(), to: member) }
-            let number = takeRequestNumber()
+            let number = allocateRequestNumber()
             forwardedLeases[number] = { [unowned self] status, body in
-                plan(after: delay) { [unowned self] in receivedLeaseResponse(request, status: status, body, to: member)
+                schedule(after: delay) { [unowned self] in receivedLeaseResponse(request, status: status, body, to: member)
                 }
             }
             // As in the server, the request times out if the leader crashes before its response.
-            plan(after: 5_000) { [unowned self] in forwardedLeases.removeValue(forKey: number)?(0, ByteSlice()) }
+            schedule(after: 5_000) { [unowned self] in forwardedLeases.removeValue(forKey: number)?(0, ByteSlice()) }
             turn(target) { $0.request(.leaseKeepAlive, body.view, as: RequestID(number: number), into: &$1) }
         }
     }
@@ -114,7 +114,7 @@ extension Cluster {
     }
 
     /// Returns whether this was the response to a forwarded renewal.
-    func returnForwarded(_ bytes: ByteView?, for number: UInt64) -> Bool {
+    func completeForwardedRenewal(_ bytes: ByteView?, for number: UInt64) -> Bool {
         guard let done = forwardedLeases.removeValue(forKey: number) else { return false }
         guard let bytes else {
             done(400, ByteSlice())

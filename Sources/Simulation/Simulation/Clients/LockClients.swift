@@ -16,7 +16,7 @@
 // A client joins only once. If it joined again with the same lease, its earlier request to leave could still be in the
 // log of a deposed leader, and delete the new key.
 //
-// READ NEXT  Truth.swift
+// READ NEXT  ReferenceHistory.swift
 
 import Bytes
 import EtcdAPI
@@ -30,7 +30,7 @@ final class LockClient {
         /// The value must be different each time (Simulation-K7).
         case join(value: String)
         /// Asks which key is before its own.
-        case ask(serializable: Bool)
+        case poll(serializable: Bool)
         case leave
     }
 
@@ -44,7 +44,7 @@ final class LockClient {
     func message(_ step: Step) -> (method: Member.Method, bytes: ByteSlice) {
         switch step {
         case .join(let value): return (.txn, ticket.join(ByteSlice(utf8: value)).encoded())
-        case .ask(let serializable):
+        case .poll(let serializable):
             var request = ticket.previous
             request.serializable = serializable
             return (.range, request.encoded())
@@ -63,12 +63,12 @@ extension Cluster {
     private func lease(of client: LockClient) -> HeldLease { leases[Int(client.ticket.lease.rawValue) - 1] }
 
     /// Sends the next request of a client. An owner leaves only if it `isDone`.
-    func proceed(_ client: LockClient, isDone: Bool, at id: MemberID) {
+    func advanceLockClient(_ client: LockClient, isDone: Bool, at id: MemberID) {
         let step: LockClient.Step
         switch client.state {
         case .outside: step = .join(value: "\(client.ticket.lease) at \(now)")
         // The deliberate bug: the member does not check whether its data is current.
-        case .waiting: step = .ask(serializable: settings.flaws.contains(.asksForLockLocally))
+        case .waiting: step = .poll(serializable: settings.flaws.contains(.asksForLockLocally))
         case .owner where !isDone, .gone: return
         case .owner, .leaving:
             step = .leave
@@ -89,7 +89,7 @@ extension Cluster {
                 client.state = .waiting
             }
             return response.header
-        case .ask:
+        case .poll:
             let response = try RangeResponse(decoding: bytes)
             if response.kvs.isEmpty { own(client) }
             return response.header

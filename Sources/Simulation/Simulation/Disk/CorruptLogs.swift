@@ -81,7 +81,7 @@ extension Cluster {
     /// Corrupts the log of a member that is down, and starts it.
     package func startWithCorruptLog(_ id: MemberID) {
         let member = self.member(id)
-        guard broken == nil, !member.isUp, !member.wasRemoved else { return }
+        guard firstViolation == nil, !member.isUp, !member.wasRemoved else { return }
         let subdirectories = ["/data/member/wal", "/data/member/snap"]
         let intactDisk = member.disk.afterCrash(.killed, random: &random)
         member.disk.crashAt(point: .max)
@@ -92,7 +92,7 @@ extension Cluster {
             counts[.corruptLogs] += 1
             let before = try member.disk.files(in: subdirectories)
             guard let refusal = tryToStart(member) else { return }
-            if refusal.hasForgotten { return fail(.recoveryKeepsWhatWasSynced, "member \(id): \(refusal)") }
+            if refusal.hasLostDurableData { return fail(.recoveryKeepsWhatWasSynced, "member \(id): \(refusal)") }
             guard try member.disk.files(in: subdirectories) == before else {
                 return fail(.refusedStartsChangeNothing, "member \(id) has changed its files, although \(refusal)")
             }

@@ -13,7 +13,7 @@
 package import Disk
 
 /// Which unsynced data survives a crash. With `killed`, only the process ends; the others are power failures.
-package enum Survival: Hashable, Sendable {
+package enum CrashMode: Hashable, Sendable {
     /// All of it can be read, because the operating system still has it in memory. But it is not durable: unless it is
     /// synced first, the next power failure may lose it.
     case killed
@@ -32,9 +32,9 @@ package enum Survival: Hashable, Sendable {
     case firstBytes(Int)
 
     /// All kinds of power failures, except `firstBytes`.
-    package static let powerFailures: [Survival] = [.synced, .everything, .inOrder, .anySectors]
+    package static let powerFailures: [CrashMode] = [.synced, .everything, .inOrder, .anySectors]
     /// All kinds of crashes, except `firstBytes`.
-    package static let all: [Survival] = powerFailures + [.killed]
+    package static let all: [CrashMode] = powerFailures + [.killed]
 }
 
 /// The kinds of disk operations. Each can fail.

@@ -16,7 +16,7 @@
 // they were.
 //
 // COST     a write copies its bytes twice, a sync once. Neither depends on the size of the file.
-// READ NEXT  NameChanges.swift
+// READ NEXT  DirectoryChanges.swift
 
 import Bytes
 import Disk
@@ -234,7 +234,7 @@ final class FileImage {
 
     /// Returns the file that a crash leaves.
     func afterCrash(
-        _ survival: Survival, _ cut: SimulatedDisk.Cut, sectorBytes: Int, random: inout RandomGenerator,
+        _ survival: CrashMode, _ cut: SimulatedDisk.CrashCutoff, sectorBytes: Int, random: inout RandomGenerator,
         space: DiskSpace
     ) -> FileImage {
         let file = FileImage(

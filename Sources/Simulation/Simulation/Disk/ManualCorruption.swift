@@ -29,7 +29,7 @@ extension Cluster {
         let asked = ids.filter { member($0).isRunning && !network.cutLinks.contains(Link(from: id, to: $0)) }
         let objections = asked.compactMap {
             // Every server publishes its client URLs after its first election. A scripted run leaves these entries out.
-            objection(of: member($0), toReturnOf: peer(id), allHaveRun: !settings.announces && !member($0).hasNewLog)
+            rejoinError(of: member($0), toReturnOf: peer(id), allHaveRun: !settings.announces && !member($0).hasNewLog)
         }
         own.failure = objections.first
         if own.failure == nil { start(id) }

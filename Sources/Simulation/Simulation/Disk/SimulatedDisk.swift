@@ -87,13 +87,13 @@ package final class SimulatedDisk: Disk {
     var random: RandomGenerator
     let space: DiskSpace
     var root: DirectoryNode
-    var changes: [NameChange] = []
+    var changes: [DirectoryChange] = []
     var faults: [DiskFault] = []
     private var chanceOfErrors: Bool
     private var crashesAt = Int.max
     package private(set) var isCrashed = false
     /// The number of the last operation. It orders all unsynced writes and name changes.
-    var clock = 0
+    var operationNumber = 0
 
     /// Creates an empty disk. `random` decides about random errors.
     package convenience init(_ settings: Settings = Settings(), random: RandomGenerator) {
@@ -116,11 +116,11 @@ package final class SimulatedDisk: Disk {
 
     /// Begins an operation. Throws if the disk has crashed, or if the operation is to fail.
     func begin(_ operation: DiskOperation, _ path: String, _ call: DiskError.Call) throws(DiskError) {
-        clock += 1
+        operationNumber += 1
         if isCrashed { throw DiskError(call, path, .crashed) }
         if faults.isEmpty, !chanceOfErrors { return }
         guard let kind = fault(operation, path) else { return }
-        note(operation, path, failure: kind)
+        addToJournal(operation, path, failure: kind)
         throw DiskError(call, path, kind)
     }
 
@@ -137,19 +137,19 @@ package final class SimulatedDisk: Disk {
     }
 
     /// Adds an action to the journal.
-    func note(
+    func addToJournal(
         _ operation: DiskOperation, _ path: String, at offset: Int = 0, count: Int = 0, failure: DiskError.Kind? = nil
     ) {
         guard settings.keepsJournal else { return }
         journal.append(
-            DiskAction(number: clock, operation: operation, path: path, offset: offset, count: count, failure: failure))
+            DiskAction(number: operationNumber, operation: operation, path: path, offset: offset, count: count, failure: failure))
     }
 
     /// Records an operation and reports it as a crash point. Throws if the disk is to crash here.
-    func pass(
+    func reachCrashPoint(
         _ operation: DiskOperation, _ path: String, _ call: DiskError.Call, at offset: Int = 0, count: Int = 0
     ) throws(DiskError) {
-        note(operation, path, at: offset, count: count)
+        addToJournal(operation, path, at: offset, count: count)
         crashPoints[operation] += 1
         let number = crashPoints.total
         atCrashPoint?(CrashPoint(number: number, kind: operation, path: path))
@@ -293,7 +293,7 @@ package final class SimulatedDisk: Disk {
     package func syncDirectory(_ path: String) throws(DiskError) {
         try begin(.syncDirectory, path, .syncDirectory)
         let directory = try directory(find(path, .syncDirectory), path, .syncDirectory)
-        try pass(.syncDirectory, path, .syncDirectory)
+        try reachCrashPoint(.syncDirectory, path, .syncDirectory)
         makeDurable(directory)
     }
 }

@@ -67,16 +67,16 @@ package final class SimulatedFile: DiskFile {
         if end < offset + bytes.count {
             // Like a real system, write what fits and then report that the disk is full.
             if end > offset { put(bytes.prefix(end - offset), at: offset) }
-            disk.note(.write, path, at: offset, count: bytes.count, failure: .noSpace)
+            disk.addToJournal(.write, path, at: offset, count: bytes.count, failure: .noSpace)
             throw DiskError(.write, path, .noSpace)
         }
         put(bytes, at: offset)
-        try disk.pass(.write, path, .write, at: offset, count: bytes.count)
+        try disk.reachCrashPoint(.write, path, .write, at: offset, count: bytes.count)
     }
 
     private func put(_ bytes: ByteView, at offset: Int) {
         guard !bytes.isEmpty else { return }
-        image.write(bytes, at: offset, number: disk.clock, limit: disk.settings.unsyncedLimitBytes)
+        image.write(bytes, at: offset, number: disk.operationNumber, limit: disk.settings.unsyncedLimitBytes)
     }
 
     /// Writes the pieces one after the other. A crash can happen between them, as it can during the single call of a
@@ -101,7 +101,7 @@ package final class SimulatedFile: DiskFile {
             if error.kind != .crashed { image.failSync(sectorBytes: disk.settings.sectorBytes, random: &disk.random) }
             throw error
         }
-        try disk.pass(.sync, path, call)
+        try disk.reachCrashPoint(.sync, path, call)
         if !disk.settings.ignoresSyncsOf.contains(where: path.hasSuffix) { image.sync() }
     }
 
@@ -111,8 +111,8 @@ package final class SimulatedFile: DiskFile {
         try disk.begin(.truncate, path, .truncate)
         guard size != image.size else { return }
         try needAddresses(size, .truncate)
-        image.resize(to: size, number: disk.clock, taking: false)
-        try disk.pass(.truncate, path, .truncate, at: size)
+        image.resize(to: size, number: disk.operationNumber, taking: false)
+        try disk.reachCrashPoint(.truncate, path, .truncate, at: size)
     }
 
     /// Reserves space on the disk, and makes the file longer if it is shorter than `size`.
@@ -121,11 +121,11 @@ package final class SimulatedFile: DiskFile {
         try disk.begin(.preallocate, path, .fallocate)
         try needAddresses(size, .fallocate)
         guard image.sizeThatFits(size) >= size else {
-            disk.note(.preallocate, path, at: size, failure: .noSpace)
+            disk.addToJournal(.preallocate, path, at: size, failure: .noSpace)
             throw DiskError(.fallocate, path, .noSpace)
         }
-        image.resize(to: max(size, image.size), number: disk.clock, taking: true)
-        try disk.pass(.preallocate, path, .fallocate, at: size)
+        image.resize(to: max(size, image.size), number: disk.operationNumber, taking: true)
+        try disk.reachCrashPoint(.preallocate, path, .fallocate, at: size)
     }
 
     /// Takes a lock, unless another open file has it.
@@ -206,7 +206,7 @@ extension SimulatedDisk {
 
     /// Flips a random bit of a file, both in its durable data and in what programs see. The file must not be empty.
     /// Returns the position of the byte.
-    package func flipSomeBit(of path: String) throws(DiskError) -> Int {
+    package func flipRandomBit(of path: String) throws(DiskError) -> Int {
         guard case .file(let image) = try find(path, .open) else { throw DiskError(.open, path, .notFound) }
         let offset = random.roll(image.size)
         image.flip(random.roll(8), at: offset)

@@ -15,12 +15,12 @@
 //     clocks       up to 25% too fast or 20% too slow
 //     operators    members added, promoted and removed; leadership transfers; unnecessary elections; alarms, during
 //                  which puts are rejected; in every third run also users, who are deleted while they write
-//                  (Guests.swift); in runs of their own, upgrades and downgrades
+//                  (TemporaryUsers.swift); in runs of their own, upgrades and downgrades
 //
 // Meanwhile, the leaders compare the data of all members, and must not find a difference
 // (Member/Maintenance/CorruptionChecker.swift). At the end of the second phase, every watcher must have received the
 // latest events, all members must have the same hash, and every response that a client received must match the real
-// history (Truth.swift). To repeat a failing run, run its seed again.
+// history (ReferenceHistory.swift). To repeat a failing run, run its seed again.
 //
 // SHOWN BY  RandomFaultTests
 // READ NEXT  VersionChanges.swift
@@ -37,7 +37,7 @@ import RandomGenerator
 import Work
 
 /// One random run: a cluster, its clients, its operators, and the faults.
-package final class Chaos {
+package final class RandomRun {
     package let cluster: Cluster
     private var random: RandomGenerator
     private let requests: Int
@@ -125,17 +125,17 @@ package final class Chaos {
         if hasUsers { planUsers() }
         planLease()
         planLock()
-        versionOperator?.plan()
-        while asked < requests, cluster.broken == nil { cluster.run(for: 200) }
-        if cluster.broken == nil { endFaults() }
-        return cluster.broken
+        versionOperator?.scheduleNextStep()
+        while asked < requests, cluster.firstViolation == nil { cluster.run(for: 200) }
+        if cluster.firstViolation == nil { endFaults() }
+        return cluster.firstViolation
     }
 
     // MARK: Clients
 
     private func planRequest() {
         // A change of the version takes seconds.
-        cluster.plan(after: random.roll(1...(versionOperator == nil ? 60 : 200))) { [unowned self] in
+        cluster.schedule(after: random.roll(1...(versionOperator == nil ? 60 : 200))) { [unowned self] in
             if !isOver {
                 sendRequest()
                 planRequest()
@@ -150,30 +150,30 @@ package final class Chaos {
         let last = random.pick(Self.keys)
         let (from, to) = (min(key, last), max(key, last) + "~")
         switch random.roll(20) {
-        case 0..<9 where hasUsers && !cluster.guests.isEmpty:
+        case 0..<9 where hasUsers && !cluster.temporaryUsers.isEmpty:
             let write = ClientRequest.Kind.put(key: key, value: Array("g\(asked)".utf8))
             let read = ClientRequest.Kind.read(from: from, to: to, serializable: false)
             // The last guests, of which some are deleted already.
-            let guest = random.roll(max(0, cluster.guests.count - 4)...(cluster.guests.count - 1))
+            let guest = random.roll(max(0, cluster.temporaryUsers.count - 4)...(cluster.temporaryUsers.count - 1))
             cluster.sendRequest(random.roll(4) == 0 ? read : write, of: id, by: guest)
         case 0..<9: cluster.put(at: id, key: key, value: "v\(asked)")
         case 9: cluster.sendRequest(.delete(from: from, to: to), of: id)
         case 10..<13:
-            let modified = cluster.truth.state(at: cluster.truth.revision)?[key]?.modified ?? 0
-            cluster.sendRequest(.swap(key: key, ifModified: modified, value: Array("s\(asked)".utf8)), of: id)
+            let modified = cluster.history.state(at: cluster.history.revision)?[key]?.modified ?? 0
+            cluster.sendRequest(.compareAndSwap(key: key, ifModified: modified, value: Array("s\(asked)".utf8)), of: id)
         case 13..<16: cluster.sendRequest(.read(from: from, to: to, serializable: false), of: id)
         case 16..<19: cluster.sendRequest(.read(from: from, to: to, serializable: true), of: id)
         default:
             // Only compact revisions that the observer has received.
-            if cluster.truth.revision > 4 {
-                cluster.sendRequest(.compact(cluster.truth.revision - Int64(random.roll(4))), of: id)
+            if cluster.history.revision > 4 {
+                cluster.sendRequest(.compact(cluster.history.revision - Int64(random.roll(4))), of: id)
             }
         }
     }
 
     /// Sometimes grants a lease. Otherwise one of the clients renews its lease, attaches a key, or stops.
     private func planLease() {
-        cluster.plan(after: random.roll(20...400)) { [unowned self] in
+        cluster.schedule(after: random.roll(20...400)) { [unowned self] in
             if isOver { return }
             let active = cluster.leases.filter(\.isActive)
             let member = random.pick(cluster.configuration.allMembers)
@@ -196,19 +196,19 @@ package final class Chaos {
 
     /// One of the clients that share a lock does its next step.
     private func planLock() {
-        cluster.plan(after: random.roll(20...200)) { [unowned self] in
+        cluster.schedule(after: random.roll(20...200)) { [unowned self] in
             if isOver { return }
             let clients = cluster.activeLockClients()
             if !clients.isEmpty {
                 let member = random.pick(cluster.configuration.allMembers)
-                cluster.proceed(random.pick(clients), isDone: random.roll(4) == 0, at: member)
+                cluster.advanceLockClient(random.pick(clients), isDone: random.roll(4) == 0, at: member)
             }
             planLock()
         }
     }
 
     private func planWatching() {
-        cluster.plan(after: random.roll(20...200)) { [unowned self] in
+        cluster.schedule(after: random.roll(20...200)) { [unowned self] in
             for watcher in cluster.watchers {
                 // A removed member may still run, but receives no new entries, so a watch there would see no new
                 // events.
@@ -222,16 +222,16 @@ package final class Chaos {
 
     /// Enables auth, and then creates and deletes users.
     private func planUsers() {
-        cluster.plan(after: random.roll(50...400)) { [unowned self] in
+        cluster.schedule(after: random.roll(50...400)) { [unowned self] in
             if isOver { return }
             let id = cluster.leader ?? random.pick(cluster.ids)
-            let leaving = cluster.guests.indices.filter { if case .active = cluster.guests[$0] { true } else { false } }
+            let leaving = cluster.temporaryUsers.indices.filter { if case .active = cluster.temporaryUsers[$0] { true } else { false } }
             if cluster.member(id).member?.summary.isAuthEnabled != true {
-                cluster.enableUsers(at: id)
+                cluster.enableAuth(at: id)
             } else if leaving.count > 2, let guest = leaving.first {
-                cluster.sendRequest(.expel(guest), of: random.pick([id, random.pick(cluster.ids)]))
+                cluster.sendRequest(.deleteUser(guest), of: random.pick([id, random.pick(cluster.ids)]))
             } else {
-                cluster.invite(at: id)
+                cluster.addTemporaryUser(at: id)
             }
             planUsers()
         }
@@ -240,7 +240,7 @@ package final class Chaos {
     // MARK: Faults
 
     private func planFault() {
-        cluster.plan(after: random.roll(1...(2 * faultEvery))) { [unowned self] in
+        cluster.schedule(after: random.roll(1...(2 * faultEvery))) { [unowned self] in
             if !isOver {
                 injectFault()
                 planFault()
@@ -252,7 +252,7 @@ package final class Chaos {
         let someMember = random.pick(cluster.ids)
         let leader = cluster.leader ?? someMember
         switch random.roll(31) {
-        case 0..<2: cluster.crash(random.pick([leader, someMember]), cluster.anySurvival())
+        case 0..<2: cluster.crash(random.pick([leader, someMember]), cluster.randomCrashMode())
         case 2..<5: cluster.crashWhileWriting(random.pick([leader, someMember]), after: random.roll(1...25))
         case 5: cluster.member(someMember).syncTime = random.pick([0...0, 1...3, 10...120])
         case 6..<8: cutNetwork()
@@ -261,10 +261,10 @@ package final class Chaos {
             // After a long pause of a leader, its leases have expired by its clock.
             let id = random.pick([leader, leader, someMember])
             cluster.pause(id)
-            cluster.plan(after: random.roll(1...6000)) { [unowned self] in cluster.resume(id) }
+            cluster.schedule(after: random.roll(1...6000)) { [unowned self] in cluster.resume(id) }
         case 10:
             for id in cluster.configuration.voters.all.shuffled(using: &random).prefix(3) {
-                cluster.crash(id, cluster.anySurvival())
+                cluster.crash(id, cluster.randomCrashMode())
             }
         case 11: cluster.operate(someMember, random.pick([.campaign, .forgetLeader]))
         case 12..<16:
@@ -272,11 +272,11 @@ package final class Chaos {
             if !others.isEmpty { cluster.operate(leader, .transferLeadership(to: random.pick(others))) }
         case 16..<18:
             let id = random.pick([leader, leader, someMember])
-            cluster.setSyncTime(of: id, SimulatedMember.hangs)
-            cluster.plan(after: random.roll(1000...6000)) { [unowned self] in cluster.setSyncTime(of: id, 1...3) }
+            cluster.setSyncTime(of: id, SimulatedMember.infiniteSyncTime)
+            cluster.schedule(after: random.roll(1000...6000)) { [unowned self] in cluster.setSyncTime(of: id, 1...3) }
         case 18:
             cluster.setAlarm(of: someMember, .activate, at: leader)
-            cluster.plan(after: random.roll(1...1000)) { [unowned self] in
+            cluster.schedule(after: random.roll(1...1000)) { [unowned self] in
                 cluster.setAlarm(of: someMember, .deactivate, at: cluster.leader ?? leader)
             }
         default: changeMembers(at: leader)
@@ -286,7 +286,7 @@ package final class Chaos {
     /// Plans the restart of a crashed member: soon, or so late that it needs a snapshot.
     private func planStart(_ id: MemberID) {
         let absence = isOver ? 1...100 : random.pick([1...500, 1...1500, 2000...5000])
-        cluster.plan(after: random.roll(absence)) { [unowned self] in
+        cluster.schedule(after: random.roll(absence)) { [unowned self] in
             if corruptsLogs, !isOver, random.roll(2) == 0 { return cluster.startWithCorruptLog(id) }
             // The unsynced data of a killed process is lost only if the power fails before the next sync. Make that
             // likely.
@@ -312,7 +312,7 @@ package final class Chaos {
             let border = random.roll(1...(members.count - 1))
             cluster.network.partition([Array(members[..<border]), Array(members[border...])])
         }
-        cluster.plan(after: duration) { [unowned self] in cluster.network.heal() }
+        cluster.schedule(after: duration) { [unowned self] in cluster.network.heal() }
     }
 
     /// The others elect a new leader, while the old one still serves its clients. If the old leader answered reads
@@ -320,7 +320,7 @@ package final class Chaos {
     private func isolate(_ leader: MemberID, from others: [MemberID], for duration: Int) {
         cluster.network.partition([[leader], others])
         for delay in stride(from: duration / 4, to: duration, by: 50) {
-            cluster.plan(after: delay) { [unowned self] in
+            cluster.schedule(after: delay) { [unowned self] in
                 guard !isOver else { return }
                 isolatedPuts += 1
                 cluster.put(at: random.pick(others), key: "k1", value: "i\(isolatedPuts)")
@@ -337,11 +337,11 @@ package final class Chaos {
         let (voters, learners) = (raft.configuration.voters.incoming.members, raft.configuration.learners.members)
         if let learner = learners.first {
             // Sometimes a learner is removed instead of promoted.
-            cluster.change(at: leader, random.roll(5) == 0 ? .removeNode : .addNode, learner)
+            cluster.changeMembership(at: leader, random.roll(5) == 0 ? .removeNode : .addNode, learner)
         } else if voters.count > 2, voters.count > 5 || random.roll(2) == 0 {
-            cluster.change(at: leader, .removeNode, random.pick(voters))
+            cluster.changeMembership(at: leader, .removeNode, random.pick(voters))
         } else if let id = newcomer(to: raft) {
-            cluster.change(at: leader, random.roll(6) == 0 ? .addNode : .addLearnerNode, id)
+            cluster.changeMembership(at: leader, random.roll(6) == 0 ? .addNode : .addLearnerNode, id)
         }
     }
 
@@ -384,7 +384,7 @@ package final class Chaos {
             cluster.start(id)
         }
         let deadline = cluster.now + (versionOperator == nil ? 100_000 : 200_000)
-        while cluster.broken == nil, cluster.now < deadline {
+        while cluster.firstViolation == nil, cluster.now < deadline {
             guard isStable() else { continue }
             guard let versionOperator, !versionOperator.hasMadeRoundTrip else { return checkHistory() }
             versionOperator.makeRoundTrip()
@@ -397,7 +397,7 @@ package final class Chaos {
         }
         cluster.fail(
             .clusterRecovers,
-            "after \(deadline) ms the observer is at revision \(cluster.truth.revision); "
+            "after \(deadline) ms the observer is at revision \(cluster.history.revision); "
                 + states.joined(separator: "; "))
     }
 
@@ -409,7 +409,7 @@ package final class Chaos {
             return false
         }
         // The run should end with a simple configuration: promote learners, and leave a joint configuration.
-        if let learner = raft.configuration.learners.members.first { cluster.change(at: leader, .addNode, learner) }
+        if let learner = raft.configuration.learners.members.first { cluster.changeMembership(at: leader, .addNode, learner) }
         if raft.configuration.voters.isJoint { changeJointly(raft) }
         for alarm in cluster.member(leader).member?.summary.alarms ?? [] {
             cluster.setAlarm(of: alarm.memberID, .deactivate, at: leader)
@@ -422,7 +422,7 @@ package final class Chaos {
             cluster.put(at: random.pick(members), key: key, value: "p\(asked)")
         }
         cluster.run(for: 2500)
-        let revision = cluster.truth.revision
+        let revision = cluster.history.revision
         guard cluster.counts[.puts] >= puts + 3, cluster.configuration == cluster.member(leader).raft?.configuration,
             cluster.configuration.learners.isEmpty, !cluster.configuration.voters.isJoint,
             cluster.configuration.allMembers.allSatisfy({ cluster.member($0).revision == revision })
@@ -439,11 +439,11 @@ package final class Chaos {
     private func checkHistory() {
         let hashes = cluster.hashes.mapValues { $0.hash }
         if Set(hashes.values).count > 1 {
-            return cluster.fail(.hashesAreEqual, "at revision \(cluster.truth.revision): \(hashes)")
+            return cluster.fail(.hashesAreEqual, "at revision \(cluster.history.revision): \(hashes)")
         }
         do throws(RuleViolation) {
-            for response in cluster.responses { try cluster.truth.check(response) }
-            for watcher in cluster.watchers { try cluster.truth.check(watcher) }
+            for response in cluster.responses { try cluster.history.check(response) }
+            for watcher in cluster.watchers { try cluster.history.check(watcher) }
         } catch { cluster.fail(error) }
     }
 }

@@ -22,7 +22,7 @@ package struct Shrinker<Run, Step> {
     }
 
     /// Passes once over the run for each length, and tries to delete a stretch at every `stride` steps.
-    package func withoutStretches(_ run: Run, _ passes: [(length: Int, stride: Int)]) -> Run {
+    package func removingChunks(_ run: Run, _ passes: [(length: Int, stride: Int)]) -> Run {
         var best = run
         for pass in passes {
             // From the end, so that a deletion does not move the steps that are tried next.
@@ -37,7 +37,7 @@ package struct Shrinker<Run, Step> {
     }
 
     /// The run without the first two steps that can be deleted together; nil if no pair can.
-    package func withoutPair(_ run: Run) -> Run? {
+    package func removingPair(_ run: Run) -> Run? {
         let all = steps(run)
         for second in all.indices {
             for first in 0..<second {

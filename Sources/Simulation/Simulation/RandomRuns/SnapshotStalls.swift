@@ -24,7 +24,7 @@ extension Cluster {
 
     private func stall(_ member: SimulatedMember, _ setStalled: @escaping (Bool) -> Void) {
         setStalled(true)
-        plan(after: random.roll(4 * settings.tickTime)) { [unowned self] in
+        schedule(after: random.roll(4 * settings.tickTime)) { [unowned self] in
             setStalled(false)
             if member.isUp, onSnapshot != nil { resumeWriter(of: member) }
         }

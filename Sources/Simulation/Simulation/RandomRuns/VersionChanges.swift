@@ -45,8 +45,8 @@ final class VersionOperator {
     }
 
     /// Plans the next step, and all later ones.
-    func plan() {
-        cluster.plan(after: random.roll(200...4000)) { [unowned self] in
+    func scheduleNextStep() {
+        cluster.schedule(after: random.roll(200...4000)) { [unowned self] in
             if isOver { return }
             let member = cluster.leader ?? random.pick(cluster.ids)
             let version = cluster.versions.version ?? .v3_5
@@ -57,7 +57,7 @@ final class VersionOperator {
             case 4..<7: restartAll(with: random.pick([nil, nil, version]))
             default: restartAll(with: random.pick([min(version.next, .v3_7), .v3_7]))
             }
-            plan()
+            scheduleNextStep()
         }
     }
 
@@ -69,7 +69,7 @@ final class VersionOperator {
 
     private func restartAll(with setting: ClusterVersion?) {
         for id in cluster.ids {
-            cluster.plan(after: random.roll(1...1500)) { [unowned self] in if !isOver { restart(id, with: setting) } }
+            cluster.schedule(after: random.roll(1...1500)) { [unowned self] in if !isOver { restart(id, with: setting) } }
         }
     }
 
@@ -78,7 +78,7 @@ final class VersionOperator {
         // To start a new cluster without the setting is to choose the newest version.
         let choice = setting ?? (cluster.versions.version == nil ? .v3_7 : .oldest)
         cluster.versions.highestChoice = max(cluster.versions.highestChoice, choice)
-        cluster.crash(id, cluster.anySurvival())
+        cluster.crash(id, cluster.randomCrashMode())
         cluster.start(id)
     }
 
@@ -102,7 +102,7 @@ final class VersionOperator {
 
     private func wait(for version: ClusterVersion, isDowngrading: Bool, repeating request: (MemberID) -> Void) {
         var found: [Versions?] = []
-        for _ in 0..<60 where cluster.broken == nil {
+        for _ in 0..<60 where cluster.firstViolation == nil {
             if let leader = cluster.leader { request(leader) }
             cluster.run(for: 500)
             found = cluster.configuration.allMembers.map { cluster.member($0).member?.summary.versions }
@@ -129,7 +129,7 @@ extension Cluster {
     }
 
     /// Checks Simulation-C11 for the member that has applied the newest entry, and counts the changes.
-    func noteVersion(of summary: Member.Summary) {
+    func checkClusterVersion(of summary: Member.Summary) {
         guard let version = summary.membership.version?.decided else { return }
         let allowed = max(versions.highestChoice, settings.member.version ?? .v3_7)
         if version > allowed {
@@ -143,7 +143,7 @@ extension Cluster {
     }
 
     /// Remembers what a member promises about its directory.
-    func noteStorage(of id: MemberID, _ summary: Member.Summary) {
+    func recordStorageVersion(of id: MemberID, _ summary: Member.Summary) {
         guard let version = summary.versions.storage, version == summary.membership.version,
             versions.storage[id]?.version != version
         else { return }
@@ -151,7 +151,7 @@ extension Cluster {
     }
 
     /// Checks Simulation-C12 for a member that has just read its files.
-    func checkStorage(of member: SimulatedMember) {
+    func checkStorageVersion(of member: SimulatedMember) {
         guard let (version, applied) = versions.storage.removeValue(forKey: member.id),
             var members = member.member?.summary.membership, let log = member.raft?.log, log.base.index <= applied
         else { return }

@@ -40,12 +40,12 @@ package final class Scenario {
     private var names: [String: MemberID] = [:]
     private var settings = Cluster.Settings()
     private var seed: UInt64 = 1
-    private var losses: [Loss] = []
+    private var losses: [DropRule] = []
     private let alsoTrace: (any TraceSink)?
     private let whatIf: WhatIf?
-    private var wording = TranscriptWords()
+    private var wording = TranscriptFormatter()
 
-    private struct Loss {
+    private struct DropRule {
         var count: Int
         let type: MessageType
         let link: Link?
@@ -76,9 +76,9 @@ package final class Scenario {
         whatIf?.line = command.line
         do throws(Failure) { try execute(command.action) } catch {
             guard whatIf?.hasSkipped == true else { throw ScenarioError(line: command.line, reason: error.reason) }
-            whatIf?.surprises.append("`\(command.text)`: \(error.reason)")
+            whatIf?.failedCommands.append("`\(command.text)`: \(error.reason)")
         }
-        if let broken = cluster?.broken { throw ScenarioError(line: command.line, reason: "\(broken)") }
+        if let broken = cluster?.firstViolation { throw ScenarioError(line: command.line, reason: "\(broken)") }
     }
 
     private struct Failure: Error { let reason: String }
@@ -99,7 +99,7 @@ package final class Scenario {
         case .run(let time): cluster.run(for: time)
         case .heal:
             cluster.network.heal()
-            cluster.noteLinks()
+            cluster.traceLinkChanges()
         case .show: show(cluster)
         case .say(let text): transcript.append("   \(text)")
         case .conditions(let name): cluster.network.conditions = name == "reliable" ? settings.conditions : Self.rough
@@ -107,10 +107,10 @@ package final class Scenario {
             var parts: [[MemberID]] = []
             for group in groups { parts.append(try ids(group)) }
             cluster.network.partition(parts)
-            cluster.noteLinks()
+            cluster.traceLinkChanges()
         case .cut(let from, let to):
             cluster.network.cut(Link(from: try id(from), to: try id(to)))
-            cluster.noteLinks()
+            cluster.traceLinkChanges()
         case .lose(let count, let type, let from, let to): try lose(count, type, from, to)
         case .campaign(let name): cluster.operate(try id(name), .campaign)
         case .elect(let name): try elect(name, cluster)
@@ -165,8 +165,8 @@ package final class Scenario {
         let cluster = Cluster(settings, seed: seed, tracingTo: sink(), whatIf: whatIf)
         self.cluster = cluster
         (alsoTrace as? ClusterTrace)?.attach(to: cluster)
-        cluster.onExternalEvent = { [unowned self] event in report(wording.words(for: event)) }
-        cluster.loses = { [unowned self] message in isLost(message) || isSkipped(message) }
+        cluster.onExternalEvent = { [unowned self] event in report(wording.format(for: event)) }
+        cluster.dropsOnSend = { [unowned self] message in isLost(message) || isSkipped(message) }
         wording.isReporting = true
     }
 
@@ -183,11 +183,11 @@ package final class Scenario {
     private func elect(_ name: String, _ cluster: Cluster) throws(Failure) {
         let id = try id(name)
         cluster.operate(id, .campaign)
-        for _ in 0..<100 where cluster.broken == nil {
+        for _ in 0..<100 where cluster.firstViolation == nil {
             if cluster.member(id).role == .leader { return }
             cluster.run(for: 10)
         }
-        if cluster.broken == nil { throw Failure(reason: "\(name) is still not the leader after one second") }
+        if cluster.firstViolation == nil { throw Failure(reason: "\(name) is still not the leader after one second") }
     }
 
     private func change(
@@ -198,7 +198,7 @@ package final class Scenario {
             ConfChangeSingle(type: types[change.first!]!, nodeID: learn(String(change.dropFirst())))
         }
         if steps.count == 1, transition == .auto {
-            return cluster.change(at: try id(name), steps[0].type, steps[0].nodeID)
+            return cluster.changeMembership(at: try id(name), steps[0].type, steps[0].nodeID)
         }
         for step in steps where cluster.members[step.nodeID] == nil { cluster.add(step.nodeID) }
         let change = ConfChangeV2(transition: transition, changes: steps)
@@ -211,13 +211,13 @@ package final class Scenario {
         dropPerMille: 100, doublePerMille: 50, delay: 1...50, latePerMille: 50, lateDelay: 100...500)
 
     private func lose(_ count: Int, _ type: String, _ from: String?, _ to: String?) throws(Failure) {
-        guard let type = TranscriptWords.types.first(where: { $0.word == type })?.type else {
-            let known = TranscriptWords.types.map(\.word).joined(separator: ", ")
+        guard let type = TranscriptFormatter.messageTypes.first(where: { $0.word == type })?.type else {
+            let known = TranscriptFormatter.messageTypes.map(\.word).joined(separator: ", ")
             throw Failure(reason: "`\(type)` is not a message type: \(known)")
         }
         var link: Link?
         if let from, let to { link = Link(from: try id(from), to: try id(to)) }
-        losses.append(Loss(count: count, type: type, link: link))
+        losses.append(DropRule(count: count, type: type, link: link))
     }
 
     private func isLost(_ message: Message) -> Bool {
@@ -235,7 +235,7 @@ package final class Scenario {
         guard let whatIf, let cluster, cluster.members[message.to]?.isUp == true,
             !cluster.network.cutLinks.contains(Link(from: message.from, to: message.to))
         else { return false }
-        let type = TranscriptWords.types.first { $0.type == message.type }?.word ?? "message"
+        let type = TranscriptFormatter.messageTypes.first { $0.type == message.type }?.word ?? "message"
         return whatIf.skips("\(wording.name(message.from))-\(wording.name(message.to))-\(type)", at: cluster.now)
     }
 
@@ -275,7 +275,7 @@ package final class Scenario {
                     voters.incoming.members != wanted || voters.isJoint
                 else { continue }
                 throw Failure(
-                    reason: "\(wording.name(member.id)) says the voters are \(wording.words(for: voters))")
+                    reason: "\(wording.name(member.id)) says the voters are \(wording.format(for: voters))")
             }
         default: break
         }
@@ -283,7 +283,7 @@ package final class Scenario {
 
     private func show(_ cluster: Cluster) {
         for member in cluster.members.values.sorted(by: { $0.id < $1.id }) {
-            transcript.append("   " + wording.line(member))
+            transcript.append("   " + wording.statusLine(member))
         }
     }
 

@@ -46,7 +46,7 @@
 //     expect commit N on A B ...      the commit index of these members
 //     expect voters A B C             the voters that the leader knows, or every member if there is no leader
 //
-// READ NEXT  ScenarioReading.swift
+// READ NEXT  ScenarioParser.swift
 
 package import RaftMessages
 

@@ -24,7 +24,7 @@ import RandomGenerator
 /// What one run of a scenario passes on to another one.
 package final class WhatIf {
     /// A message or a crash that a second run can skip.
-    package struct Skippable: Hashable, Sendable {
+    package struct SkippableEvent: Hashable, Sendable {
         /// "n1-n2-vote-3" is the third request for a vote from n1 that reaches n2. "n1-crash-1" is n1's first crash.
         package let name: String
         /// In simulated milliseconds.
@@ -40,9 +40,9 @@ package final class WhatIf {
     }
 
     /// In the order in which they happened.
-    package private(set) var events: [Skippable] = []
+    package private(set) var events: [SkippableEvent] = []
     /// The commands that failed after the skipped event, with the reasons. They do not end the run.
-    package internal(set) var surprises: [String] = []
+    package internal(set) var failedCommands: [String] = []
     private(set) var hasSkipped = false
     /// The line of the script that is being executed.
     var line = 0
@@ -66,13 +66,13 @@ package final class WhatIf {
     func skips(_ kind: String, at time: Int) -> Bool {
         counts[kind, default: 0] += 1
         let name = "\(kind)-\(counts[kind]!)"
-        events.append(Skippable(name: name, time: time))
+        events.append(SkippableEvent(name: name, time: time))
         if name == skipped { hasSkipped = true }
         return name == skipped
     }
 
     /// Gives `random` the state that it had when the first run made this choice.
-    func align(_ random: inout RandomGenerator, for choice: Choice, of member: MemberID) {
+    func restoreGenerator(_ random: inout RandomGenerator, for choice: Choice, of member: MemberID) {
         let purpose = Purpose(choice: choice, member: member, line: line)
         random = generators[purpose] ?? random
         generators[purpose] = random

@@ -13,16 +13,16 @@ import Disk
 import Files
 
 struct ControlPlane {
-    private let cluster: Cluster
+    private let cluster: LocalCluster
 
-    init(of cluster: Cluster) { self.cluster = cluster }
+    init(of cluster: LocalCluster) { self.cluster = cluster }
 
     private var directory: String { joinPath(cluster.directory, "kubernetes") }
     private var logFile: String { joinPath(directory, "log") }
     /// Contains the path of the directory with the programs of Kubernetes.
     private var programsFile: String { joinPath(directory, "programs") }
     /// No member has this port (Ports.swift).
-    private var port: Int { cluster.port + 50 }
+    private var port: Int { cluster.basePort + 50 }
     private var process: Int32? { ChildProcess.find(["--dir", directory]) }
 
     /// The command line of `kubectl` for this control plane. Nil if it is not running.
@@ -32,18 +32,18 @@ struct ControlPlane {
     }
 
     /// Finds the programs of Kubernetes. If they are missing, asks whether to download them.
-    func install() throws(Problem) {
+    func install() throws(PlaygroundError) {
         let disk = FileSystem()
-        try disk.attempt { () throws(DiskError) in try disk.createDirectories(directory) }
+        try disk.wrapDiskErrors { () throws(DiskError) in try disk.createDirectories(directory) }
         let command = ["bash", "-c", #"bash "$0" >"$1""#, try Self.script("kubernetes.sh"), programsFile]
-        do { try runProgram(command) } catch { throw Problem("--kubernetes needs the Kubernetes binaries") }
+        do { try runProgram(command) } catch { throw PlaygroundError("--kubernetes needs the Kubernetes binaries") }
     }
 
     /// Returns when a pod could be scheduled.
-    func start() throws(Problem) {
-        guard process == nil else { throw Problem("another prompt is already running Kubernetes on this cluster") }
+    func start() throws(PlaygroundError) {
+        guard process == nil else { throw PlaygroundError("another prompt is already running Kubernetes on this cluster") }
         guard Ports.isFree(port) else {
-            throw Problem("another process is using port \(port), which the API server needs")
+            throw PlaygroundError("another process is using port \(port), which the API server needs")
         }
         let disk = FileSystem()
         let endpoints = cluster.members.map(\.clientURL).joined(separator: ",")
@@ -51,7 +51,7 @@ struct ControlPlane {
             [try Self.script("control-plane"), "--dir", directory, "--port", "\(port)", "--endpoints", endpoints]
             + (cluster.hasTLS ? ["--etcd-cafile", cluster.certificate] : [])
         try disk.write([], to: logFile)
-        let script = try disk.attempt { () throws(DiskError) in
+        let script = try disk.wrapDiskErrors { () throws(DiskError) in
             try ChildProcess.start(command, log: logFile, endsWithCaller: true)
         }
         var lines: [String] = []
@@ -63,7 +63,7 @@ struct ControlPlane {
         }
         if lines.contains("ready") { return }
         stop()
-        throw Problem((["Kubernetes did not start."] + lines).joined(separator: "\n"))
+        throw PlaygroundError((["Kubernetes did not start."] + lines).joined(separator: "\n"))
     }
 
     func stop() {
@@ -73,29 +73,29 @@ struct ControlPlane {
     }
 
     /// A file of the directory `Tutorials/scripts`, which is above this program in a checkout and in an archive.
-    private static func script(_ name: String) throws(Problem) -> String {
+    private static func script(_ name: String) throws(PlaygroundError) -> String {
         var ancestor = ThisProcess.executable
         while ancestor != "/" && ancestor != "." {
             ancestor = parentPath(of: ancestor)
             let path = joinPath(ancestor, "Tutorials/scripts/\(name)")
-            if FileSystem().contains(path) { return path }
+            if FileSystem().fileExists(path) { return path }
         }
-        throw Problem(
+        throw PlaygroundError(
             "--kubernetes needs Tutorials/scripts/\(name). Start `playground` from a checkout or an unpacked archive")
     }
 }
 
 extension Session {
-    func startKubernetes(_ plane: ControlPlane) throws(Problem) {
-        say("Starting the Kubernetes API server, controllers and scheduler. This takes about 15 seconds.")
+    func startKubernetes(_ plane: ControlPlane) throws(PlaygroundError) {
+        printLine("Starting the Kubernetes API server, controllers and scheduler. This takes about 15 seconds.")
         try plane.start()
-        say("Kubernetes is ready. From another terminal:\n  \(commandLine(plane.kubectl ?? [])) get nodes")
-        say("Try `kubectl create deployment web --image=nginx --replicas=3` and `draw kubernetes`.")
+        printLine("Kubernetes is ready. From another terminal:\n  \(commandLine(plane.kubectl ?? [])) get nodes")
+        printLine("Try `kubectl create deployment web --image=nginx --replicas=3` and `draw kubernetes`.")
     }
 
-    func kubectl(_ words: [String]) throws(Problem) {
+    func kubectl(_ words: [String]) throws(PlaygroundError) {
         guard let kubectl = ControlPlane(of: cluster).kubectl else {
-            throw Problem("Kubernetes is not running on this cluster; `playground --kubernetes` starts it")
+            throw PlaygroundError("Kubernetes is not running on this cluster; `playground --kubernetes` starts it")
         }
         try runProgram(kubectl + words)
     }

@@ -13,7 +13,7 @@
 //         lease                      the ID of the last lease you were granted, for `--lease=last`
 //         kubernetes/                only with --kubernetes (ControlPlane.swift)
 //         n1/command                 the command line that starts the member n1, one argument per line
-//         n1/log                     what it prints (Logs.swift); this is not the Raft log
+//         n1/log                     what it prints (LogCommands.swift); this is not the Raft log
 //         n1/data/                   its write-ahead log and its database, as in any etcd
 //
 // WHICH MEMBERS ARE RUNNING is not stored, because a stored list would be wrong after a crash. A member is running if
@@ -30,11 +30,11 @@ import Files
 import Prompts
 import TLS
 
-struct Cluster: Sendable {
+struct LocalCluster: Sendable {
     /// The tag.
     let name: String
     /// The first port of its range.
-    let port: Int
+    let basePort: Int
     let hasTLS: Bool
 
     /// The directory of all clusters.
@@ -51,12 +51,12 @@ struct Cluster: Sendable {
         guard let line = fileSystem.lines(of: joinPath(Self.directory(of: name), "port"))?.first, let port = Int(line)
         else { return nil }
         self.name = name
-        self.port = port
-        hasTLS = fileSystem.contains(joinPath(Self.directory(of: name), "certificate.pem"))
+        self.basePort = port
+        hasTLS = fileSystem.fileExists(joinPath(Self.directory(of: name), "certificate.pem"))
     }
 
     /// All clusters, running or not.
-    static var all: [Cluster] { ((try? FileSystem().list(root)) ?? []).compactMap { Cluster(named: $0) } }
+    static var all: [LocalCluster] { ((try? FileSystem().list(root)) ?? []).compactMap { LocalCluster(named: $0) } }
 
     // MARK: Creating and removing
 
@@ -68,32 +68,32 @@ struct Cluster: Sendable {
 
     struct Options {
         var size = 3
-        var isSlow = false
+        var isSlowMotion = false
         var hasTLS = false
     }
 
     /// Runs `body` while no other process does the same. Two clusters that are created at the same time must not choose
     /// the same name or the same ports.
-    static func exclusively<Result>(_ body: () throws(Problem) -> Result) throws(Problem) -> Result {
+    static func withCreationLock<Result>(_ body: () throws(PlaygroundError) -> Result) throws(PlaygroundError) -> Result {
         let disk = FileSystem()
-        let lock = try disk.attempt { () throws(DiskError) in
+        let lock = try disk.wrapDiskErrors { () throws(DiskError) in
             try disk.createDirectories(root)
             return try disk.open(joinPath(root, ".lock"), .creatingIfMissing)
         }
         defer { withExtendedLifetime(lock) {} }
         guard wait(upTo: 30_000_000_000, until: { (try? lock.tryLock(.exclusive)) == true }) else {
-            throw Problem("another `playground` is still starting a cluster; try again when it has finished")
+            throw PlaygroundError("another `playground` is still starting a cluster; try again when it has finished")
         }
         return try body()
     }
 
-    /// Writes all files of a new cluster, but does not start it. Call this in `exclusively`.
-    static func create(_ name: String, _ options: Options) throws(Problem) -> Cluster {
+    /// Writes all files of a new cluster, but does not start it. Call this in `withCreationLock`.
+    static func create(_ name: String, _ options: Options) throws(PlaygroundError) -> LocalCluster {
         guard !name.isEmpty, name.utf8.count < 40, !name.hasPrefix("."), name.allSatisfy(isPlain) else {
-            throw Problem("a tag consists of letters, digits, `-`, `_` and `.`, and `\(name)` does not")
+            throw PlaygroundError("a tag consists of letters, digits, `-`, `_` and `.`, and `\(name)` does not")
         }
         let (disk, directory) = (FileSystem(), Self.directory(of: name))
-        try disk.attempt { () throws(DiskError) in try disk.createDirectories(directory) }
+        try disk.wrapDiskErrors { () throws(DiskError) in try disk.createDirectories(directory) }
         let port = try Ports.choose(for: directory, members: options.size)
         var flags = ["--initial-cluster-token", name, "--trace-dir", joinPath(directory, "trace")]
         // A forgotten `load` must not fill the disk with traces.
@@ -103,12 +103,12 @@ struct Cluster: Sendable {
         // A member reserves two files of its log in advance, which would take 128 MB.
         flags += ["--wal-file-bytes", "1048576"]
         flags += ["--enable-fault-injection"]
-        if options.isSlow { flags += Self.slowMotion }
+        if options.isSlowMotion { flags += Self.slowMotion }
         if options.hasTLS { flags += try createCertificate(in: directory) }
         try disk.write(flags, to: joinPath(directory, "flags"))
         try disk.write(["\(port)"], to: joinPath(directory, "port"))
-        guard let cluster = Cluster(named: name) else { throw Problem("cannot read \(directory)") }
-        let members = (1...options.size).map { Member($0, of: cluster) }
+        guard let cluster = LocalCluster(named: name) else { throw PlaygroundError("cannot read \(directory)") }
+        let members = (1...options.size).map { MemberProcess($0, of: cluster) }
         for member in members { try member.create(among: members, state: "new") }
         return cluster
     }
@@ -118,13 +118,13 @@ struct Cluster: Sendable {
     }
 
     /// One certificate for all members, which clients use as the CA. Returns the flags for it.
-    private static func createCertificate(in directory: String) throws(Problem) -> [String] {
+    private static func createCertificate(in directory: String) throws(PlaygroundError) -> [String] {
         let (certificate, key) = (joinPath(directory, "certificate.pem"), joinPath(directory, "key.pem"))
         do throws(TLSError) {
             try SelfSigned.write(
                 certificate: certificate, key: key, hosts: ["localhost", "127.0.0.1"],
                 now: Int(EventLoop.calendarSeconds))
-        } catch { throw Problem(error.description) }
+        } catch { throw PlaygroundError(error.description) }
         return [
             "--cert-file", certificate, "--key-file", key, "--peer-cert-file", certificate, "--peer-key-file", key,
             "--peer-trusted-ca-file", certificate,
@@ -132,7 +132,7 @@ struct Cluster: Sendable {
     }
 
     /// Kills all members and removes all data.
-    func remove() throws(Problem) {
+    func remove() throws(PlaygroundError) {
         for member in members { member.kill() }
         try FileSystem().removeAll(directory)
     }
@@ -140,23 +140,23 @@ struct Cluster: Sendable {
     // MARK: Members
 
     /// Sorted by number.
-    var members: [Member] {
+    var members: [MemberProcess] {
         let disk = FileSystem()
         let subdirectories = (try? disk.list(directory)) ?? []
         return subdirectories.compactMap { subdirectory in
             guard subdirectory.hasPrefix("n"), let number = Int(subdirectory.dropFirst()) else { return nil }
-            let member = Member(number, of: self)
-            return disk.contains(member.commandFile) ? member : nil
+            let member = MemberProcess(number, of: self)
+            return disk.fileExists(member.commandFile) ? member : nil
         }.sorted { $0.number < $1.number }
     }
 
-    subscript(name: String) -> Member? { members.first { $0.name == name } }
+    subscript(name: String) -> MemberProcess? { members.first { $0.name == name } }
 
     /// The names of the members that have a process.
-    var running: Set<String> { Set(members.filter { $0.process != nil }.map(\.name)) }
+    var runningMemberNames: Set<String> { Set(members.filter { $0.processID != nil }.map(\.name)) }
 
     /// The number of the next member to add. Numbers of removed members are not used again, because their logs remain.
-    var nextNumber: Int {
+    var nextMemberNumber: Int {
         let subdirectories = (try? FileSystem().list(directory)) ?? []
         return 1 + (subdirectories.compactMap { $0.hasPrefix("n") ? Int($0.dropFirst()) : nil }.max() ?? 0)
     }
@@ -170,15 +170,15 @@ struct Cluster: Sendable {
         return settings
     }
 
-    /// Our `etcdctl` is in the same directory as this program, so it can be started in the same way: by name, or with
+    /// Our `etcdctlCommandLine` is in the same directory as this program, so it can be started in the same way: by name, or with
     /// the path that the user has typed.
     private static var client: String {
         let path = joinPath(parentPath(of: ThisProcess.commandLine[0]), "etcdctl")
-        return ThisProcess.commandLine[0].contains("/") && FileSystem().contains(path) ? path : "etcdctl"
+        return ThisProcess.commandLine[0].contains("/") && FileSystem().fileExists(path) ? path : "etcdctl"
     }
 
-    /// The command line that runs an `etcdctl` command on this cluster.
-    func etcdctl(_ command: String) -> String {
+    /// The command line that runs an `etcdctlCommandLine` command on this cluster.
+    func etcdctlCommandLine(_ command: String) -> String {
         let endpoints = members.map { hasTLS ? $0.clientURL : "127.0.0.1:\($0.clientPort)" }.joined(separator: ",")
         let words = [Self.client, "--endpoints=\(endpoints)"] + (hasTLS ? ["--cacert=\(certificate)"] : [])
         return "\(commandLine(words)) \(command)"

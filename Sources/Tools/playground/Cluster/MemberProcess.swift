@@ -8,18 +8,18 @@
 import Disk
 import Files
 
-struct Member: Sendable {
+struct MemberProcess: Sendable {
     let number: Int
-    private let cluster: Cluster
+    private let cluster: LocalCluster
 
-    init(_ number: Int, of cluster: Cluster) {
+    init(_ number: Int, of cluster: LocalCluster) {
         self.number = number
         self.cluster = cluster
     }
 
     var name: String { "n\(number)" }
-    var clientPort: Int { cluster.port + number }
-    var peerPort: Int { cluster.port + 50 + number }
+    var clientPort: Int { cluster.basePort + number }
+    var peerPort: Int { cluster.basePort + 50 + number }
     private var scheme: String { cluster.hasTLS ? "https" : "http" }
     var clientURL: String { "\(scheme)://127.0.0.1:\(clientPort)" }
     var peerURL: String { "\(scheme)://127.0.0.1:\(peerPort)" }
@@ -33,12 +33,12 @@ struct Member: Sendable {
 
     /// Writes the command line. `members` are all members of the cluster, including this one. `state` is `new` for a
     /// new cluster or `existing` to join one.
-    func create(among members: [Member], state: String) throws(Problem) {
+    func create(among members: [MemberProcess], state: String) throws(PlaygroundError) {
         let disk = FileSystem()
-        try disk.attempt { () throws(DiskError) in try disk.createDirectories(directory) }
+        try disk.wrapDiskErrors { () throws(DiskError) in try disk.createDirectories(directory) }
         let others = members.map { "\($0.name)=\($0.peerURL)" }.joined(separator: ",")
         let own = [
-            ownProgram("etcd"), "--name", name, "--data-dir", dataDirectory,
+            siblingExecutable("etcd"), "--name", name, "--data-dir", dataDirectory,
             "--listen-client-urls", clientURL, "--advertise-client-urls", clientURL,
             "--listen-peer-urls", peerURL, "--initial-advertise-peer-urls", peerURL,
             "--initial-cluster", others, "--initial-cluster-state", state,
@@ -50,28 +50,28 @@ struct Member: Sendable {
     var command: [String] { FileSystem().lines(of: commandFile) ?? [] }
 
     /// Removes everything except the log.
-    func remove() throws(Problem) {
+    func remove() throws(PlaygroundError) {
         let disk = FileSystem()
-        if disk.contains(dataDirectory) { try disk.removeAll(dataDirectory) }
-        try disk.attempt { () throws(DiskError) in try disk.remove(commandFile) }
+        if disk.fileExists(dataDirectory) { try disk.removeAll(dataDirectory) }
+        try disk.wrapDiskErrors { () throws(DiskError) in try disk.remove(commandFile) }
     }
 
     // MARK: The process
 
     /// Its process ID. Nil if it is not running.
-    var process: Int32? { ChildProcess.find(["--data-dir", dataDirectory]) }
+    var processID: Int32? { ChildProcess.find(["--data-dir", dataDirectory]) }
 
     /// Does not wait until the member serves. With `endsWithCaller`, it is killed when this program ends.
-    func start(endsWithCaller: Bool, adding flags: [String] = []) throws(Problem) {
+    func start(endsWithCaller: Bool, adding flags: [String] = []) throws(PlaygroundError) {
         for (port, use) in [(clientPort, "clients"), (peerPort, "other members")] where !Ports.isFree(port) {
-            throw Problem(
+            throw PlaygroundError(
                 """
                 \(name) cannot start: another process is using port \(port), where it listens for \(use).
                 `ss -ltnp sport = :\(port)` shows which one. Stop that process, or use another --tag.
                 """)
         }
         let command = command + flags
-        try FileSystem().attempt { () throws(DiskError) in
+        try FileSystem().wrapDiskErrors { () throws(DiskError) in
             try ChildProcess.start(command, log: logFile, endsWithCaller: endsWithCaller)
         }
     }
@@ -83,14 +83,14 @@ struct Member: Sendable {
     func stop() { if !end(.terminate, within: 5_000_000_000) { kill() } }
 
     /// Asks the process to end, and does not wait.
-    func terminate() { process.map { ChildProcess.send(.terminate, to: $0) } }
+    func terminate() { processID.map { ChildProcess.send(.terminate, to: $0) } }
 
     @discardableResult
     private func end(
         _ signal: ChildProcess.Signal, within nanoseconds: UInt64, endsWithInterrupt: Bool = true
     ) -> Bool {
-        guard let process else { return true }
-        ChildProcess.send(signal, to: process)
-        return wait(upTo: nanoseconds, endsWithInterrupt: endsWithInterrupt) { ChildProcess.hasEnded(process) }
+        guard let processID else { return true }
+        ChildProcess.send(signal, to: processID)
+        return wait(upTo: nanoseconds, endsWithInterrupt: endsWithInterrupt) { ChildProcess.hasEnded(processID) }
     }
 }

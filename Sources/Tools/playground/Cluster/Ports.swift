@@ -12,7 +12,7 @@
 //
 // Linux uses the ports from 32,768 on for outgoing connections, so a server cannot rely on them.
 //
-// READ NEXT  Problem.swift
+// READ NEXT  PlaygroundError.swift
 
 import EventLoop
 
@@ -20,15 +20,15 @@ enum Ports {
     private static let (first, ranges) = (10_000, 220)
 
     /// The first port of a range for a cluster in this directory.
-    static func choose(for directory: String, members: Int) throws(Problem) -> Int {
-        let owned = Set(Cluster.all.map(\.port))
+    static func choose(for directory: String, members: Int) throws(PlaygroundError) -> Int {
+        let owned = Set(LocalCluster.all.map(\.basePort))
         let hash = directory.utf8.reduce(0) { ($0 * 31 + Int($1)) % ranges }
         for offset in 0..<ranges {
             let port = first + 100 * ((hash + offset) % ranges)
             let isFree = (1...members).allSatisfy { Self.isFree(port + $0) && Self.isFree(port + 50 + $0) }
             if isFree, !owned.contains(port) { return port }
         }
-        throw Problem("no port range is free; `playground clean --tag NAME` removes a cluster that you do not need")
+        throw PlaygroundError("no port range is free; `playground clean --tag NAME` removes a cluster that you do not need")
     }
 
     /// Whether a server could listen on this port now.

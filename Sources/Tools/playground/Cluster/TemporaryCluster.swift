@@ -11,32 +11,32 @@ import Disk
 import Files
 
 struct TemporaryCluster {
-    let cluster: Cluster
+    let cluster: LocalCluster
     /// The locked file.
     private let owner: OpenFile
 
-    /// Removes the clusters of prompts that were killed. Call this in `Cluster.exclusively`.
-    static func removeAbandoned() throws(Problem) {
+    /// Removes the clusters of prompts that were killed. Call this in `LocalCluster.exclusively`.
+    static func removeAbandoned() throws(PlaygroundError) {
         let disk = FileSystem()
-        for old in Cluster.all {
+        for old in LocalCluster.all {
             let mark = joinPath(old.directory, "temporary")
-            guard disk.contains(mark), let file = try? disk.open(mark, .writing) else { continue }
+            guard disk.fileExists(mark), let file = try? disk.open(mark, .writing) else { continue }
             if (try? file.tryLock(.exclusive)) == true { try old.remove() }
         }
     }
 
-    /// Call this in `Cluster.exclusively`.
-    init(_ options: Cluster.Options) throws(Problem) {
+    /// Call this in `LocalCluster.exclusively`.
+    init(_ options: LocalCluster.Options) throws(PlaygroundError) {
         try Self.removeAbandoned()
         let disk = FileSystem()
         var (name, number) = ("demo", 1)
-        while Cluster(named: name) != nil {
+        while LocalCluster(named: name) != nil {
             number += 1
             name = "demo-\(number)"
         }
-        cluster = try Cluster.create(name, options)
+        cluster = try LocalCluster.create(name, options)
         let mark = joinPath(cluster.directory, "temporary")
-        owner = try disk.attempt { () throws(DiskError) in
+        owner = try disk.wrapDiskErrors { () throws(DiskError) in
             let file = try disk.open(mark, .creatingIfMissing)
             _ = try file.tryLock(.exclusive)
             return file

@@ -30,7 +30,7 @@ final class BackgroundWatch: Sendable {
             defer { client.close() }
             let watcher = client.watch(request) { result in
                 switch result {
-                case .success(let response): if !response.events.isEmpty { print(response.printout) }
+                case .success(let response): if !response.events.isEmpty { print(response.formatted) }
                 case .failure(let status): print("watch was canceled (\(status.message))")
                 }
             }
@@ -52,33 +52,33 @@ final class BackgroundWatch: Sendable {
 
 extension Session {
     /// `watch color`, `watch /config/*` and `watch stop`. From the shell, it runs until Ctrl-C.
-    func watch(_ command: TypedCommand) throws(Problem) {
+    func watch(_ command: PromptCommand) throws(PlaygroundError) {
         if command.words == ["stop"] {
             stopWatches()
-            return say("All watches have stopped.")
+            return printLine("All watches have stopped.")
         }
         guard background.watches.withLock({ $0.count }) < 16 else {
-            throw Problem("there are 16 watches already; `watch stop` stops them")
+            throw PlaygroundError("there are 16 watches already; `watch stop` stops them")
         }
         let (key, end) = command.keys
         // With a first revision, the watch misses nothing that happens before it is connected.
         var first = command.revision
         if first == .zero {
             guard let header = client.statuses(of: [try endpoint(for: command)])[0].reply?.header else {
-                throw Problem("the member does not respond")
+                throw PlaygroundError("the member does not respond")
             }
             first = header.revision.next
         }
         let keys = command.words.joined(separator: " to ")
-        say("Watching \(keys) from revision \(first). \(isPrompt ? "`watch stop`" : "Ctrl-C") stops the watch.")
+        printLine("Watching \(keys) from revision \(first). \(isInteractive ? "`watch stop`" : "Ctrl-C") stops the watch.")
         let request = WatchCreateRequest(key: key, rangeEnd: end, startRevision: first)
         var settings = cluster.clientSettings
         if let names = command.endpoints { settings.endpoints = names.compactMap { cluster[$0]?.clientURL } }
-        let watch = BackgroundWatch(request, on: settings) { [prompt = page?.prompt] text in
-            if let prompt { prompt.print(text) } else { Prompt.interject(text) }
+        let watch = BackgroundWatch(request, on: settings) { [prompt = pageCommand?.prompt] text in
+            if let prompt { prompt.print(text) } else { Prompt.printAboveInput(text) }
         }
         background.watches.withLock { $0.append(watch) }
-        if isPrompt { return }
+        if isInteractive { return }
         while !Keyboard.isInterrupted { _ = wait(upTo: 1_000_000_000) { false } }
         stopWatches()
     }

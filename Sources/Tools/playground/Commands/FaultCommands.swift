@@ -7,7 +7,7 @@
 // A CUT is requested at both members. One of them could block both directions alone, but each member records only its
 // own faults in its trace. A diagram would then show the cut at one member only.
 //
-// READ NEXT  Load.swift
+// READ NEXT  LoadGenerator.swift
 
 import Bytes
 import EtcdCaller
@@ -18,13 +18,13 @@ import JSON
 import TLS
 
 extension Session {
-    func cut(_ words: [String]) throws(Problem) {
+    func cut(_ words: [String]) throws(PlaygroundError) {
         // Otherwise the command would cut the link at one end, and then fail at the other.
         for name in words { _ = try runningMember(name) }
         try changeLinks(at: words) { Set([$0, $1]) == Set(words) ? true : nil }
     }
 
-    func isolate(_ words: [String]) throws(Problem) {
+    func isolate(_ words: [String]) throws(PlaygroundError) {
         let name = try runningMember(words[0]).name
         try changeLinks(at: [name] + cluster.members.map(\.name).filter { $0 != name }) {
             $0 == name || $1 == name ? true : nil
@@ -32,7 +32,7 @@ extension Session {
     }
 
     /// Links within a group work afterwards, even if they were cut before.
-    func partition(_ words: [String]) throws(Problem) {
+    func partition(_ words: [String]) throws(PlaygroundError) {
         let groups = words.split(separator: "|")
         let isApart = { (one: String, other: String) in !groups.contains { $0.contains(one) && $0.contains(other) } }
         // We reconnect first, or the old and new cuts together could cause an outage that nobody asked for.
@@ -41,16 +41,16 @@ extension Session {
     }
 
     /// `isCut` says what the link between two members should become, or nil to leave it as it is.
-    private func changeLinks(at names: [String], _ isCut: @escaping (String, String) -> Bool?) throws(Problem) {
-        try changeFaults(of: names.compactMap { cluster[$0] }) { member throws(Problem) in
+    private func changeLinks(at names: [String], _ isCut: @escaping (String, String) -> Bool?) throws(PlaygroundError) {
+        try changeFaults(of: names.compactMap { cluster[$0] }) { member throws(PlaygroundError) in
             try changeLinks(of: member, isCut)
         }
     }
 
     /// Changes only this member's end of each link.
-    private func changeLinks(of member: Member, _ isCut: @escaping (String, String) -> Bool?) throws(Problem) {
+    private func changeLinks(of member: MemberProcess, _ isCut: @escaping (String, String) -> Bool?) throws(PlaygroundError) {
         // A member that has never started has no name that the others would know.
-        let all = cluster.members.filter { FileSystem().contains($0.logFile) }.map(\.name)
+        let all = cluster.members.filter { FileSystem().fileExists($0.logFile) }.map(\.name)
         let peers = { (fault: JSONValue) in fault["peers"]?.elements?.compactMap(\.string) ?? [] }
         let cuts = try activeFaults(["cut"], of: member)
         let wanted = all.filter { $0 != member.name && isCut(member.name, $0) ?? cuts.flatMap(peers).contains($0) }
@@ -63,17 +63,17 @@ extension Session {
         try end(cuts.filter { !isKept($0) }, at: member)
     }
 
-    func delay(_ words: [String]) throws(Problem) {
+    func delay(_ words: [String]) throws(PlaygroundError) {
         try replace(["delay"], with: words[1] == "0" ? nil : "delay", words)
     }
-    func slowDisk(_ words: [String]) throws(Problem) { try replace(Self.diskFaults, with: "slow-disk", words) }
-    func hangDisk(_ words: [String]) throws(Problem) { try replace(Self.diskFaults, with: "hang-disk", words) }
-    func pause(_ words: [String]) throws(Problem) { try replace([], with: "pause", words) }
-    func resume(_ words: [String]) throws(Problem) { try replace(["pause"], with: nil, words) }
+    func slowDisk(_ words: [String]) throws(PlaygroundError) { try replace(Self.diskFaults, with: "slow-disk", words) }
+    func hangDisk(_ words: [String]) throws(PlaygroundError) { try replace(Self.diskFaults, with: "hang-disk", words) }
+    func pause(_ words: [String]) throws(PlaygroundError) { try replace([], with: "pause", words) }
+    func resume(_ words: [String]) throws(PlaygroundError) { try replace(["pause"], with: nil, words) }
     private static let diskFaults = ["slow-disk", "hang-disk"]
 
     /// The server adds faults up, but a second `delay` should replace the first. `words` are the member and any milliseconds.
-    private func replace(_ kinds: [String], with new: String?, _ words: [String]) throws(Problem) {
+    private func replace(_ kinds: [String], with new: String?, _ words: [String]) throws(PlaygroundError) {
         let member = try runningMember(words[0])
         let old = try activeFaults(kinds, of: member)
         guard let new else { return try end(old, at: member) }
@@ -86,17 +86,17 @@ extension Session {
     }
 
     /// Ends every fault, one member's faults, or the cut between two members. A member that is down stays down.
-    func heal(_ words: [String]) throws(Problem) {
+    func heal(_ words: [String]) throws(PlaygroundError) {
         switch words.count {
-        case 0: try changeFaults(of: cluster.members) { member throws(Problem) in try request("DELETE", of: member) }
+        case 0: try changeFaults(of: cluster.members) { member throws(PlaygroundError) in try request("DELETE", of: member) }
         case 1: try heal(member: words[0])
         default: try changeLinks(at: words) { Set([$0, $1]) == Set(words) ? false : nil }
         }
     }
 
     /// A cut is in force at both ends of a link, so the member's peers have to end their half of it too.
-    private func heal(member name: String) throws(Problem) {
-        try changeFaults(of: cluster.members) { member throws(Problem) in
+    private func heal(member name: String) throws(PlaygroundError) {
+        try changeFaults(of: cluster.members) { member throws(PlaygroundError) in
             if member.name == name {
                 try request("DELETE", of: member)
             } else {
@@ -106,48 +106,48 @@ extension Session {
     }
 
     /// A member that restarted during a cut only replies once the others have ended that cut, so each gets a second chance.
-    private func changeFaults(of members: [Member], _ change: (Member) throws(Problem) -> Void) throws(Problem) {
-        var silent: [Member] = []
-        for member in members where member.process != nil {
+    private func changeFaults(of members: [MemberProcess], _ change: (MemberProcess) throws(PlaygroundError) -> Void) throws(PlaygroundError) {
+        var silent: [MemberProcess] = []
+        for member in members where member.processID != nil {
             do { try change(member) } catch { silent.append(member) }
         }
         for member in silent { try change(member) }
     }
 
     /// The faults that are active, in words.
-    func faults() -> [(member: Member, effect: String)] {
+    func faults() -> [(member: MemberProcess, effect: String)] {
         cluster.members.flatMap { member in
             let faults = (try? request("GET", of: member))?["faults"]?.elements ?? []
             return faults.map { (member, $0["effect"]?.string ?? "") }
         }
     }
 
-    private func activeFaults(_ kinds: [String], of member: Member) throws(Problem) -> [JSONValue] {
+    private func activeFaults(_ kinds: [String], of member: MemberProcess) throws(PlaygroundError) -> [JSONValue] {
         (try request("GET", of: member)["faults"]?.elements ?? []).filter { kinds.contains($0["fault"]?.string ?? "") }
     }
 
-    private func end(_ faults: [JSONValue], at member: Member) throws(Problem) {
+    private func end(_ faults: [JSONValue], at member: MemberProcess) throws(PlaygroundError) {
         for fault in faults { try request("DELETE", path: path(of: fault), of: member) }
     }
 
     private func path(of fault: JSONValue) -> String { "/\(fault["id"]?.integer(Int.self) ?? 0)" }
 
     @discardableResult
-    private func request(_ method: String, _ body: String? = nil, path: String = "", of member: Member) throws(Problem)
+    private func request(_ method: String, _ body: String? = nil, path: String = "", of member: MemberProcess) throws(PlaygroundError)
         -> JSONValue
     {
-        guard let endpoint = Endpoint("127.0.0.1:\(member.clientPort)") else { throw Problem("invalid port") }
+        guard let endpoint = Endpoint("127.0.0.1:\(member.clientPort)") else { throw PlaygroundError("invalid port") }
         var tls: TLSContext?
         if cluster.hasTLS { tls = try? TLSContext(.client, files: cluster.clientSettings.tls) }
         let page = HTTPClient(to: endpoint, tls: tls, on: client.loop)
         defer { page.close() }
-        let reply: HTTPReply = try result { done in
+        let reply: HTTPReply = try waitForResult { done in
             let body = body.map { ByteSlice(utf8: $0) }
             page.fetch(method, "/debug/faults" + path, body: body, timeout: 1_000_000_000, done: done)
         }
-        guard case .reply(let status, _, let text) = reply else { throw Problem("\(member.name) does not respond") }
+        guard case .reply(let status, _, let text) = reply else { throw PlaygroundError("\(member.name) does not respond") }
         guard status == 200, let json = try? JSONValue(parsing: text.view) else {
-            throw Problem("\(member.name): \(text.lossyText.trimmed)")
+            throw PlaygroundError("\(member.name): \(text.lossyText.withoutTrailingNewline)")
         }
         return json
     }
@@ -155,5 +155,5 @@ extension Session {
 
 extension String {
     /// Without a line break at the end.
-    var trimmed: String { hasSuffix("\n") ? String(dropLast()) : self }
+    var withoutTrailingNewline: String { hasSuffix("\n") ? String(dropLast()) : self }
 }

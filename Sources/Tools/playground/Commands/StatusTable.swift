@@ -21,7 +21,7 @@ import GRPC
 import Identifiers
 
 struct MemberStatus {
-    let member: Member
+    let member: MemberProcess
     /// Nil if the member did not reply.
     let reply: StatusResponse?
     /// If the member did not reply: whether it accepted the connection.
@@ -47,7 +47,7 @@ struct MemberStatus {
 
     private var health: Health {
         // After its start, a member serves no client until it has found a leader.
-        guard let reply else { return isConnected ? .noReply : member.process == nil ? .stopped : .starting }
+        guard let reply else { return isConnected ? .noReply : member.processID == nil ? .stopped : .starting }
         if reply.leader == .none { return .noLeader }
         return !reply.errors.isEmpty ? .alarm : isLagging ? .lagging : .ok
     }
@@ -86,7 +86,7 @@ struct MemberStatus {
 
 extension EtcdCaller {
     /// The rows of the table. While clients write, some member is always a few milliseconds behind, so it is asked again.
-    func health(of members: [Member]) -> [MemberStatus] {
+    func health(of members: [MemberProcess]) -> [MemberStatus] {
         let first = statuses(of: members)
         let newest = first.map(\.revision).max() ?? .zero
         let isBehind = { (status: MemberStatus) in status.reply != nil && status.revision < newest }
@@ -100,7 +100,7 @@ extension EtcdCaller {
     }
 
     /// Asks all members at the same time. A member that does not reply within 300 milliseconds counts as silent.
-    func statuses(of members: [Member]) -> [MemberStatus] {
+    func statuses(of members: [MemberProcess]) -> [MemberStatus] {
         guard !members.isEmpty else { return [] }
         var replies: [Int: Result<StatusResponse, GRPCStatus>] = [:]
         _ = wait { (done: @escaping (Bool) -> Void) in

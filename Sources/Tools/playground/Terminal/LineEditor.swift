@@ -31,7 +31,7 @@ struct LineEditor {
     /// Earlier lines, and the current one at the end.
     private var lines: [String] = [""]
     private var position = 0
-    /// Text after Enter, if several lines were pasted. The next call of `take` processes it first.
+    /// Text after Enter, if several lines were pasted. The next call of `handleInput` processes it first.
     private var pending: [Character] = []
 
     /// The escape sequences of keys without a character, and the control characters with the same effect.
@@ -43,7 +43,7 @@ struct LineEditor {
     ]
 
     /// Processes what the keyboard sent. `completions` returns what the last word of a line could become.
-    mutating func take(_ bytes: [UInt8], completions: (String) -> [String]) -> Outcome {
+    mutating func handleInput(_ bytes: [UInt8], completions: (String) -> [String]) -> Outcome {
         pending += Array(String(decoding: bytes, as: UTF8.self))
         while !pending.isEmpty {
             let outcome = press(nextKey(), completions)
@@ -135,7 +135,7 @@ struct LineEditor {
         let space = max(10, columns - prompt.count - 1)
         let start = max(0, cursor - space)
         let shown = text[start..<min(text.count, start + space)]
-        let back = TextPage.columns(String(text[cursor..<max(cursor, start + shown.count)]))
+        let back = TextPage.displayWidth(String(text[cursor..<max(cursor, start + shown.count)]))
         return "\r\u{1B}[K" + prompt + String(shown) + (back > 0 ? "\u{1B}[\(back)D" : "")
     }
 }

@@ -6,7 +6,7 @@
 // Ctrl-C ends the command that is running, and at the prompt it discards the line. It never ends the program, because
 // the members would end with it.
 //
-// READ NEXT  Panel.swift
+// READ NEXT  StatusPanel.swift
 
 import Files
 import Prompts
@@ -16,7 +16,7 @@ struct Prompt {
     private let session: Session
     private let isTerminal = Keyboard.isTerminal && StandardStream.output.isTerminal
     private var editor = LineEditor()
-    private var panel: Panel?
+    private var panel: StatusPanel?
     /// The part of a script that was read but not executed yet.
     private var script: [UInt8] = []
     private var hasFailed = false
@@ -25,7 +25,7 @@ struct Prompt {
     private static let typed = Mutex("")
 
     /// Prints a line from another thread, above the one that is being typed.
-    static func interject(_ line: String) {
+    static func printAboveInput(_ line: String) {
         typed.withLock { _ = StandardStream.output.write(($0.isEmpty ? "" : "\r\u{1B}[K") + line + "\n" + $0) }
     }
 
@@ -33,16 +33,16 @@ struct Prompt {
 
     /// Returns false if a command of a script has failed.
     mutating func run() -> Bool {
-        if isTerminal { panel = Panel(of: session.cluster) }
+        if isTerminal { panel = StatusPanel(of: session.cluster) }
         defer {
             session.stopWatches()
             panel?.close()
         }
         while let line = isTerminal ? readLine() : readScript() {
-            let words = TypedLine(line).words
+            let words = InputLine(line).words
             if words == ["exit"] || words == ["quit"] { break }
-            do throws(Problem) { try session.run(line: line) } catch {
-                session.say("Error: \(error)")
+            do throws(PlaygroundError) { try session.run(line: line) } catch {
+                session.printLine("Error: \(error)")
                 hasFailed = true
             }
             panel?.show(session.load)
@@ -66,7 +66,7 @@ struct Prompt {
         return Keyboard.raw {
             var bytes: [UInt8] = []
             while true {
-                let outcome = editor.take(bytes) { grammar.completions(of: $0) }
+                let outcome = editor.handleInput(bytes) { grammar.completions(of: $0) }
                 let display = editor.display(after: prompt, columns: output.columns ?? 80)
                 Self.typed.withLock { $0 = display }
                 output.write(display)
@@ -101,7 +101,7 @@ struct Prompt {
             if let end = script.firstIndex(of: UInt8(ascii: "\n")) {
                 let line = String(decoding: script[..<end], as: UTF8.self)
                 script.removeSubrange(...end)
-                if !line.isEmpty { session.say("> \(line)") }
+                if !line.isEmpty { session.printLine("> \(line)") }
                 return line
             }
             switch Keyboard.read() {

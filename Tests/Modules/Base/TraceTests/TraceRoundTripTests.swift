@@ -70,7 +70,7 @@ struct NameCollector: FieldVisiting {
 }
 
 /// Has a field of every type that a visitor supports.
-struct Everything: FieldGroup {
+struct AllFieldTypes: FieldGroup {
     enum Word: UInt8, TraceWord {
         case red, green, darkBlue
         static let names: [StaticString] = ["red", "green", "darkBlue"]
@@ -90,7 +90,7 @@ struct Everything: FieldGroup {
     var (inner, inners): (Inner, [Inner]) = (Inner(), [])
     var members: [MemberID] = []
 
-    static func == (left: Everything, right: Everything) -> Bool { left.line == right.line }
+    static func == (left: AllFieldTypes, right: AllFieldTypes) -> Bool { left.line == right.line }
     func hash(into hasher: inout Hasher) { hasher.combine(line) }
 
     var line: String {
@@ -145,7 +145,7 @@ struct TraceRoundTripTests {
 
     /// Emits an event of the given kind with random fields, and returns its record.
     private func emitted(_ row: EventRow, _ filler: inout RandomFiller) throws -> TraceRecord {
-        let memory = TraceMemory()
+        let memory = MemoryTraceSink()
         let tracer = Tracer(to: TraceRecorder(Self.origin, sink: memory))
         for _ in 0..<4 { tracer.emit(MemberStopped(reason: "earlier")) }
         if filler.next() >> 63 == 1 { tracer.cause = EventSequence(rawValue: 2) }
@@ -276,8 +276,8 @@ struct TraceRoundTripTests {
     @Test("frequent events are recorded identically by the inlined and the general form of `emit`", arguments: 0..<50)
     func frequentEvents(seed: UInt64) throws {
         var filler = RandomFiller(seed: seed)
-        let quick = TraceMemory()
-        let slow = TraceMemory()
+        let quick = MemoryTraceSink()
+        let slow = MemoryTraceSink()
         let tracers = [quick, slow].map { Tracer(to: TraceRecorder(Self.origin, sink: $0)) }
         for tracer in tracers { for _ in 0..<4 { tracer.emit(MemberStopped(reason: "earlier")) } }
         /// Calls the general form of `emit`.
@@ -311,7 +311,7 @@ struct TraceRoundTripTests {
         let around = ByteSlice((0..<90).map { UInt8($0 + 1) })
         let shown = around.view[3..<(3 + length)]
         let other = around.view[length..<70]
-        let memories = [TraceMemory(), TraceMemory()]
+        let memories = [MemoryTraceSink(), MemoryTraceSink()]
         let tracers = memories.map { Tracer(to: TraceRecorder(Self.origin, sink: $0)) }
         tracers[0].emit(RequestReceivedOf<ByteView>(method: .range, call: 7, key: shown, rangeEnd: other, sizeBytes: 1))
         tracers[1].emit(
@@ -330,7 +330,7 @@ struct TraceRoundTripTests {
 
     @Test("long events and events with many causes are recorded once, while the block grows")
     func longEvents() throws {
-        let memory = TraceMemory()
+        let memory = MemoryTraceSink()
         let tracer = Tracer(to: TraceRecorder(Self.origin, sink: memory))
         var expected: [Event] = []
         for length in [0, 900, 960, 961, 1000, 1024, 3000, 3000, 100_000, 5] {
@@ -421,11 +421,11 @@ struct TraceRoundTripTests {
     @Test("every type of field can be read back from JSON", arguments: 0..<50)
     func everyType(seed: UInt64) throws {
         var filler = RandomFiller(seed: seed)
-        var everything = Everything()
+        var everything = AllFieldTypes()
         everything.fields(&filler)
         let tree = try JSONValue(parsing: everything.line)
         var reader = LineReader(tree)
-        var read = Everything()
+        var read = AllFieldTypes()
         read.fields(&reader)
         try reader.finish()
         #expect(read == everything)
@@ -510,13 +510,13 @@ struct TraceRoundTripTests {
     func corruptRecords(seed: UInt64) throws {
         var filler = RandomFiller(seed: seed)
         for row in Event.table.rows {
-            final class Keeper: TraceSink {
+            final class CapturingSink: TraceSink {
                 var bytes: [UInt8] = []
                 func accept(_ record: ByteView, sequence: EventSequence, from origin: TraceOrigin) {
                     bytes = record.array
                 }
             }
-            let keeper = Keeper()
+            let keeper = CapturingSink()
             let tracer = Tracer(to: TraceRecorder(Self.origin, sink: keeper))
             var payload = row.blank
             payload.fields(&filler)

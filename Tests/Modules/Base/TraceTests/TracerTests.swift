@@ -25,7 +25,7 @@ struct TracerTests {
 
     @Test("sequence numbers have no gaps, and each cause is recorded once")
     func causes() {
-        let memory = TraceMemory()
+        let memory = MemoryTraceSink()
         let tracer = Tracer(to: TraceRecorder(Self.origin, sink: memory))
         let copy = tracer
         let first = tracer.emit(MemberStopped(reason: "1"))
@@ -45,7 +45,7 @@ struct TracerTests {
     @Test("a cause that is not earlier than its event stops the program")
     func laterCause() async {
         await #expect(processExitsWith: .failure) {
-            let tracer = Tracer(to: TraceRecorder(TracerTests.origin, sink: TraceMemory()))
+            let tracer = Tracer(to: TraceRecorder(TracerTests.origin, sink: MemoryTraceSink()))
             tracer.emit(MemberStopped(reason: ""), because: EventSequence(rawValue: 1))
         }
     }
@@ -53,7 +53,7 @@ struct TracerTests {
     @Test("TraceMemory takes times from the clock of a simulation")
     func simulatedClock() {
         var now: UInt64 = 0
-        let memory = TraceMemory { TraceTime(monotonic: now, wall: -1) }
+        let memory = MemoryTraceSink { TraceTime(monotonic: now, wall: -1) }
         let tracer = Tracer(to: TraceRecorder(Self.origin, sink: memory))
         for _ in 0..<3 {
             now += 10
@@ -65,7 +65,7 @@ struct TracerTests {
     @Test("a subscriber receives every event immediately, together with other sinks")
     func subscriber() {
         var received: [Event] = []
-        let memory = TraceMemory()
+        let memory = MemoryTraceSink()
         let subscriber = TraceSubscriber { received.append($0.event) }
         let tracer = Tracer(to: TraceRecorder(Self.origin, sink: TraceFanOut([memory, subscriber])))
         tracer.emit(MemberStarted(name: "a", cluster: 1, version: "3.5"))
@@ -76,7 +76,7 @@ struct TracerTests {
     }
 
     /// Discards all records, to measure only the cost of creating and encoding events.
-    private final class Nowhere: TraceSink {
+    private final class NullSink: TraceSink {
         var digest: UInt64 = 0
         func accept(_ record: ByteView, sequence: EventSequence, from origin: TraceOrigin) {
             digest = digest &* 31 &+ UInt64(record.count)
@@ -109,7 +109,7 @@ struct TracerTests {
     func bench() {
         let full = benchmarksAreFull
         let rounds = full ? 20_000_000 : 2_000
-        let nowhere = Nowhere()
+        let nowhere = NullSink()
         var times: [Duration] = []
         var digests: [UInt64] = []
         let tracers: [Tracer?] = [

@@ -99,16 +99,16 @@ private let tool = Tool(
 @Suite struct WordsTests {
     @Test(
         "any bytes can be an argument", arguments: [[0x6B, 0xFF, 0x80, 0xC3], Array("é😀".utf8), [0xED, 0xA0, 0x80]])
-    func bytes(_ bytes: [UInt8]) { #expect(Words.bytes(Words.text(ByteSlice(bytes))).array == bytes) }
+    func bytes(_ bytes: [UInt8]) { #expect(ShellWords.bytes(ShellWords.text(ByteSlice(bytes))).array == bytes) }
 
     @Test("lines are split like those of a shell")
     func lines() {
         #expect(
-            Words.split(#"put  key1 "two words\n" 'a "b"' --lease=7"#) == [
+            ShellWords.split(#"put  key1 "two words\n" 'a "b"' --lease=7"#) == [
                 "put", "key1", "two words\n", "a \"b\"", "--lease=7",
             ])
-        #expect(Words.split("\u{C}put \u{A0}a\u{B}b\r\n") == ["put", "\u{A0}a\u{B}b"])
-        #expect(Words.split("put \"a") == nil)
-        #expect(Words.split("put 'a") == nil)
+        #expect(ShellWords.split("\u{C}put \u{A0}a\u{B}b\r\n") == ["put", "\u{A0}a\u{B}b"])
+        #expect(ShellWords.split("put \"a") == nil)
+        #expect(ShellWords.split("put 'a") == nil)
     }
 }

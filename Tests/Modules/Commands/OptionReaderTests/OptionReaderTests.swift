@@ -5,14 +5,14 @@ import Testing
 
 @Suite("Options")
 struct OptionReaderTests {
-    private struct Mistake: Error { let text: String }
+    private struct OptionFailure: Error { let text: String }
 
     /// Reads the line as a small tool would, and returns its options and arguments, or its complaint.
     private func read(_ line: String, allowsDashInArguments: Bool = false) -> String {
         let words = line.split(separator: " ").map(String.init)
-        var reader = OptionReader(words, allowsDashInArguments: allowsDashInArguments, failure: Mistake.init)
+        var reader = OptionReader(words, allowsDashInArguments: allowsDashInArguments, failure: OptionFailure.init)
         var found: [String] = []
-        do throws(Mistake) {
+        do throws(OptionFailure) {
             while let option = try reader.nextOption() {
                 switch option {
                 case "--title", "-o": found.append("\(option)(\(try reader.value()))")

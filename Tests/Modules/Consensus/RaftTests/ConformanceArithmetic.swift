@@ -3,7 +3,7 @@
 // These scripts have no members and no messages. They check what a set of voters has decided, and how changes affect a
 // configuration.
 //
-// READ NEXT  ConformanceWording.swift
+// READ NEXT  OutputNormalizer.swift
 
 import Identifiers
 import Raft
@@ -93,7 +93,7 @@ struct ChangeConformance {
             case "leave-joint": try tracker.leaveJoint()
             default: throw Difference(description: "unknown command \(step.command)")
             }
-            ours = [tracker.configuration.description] + Wording.progress(tracker)
+            ours = [tracker.configuration.description] + OutputNormalizer.progress(tracker)
         } catch let error as Raft.ChangeError {
             // Our message begins with that of the library, and then explains what to do.
             ours = [step.expected.first.map { error.description.hasPrefix($0) ? $0 : error.description } ?? ""]

@@ -25,7 +25,7 @@ import Trace
 
 /// A cluster that executes the commands of the scripts.
 final class ScriptedCluster {
-    private enum Flight {
+    private enum InFlightItem {
         case message(Message)
         case durable(MemberID, Raft.Ticket)
         case applied(MemberID, from: LogIndex, through: LogIndex)
@@ -99,14 +99,14 @@ final class ScriptedCluster {
     }
 
     private var nodes: [Node] = []
-    private var flights: [Flight] = []
+    private var flights: [InFlightItem] = []
     private var transcript: [String] = []
     private var isSilent = false
     private var checker = Raft.ClusterChecker()
 
     // MARK: - Commands
 
-    /// Executes a command. Returns its output in the short form of ConformanceWording.swift.
+    /// Executes a command. Returns its output in the short form of OutputNormalizer.swift.
     func run(_ step: ScriptStep) throws -> [String] {
         transcript = []
         let wasSilent = isSilent
@@ -114,7 +114,7 @@ final class ScriptedCluster {
         try execute(step)
         let silent = isSilent
         if step.value("log-level") != nil { isSilent = wasSilent }
-        return silent ? [] : Wording.normalize(transcript)
+        return silent ? [] : OutputNormalizer.normalize(transcript)
     }
 
     private func execute(_ step: ScriptStep) throws {
@@ -190,7 +190,7 @@ final class ScriptedCluster {
             let node = Node(raft, isAsync: step.value("async-storage-writes") == "true")
             node.shownHard = stored.hardState
             let subscriber = TraceSubscriber { [unowned self] record in
-                if let line = Wording.event(record.event, at: id) { transcript.append(line) }
+                if let line = OutputNormalizer.event(record.event, at: id) { transcript.append(line) }
             }
             let origin = TraceOrigin(member: id, epoch: BootEpoch(rawValue: 1))
             node.raft.trace = Tracer(to: TraceRecorder(origin, sink: subscriber))
@@ -297,7 +297,7 @@ final class ScriptedCluster {
         describe(node, applies)
         let messages = pending.messages + pending.messagesAfterAppend
         if !messages.isEmpty { transcript.append("Messages:") }
-        for message in messages { transcript += Wording.message(message) }
+        for message in messages { transcript += OutputNormalizer.message(message) }
         transcript += happened
         flights += messages.map { .message($0) }
     }
@@ -305,16 +305,16 @@ final class ScriptedCluster {
     private func describeStates(_ node: Node, _ pending: PendingEffects) -> [String] {
         var lines = ["Ready MustSync=\(pending.mustSync):"]
         if node.softStateChanged {
-            lines.append("Lead:\(node.raft.leader) State:\(Wording.role(node.raft.role))")
+            lines.append("Lead:\(node.raft.leader) State:\(OutputNormalizer.role(node.raft.role))")
             node.shown = node.raft.leadership
         }
         if let hard = pending.hardState, hard != node.shownHard {
-            lines.append(Wording.hardState(hard))
+            lines.append(OutputNormalizer.hardState(hard))
             node.shownHard = hard
         }
         if !pending.entries.isEmpty { lines.append("Entries:") }
-        lines += pending.entries.map(Wording.entry)
-        if let snapshot = pending.snapshot { lines.append("Snapshot " + Wording.snapshot(snapshot)) }
+        lines += pending.entries.map(OutputNormalizer.entry)
+        if let snapshot = pending.snapshot { lines.append("Snapshot " + OutputNormalizer.snapshot(snapshot)) }
         return lines
     }
 
@@ -323,7 +323,7 @@ final class ScriptedCluster {
         transcript.append("CommittedEntries:")
         for apply in applies {
             transcript += node.raft.log.entries(from: apply.from, through: apply.through, limit: .max).map(
-                Wording.entry)
+                OutputNormalizer.entry)
         }
     }
 
@@ -357,13 +357,13 @@ final class ScriptedCluster {
         transcript += describeStates(node, pending)
         describe(node, pending.applies)
         var lines: [String] = []
-        for message in pending.messages { lines += Wording.message(message) }
+        for message in pending.messages { lines += OutputNormalizer.message(message) }
         flights += pending.messages.map { .message($0) }
         if pending.ticket != nil || !pending.messagesAfterAppend.isEmpty {
             let header = appendHeader(node, pending, isHardNew)
             node.appendWork.append(AppendWork(header: header, pending: pending))
             lines += header
-            for message in pending.messagesAfterAppend { lines += Wording.message(message) }
+            for message in pending.messagesAfterAppend { lines += OutputNormalizer.message(message) }
         }
         for apply in pending.applies {
             node.applyWork.append(apply)
@@ -382,12 +382,12 @@ final class ScriptedCluster {
         } else {
             line += "0 Log:0/0"
         }
-        return Wording.withEntries(line, pending.entries)
+        return OutputNormalizer.withEntries(line, pending.entries)
     }
 
     private func applyHeader(_ node: Node, _ apply: (from: LogIndex, through: LogIndex)) -> [String] {
         let entries = node.raft.log.entries(from: apply.from, through: apply.through, limit: .max)
-        return Wording.withEntries("\(node.raft.id)->ApplyThread MsgStorageApply Term:0 Log:0/0", entries)
+        return OutputNormalizer.withEntries("\(node.raft.id)->ApplyThread MsgStorageApply Term:0 Log:0/0", entries)
     }
 
     private func processAppendThread(_ node: Node) {
@@ -396,7 +396,7 @@ final class ScriptedCluster {
         transcript.append("Processing:")
         transcript += work.header
         transcript.append("Responses:")
-        for message in work.pending.messagesAfterAppend { transcript += Wording.message(message) }
+        for message in work.pending.messagesAfterAppend { transcript += OutputNormalizer.message(message) }
         writeDisk(node, work.pending)
         // The confirmation for the member itself is delivered like a message.
         if let ticket = work.pending.ticket { flights.append(.durable(node.raft.id, ticket)) }
@@ -426,7 +426,7 @@ final class ScriptedCluster {
     }
 
     private func deliver(to member: MemberID, isDropped: Bool, only type: MessageType? = nil) {
-        func isTaken(_ flight: Flight) -> Bool {
+        func isTaken(_ flight: InFlightItem) -> Bool {
             guard flight.target == member else { return false }
             guard let type else { return true }
             if case .message(let message) = flight { return message.type == type }
@@ -437,7 +437,7 @@ final class ScriptedCluster {
         for flight in taken {
             switch flight {
             case .message(let message):
-                var lines = Wording.message(message)
+                var lines = OutputNormalizer.message(message)
                 if isDropped { lines[0] = "dropped: " + lines[0] }
                 transcript += lines
                 if !isDropped { step(node(member.rawValue), .received(message)) }
@@ -486,7 +486,7 @@ final class ScriptedCluster {
         snapshot.metadata.term = node.raft.log.term(at: node.raft.log.applied) ?? .zero
         snapshot.metadata.confState = node.raft.configuration.confState
         message.snapshot = snapshot
-        transcript += Wording.message(message)
+        transcript += OutputNormalizer.message(message)
         flights.append(.message(message))
     }
 
@@ -496,18 +496,18 @@ final class ScriptedCluster {
         if node.disk.isEmpty {
             transcript.append("log is empty: first index=\(node.diskBase.next), last index=\(node.diskBase)")
         }
-        transcript += node.disk.map(Wording.entry)
+        transcript += node.disk.map(OutputNormalizer.entry)
     }
 
     private func showStates() {
         for node in nodes {
             let raft = node.raft
             let kind = raft.configuration.voters.contains(raft.id) ? "Voter" : "Non-Voter"
-            transcript.append("\(raft.id): \(Wording.role(raft.role)) (\(kind)) Term:\(raft.term) Lead:\(raft.leader)")
+            transcript.append("\(raft.id): \(OutputNormalizer.role(raft.role)) (\(kind)) Term:\(raft.term) Lead:\(raft.leader)")
         }
     }
 
     private func showStatus(_ node: Node) {
-        transcript += Wording.progress(node.raft.tracker)
+        transcript += OutputNormalizer.progress(node.raft.tracker)
     }
 }

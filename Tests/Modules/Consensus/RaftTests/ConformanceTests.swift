@@ -2,7 +2,7 @@
 //
 // The public repository of the library contains scripts with the exact output of each command. They are not part of
 // this project; Settings.swift says where they are expected. A script passes if all messages, states and indexes are
-// the same after each command. The wording of log messages may differ (ConformanceWording.swift).
+// the same after each command. The wording of log messages may differ (OutputNormalizer.swift).
 //
 // READ NEXT  ConformanceInteraction.swift
 
@@ -60,7 +60,7 @@ struct ConformanceTests {
                     facts += step.expected.count
                 default:
                     let ours = try cluster.run(step)
-                    let theirs = Wording.normalize(step.expected)
+                    let theirs = OutputNormalizer.normalize(step.expected)
                     facts += theirs.count
                     if ours != theirs { return "line \(step.line), \(firstDifference(ours, theirs))" }
                 }

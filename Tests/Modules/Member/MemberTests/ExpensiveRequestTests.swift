@@ -71,7 +71,7 @@ private struct Choices: CustomStringConvertible {
     var description: String { "\(numbers)" }
 }
 
-/// Builds a request for the store that `Searched` has filled.
+/// Builds a request for the store that `MeasuredMember` has filled.
 private struct Request {
     enum Kind {
         case call(Member.Method, ByteSlice)
@@ -131,10 +131,10 @@ private struct Request {
             // 127 gets or comparisons of the keys with long histories or long values.
             let (isGet, count) = (choices.once(in: 2), choices.pick([1, 127]))
             var get = builder(&choices)
-            (get.key, get.rangeEnd) = choices.pick([(Searched.key(0), Searched.key(Searched.longCount)), ("k", "l")])
+            (get.key, get.rangeEnd) = choices.pick([(MeasuredMember.key(0), MeasuredMember.key(MeasuredMember.longCount)), ("k", "l")])
             let compare = Compare(
                 result: .notEqual, target: .value, key: get.key,
-                targetUnion: .value(Searched.longValue(0).prefix(10_000)),
+                targetUnion: .value(MeasuredMember.longValue(0).prefix(10_000)),
                 rangeEnd: get.rangeEnd)
             var txn = TxnRequest(compare: Array(repeating: compare, count: isGet ? 0 : count))
             txn.success = Array(repeating: RequestOp(request: .requestRange(get)), count: isGet ? min(count, 8) : 0)
@@ -155,7 +155,7 @@ private struct Request {
         (.call(method, message.encoded()), { "\(message)" })
     }
 
-    private static func key(_ choices: inout Choices, _ keys: Int) -> ByteSlice { Searched.key(choices.below(keys)) }
+    private static func key(_ choices: inout Choices, _ keys: Int) -> ByteSlice { MeasuredMember.key(choices.below(keys)) }
 
     /// A single key, a part of the keys, or all of them.
     private static func end(_ choices: inout Choices, of key: ByteSlice) -> (key: ByteSlice, end: ByteSlice) {
@@ -206,7 +206,7 @@ private struct Request {
                 continue
             }
             next += 1
-            let key = ByteSlice(Searched.key(next).array + [UInt8](repeating: 1, count: padding))
+            let key = ByteSlice(MeasuredMember.key(next).array + [UInt8](repeating: 1, count: padding))
             txn.success.append(
                 RequestOp(
                     request: isDeletion
@@ -244,7 +244,7 @@ private struct Request {
 }
 
 /// A member with many keys, and its longest turns.
-private final class Searched {
+private final class MeasuredMember {
     let keys: Int
     let shell: TestShell
     /// Who sends the requests. While auth is on, it is alice, whose permissions are checked for each key.
@@ -465,7 +465,7 @@ struct ExpensiveRequestTests {
     @Test(
         "the most expensive requests that are known make no turn too long", .needsOptimizer, arguments: [false, true])
     func knownRequests(withUsers: Bool) throws {
-        let searched = try Searched(keys: Self.keys, withUsers: withUsers)
+        let searched = try MeasuredMember(keys: Self.keys, withUsers: withUsers)
         for (name, numbers) in Self.known {
             var choices = Choices(numbers, seed: 1)
             searched.execute(Request(&choices, keys: Self.keys, revision: searched.shell.member.revision))
@@ -481,7 +481,7 @@ struct ExpensiveRequestTests {
 
     @Test("no request is found that makes a turn too long", .needsOptimizer, arguments: [false, true])
     func search(withUsers: Bool) throws {
-        let searched = try Searched(keys: Self.keys, withUsers: withUsers)
+        let searched = try MeasuredMember(keys: Self.keys, withUsers: withUsers)
         var worst: [Found] = []
         let end = Date().addingTimeInterval((Self.seconds ?? 0) / 2)
         var seed = Self.firstSeed

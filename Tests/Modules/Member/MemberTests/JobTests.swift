@@ -301,7 +301,7 @@ struct JobTests {
         func run(expensive: Int) throws -> (responses: [String], events: [String], jobs: Int) {
             var options = TestShell.options
             options.work.expensive = expensive
-            let memory = TraceMemory()
+            let memory = MemoryTraceSink()
             let recorder = TraceRecorder(TraceOrigin(member: 1, epoch: BootEpoch(rawValue: 1)), sink: memory)
             let shell = try TestShell(MemoryDisks(initialMembers: 1), options: options, trace: Tracer(to: recorder))
             shell.runUntilIdle()

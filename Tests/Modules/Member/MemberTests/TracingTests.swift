@@ -16,7 +16,7 @@ struct TracingTests {
     /// Starts a member with a trace. The function returns the events since its last call, as names with those of their
     /// causes.
     private func reporting() throws -> (TestShell, () -> [String]) {
-        let memory = TraceMemory()
+        let memory = MemoryTraceSink()
         let origin = TraceOrigin(member: 1, epoch: BootEpoch(rawValue: 1))
         let shell = try TestShell(
             MemoryDisks(initialMembers: 1), trace: Tracer(to: TraceRecorder(origin, sink: memory)))
@@ -88,7 +88,7 @@ struct TracingTests {
 
     /// Starts member 1 of three with a trace. The function returns all the symptoms that it has recorded.
     private func monitored() throws -> (TestShell, () -> [String]) {
-        let memory = TraceMemory()
+        let memory = MemoryTraceSink()
         let recorder = TraceRecorder(TraceOrigin(member: 1, epoch: BootEpoch(rawValue: 1)), sink: memory)
         func symptoms() -> [String] {
             let observed = memory.records.compactMap { SymptomObserved.payload(of: $0.event) }

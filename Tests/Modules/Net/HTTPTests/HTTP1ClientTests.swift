@@ -89,7 +89,7 @@ private final class Reader: HTTP1ResponseHandler {
         connection.request("GET", "/endless", handler: reader)
         #expect(test.loop.run { reader.status == 200 })
         let limit: UInt64 = 200_000_000
-        connection.silenceLimit = limit
+        connection.inactivityTimeout = limit
 
         // Each beat restarts the clock. A busy machine may pause us for longer than the limit, so we can't expect the
         // connection to survive all ten, but it must last for the whole limit after the last one that arrived.
@@ -183,7 +183,7 @@ private final class Reader: HTTP1ResponseHandler {
             ("HTTP/1.1 2000 OK\r\n\r\n", "malformed"), ("SSH-2.0-x\r\n\r\n", "malformed"),
             ("HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\nzz\r\n", "malformed"),
         ] {
-            let liar = Liar(bytes)
+            let liar = CannedResponseServer(bytes)
             let listener = try Listener(at: Endpoint("127.0.0.1:0")!.resolve()[0], on: test.loop) { socket in
                 socket.handler = liar
                 socket.startReading()
@@ -196,7 +196,7 @@ private final class Reader: HTTP1ResponseHandler {
 }
 
 /// A server that sends a fixed response and closes the connection.
-private final class Liar: SocketHandler {
+private final class CannedResponseServer: SocketHandler {
     private let bytes: String
     init(_ bytes: String) { self.bytes = bytes }
     func socket(_ socket: Socket, received bytes: ByteView) { socket.finish() }

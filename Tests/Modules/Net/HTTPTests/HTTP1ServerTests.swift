@@ -9,7 +9,7 @@ internal import TLS
 internal import Testing
 
 /// A service whose paths respond in the different ways that the tests need.
-final class Demo: HTTPService, HTTPReceiver {
+final class DemoService: HTTPService, HTTPReceiver {
     var bodies: [ObjectIdentifier: [UInt8]] = [:]
     var ended: [HTTP2ErrorCode] = []
     var drained = 0
@@ -55,7 +55,7 @@ final class Demo: HTTPService, HTTPReceiver {
 /// A server with its event loop and the events that it reported.
 final class TestServer {
     let loop = EventLoop()
-    let service = Demo()
+    let service = DemoService()
     let server: HTTPServer
     let address: SocketAddress
     var events: [HTTPEvent] = []

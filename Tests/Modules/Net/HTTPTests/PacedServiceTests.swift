@@ -6,10 +6,10 @@ internal import HTTP
 internal import RawClient
 internal import Testing
 
-/// A server for `Demo`, in which each request costs a tenth of a turn.
+/// A server for `DemoService`, in which each request costs a tenth of a turn.
 private final class PacedServer {
-    private final class Expensive: HTTPService {
-        let demo = Demo()
+    private final class ExpensiveService: HTTPService {
+        let demo = DemoService()
         var paths: [String] = []
 
         func serve(_ exchange: HTTPExchange) {
@@ -20,7 +20,7 @@ private final class PacedServer {
     }
 
     let loop = EventLoop()
-    private let service = Expensive()
+    private let service = ExpensiveService()
     private let server: HTTPServer
     let address: SocketAddress
     /// The paths of the requests that have begun.
@@ -57,7 +57,7 @@ private final class PacedServer {
 }
 
 @Suite struct PacedServiceTests {
-    enum Crowd: CaseIterable { case pipelined, streams, connections }
+    enum BurstKind: CaseIterable { case pipelined, streams, connections }
 
     private static func get(_ path: String = "/now", times: Int = 1) -> [UInt8] {
         Array(String(repeating: "GET \(path) HTTP/1.1\r\nHost: x\r\n\r\n", count: times).utf8)
@@ -68,8 +68,8 @@ private final class PacedServer {
     }
 
     /// A turn has two shares: one before it waits for sockets, and one after.
-    @Test("a turn begins only some of many requests, but all without pacing", arguments: Crowd.allCases, [true, false])
-    func crowd(crowd: Crowd, isPaced: Bool) throws {
+    @Test("a turn begins only some of many requests, but all without pacing", arguments: BurstKind.allCases, [true, false])
+    func crowd(crowd: BurstKind, isPaced: Bool) throws {
         let test = try PacedServer(isPaced: isPaced)
         var clients: [RawClient] = []
         switch crowd {

@@ -24,8 +24,8 @@ final class Certificates {
             now: Int(EventLoop.calendarSeconds))
     }
     var files: TLSFiles { TLSFiles(certificate: directory + "/cert.pem", key: directory + "/key.pem") }
-    func client(trusting: Bool = true, _ change: (inout TLSRules) -> Void = { _ in }) throws -> TLSContext {
-        var rules = TLSRules()
+    func client(trusting: Bool = true, _ change: (inout TLSPolicy) -> Void = { _ in }) throws -> TLSContext {
+        var rules = TLSPolicy()
         change(&rules)
         return try TLSContext(
             .client, files: TLSFiles(trustedCA: trusting ? directory + "/cert.pem" : ""), rules: rules)
@@ -33,7 +33,7 @@ final class Certificates {
 }
 
 /// A client that uses HTTP/2 over TLS and records its events.
-private final class Visitor: HTTP2ClientDelegate, HTTP2StreamHandler {
+private final class RecordingTLSClient: HTTP2ClientDelegate, HTTP2StreamHandler {
     var connection: HTTP2ClientConnection!
     var ready = false
     var closed: String?
@@ -70,7 +70,7 @@ private final class Visitor: HTTP2ClientDelegate, HTTP2StreamHandler {
     func wholeExchange() throws {
         let certificates = try Certificates()
         let test = try TestServer(tls: try TLSContext(.server, files: certificates.files))
-        let visitor = try Visitor(test, certificates.client())
+        let visitor = try RecordingTLSClient(test, certificates.client())
         #expect(test.loop.run { visitor.ready })
         try visitor.ask("/now")
         #expect(test.loop.run { visitor.ended })
@@ -101,13 +101,13 @@ private final class Visitor: HTTP2ClientDelegate, HTTP2StreamHandler {
     func untrusted() throws {
         let certificates = try Certificates()
         let test = try TestServer(tls: try TLSContext(.server, files: certificates.files))
-        let visitor = try Visitor(test, certificates.client(trusting: false))
+        let visitor = try RecordingTLSClient(test, certificates.client(trusting: false))
         #expect(test.loop.run { visitor.closed != nil && test.server.counters[.handshakeFailed] == 1 })
         #expect(visitor.closed!.contains("certificate"))
-        let misled = try Visitor(test, certificates.client(), host: "elsewhere.example")
+        let misled = try RecordingTLSClient(test, certificates.client(), host: "elsewhere.example")
         #expect(test.loop.run { misled.closed != nil })
         #expect(misled.closed!.contains("elsewhere.example"))
-        let trusting = try Visitor(test, certificates.client(trusting: false) { $0.skipsVerification = true })
+        let trusting = try RecordingTLSClient(test, certificates.client(trusting: false) { $0.skipsVerification = true })
         #expect(test.loop.run { trusting.ready })
     }
 
@@ -127,7 +127,7 @@ private final class Visitor: HTTP2ClientDelegate, HTTP2StreamHandler {
     func mixed() throws {
         let certificates = try Certificates()
         let test = try TestServer(tls: try TLSContext(.server, files: certificates.files), acceptsPlain: true)
-        let visitor = try Visitor(test, certificates.client())
+        let visitor = try RecordingTLSClient(test, certificates.client())
         #expect(test.loop.run { visitor.ready })
         try visitor.ask("/now")
         #expect(test.loop.run { visitor.ended })
@@ -144,7 +144,7 @@ private final class Visitor: HTTP2ClientDelegate, HTTP2StreamHandler {
         }
         let silent = (0..<20).map { _ in RawClient(to: test.address, on: test.loop) }
         for (index, client) in silent.enumerated() where index % 2 == 0 { client.send([0x16, 3, 1, 2, 0, 1]) }
-        let visitor = try Visitor(test, certificates.client())
+        let visitor = try RecordingTLSClient(test, certificates.client())
         #expect(test.loop.run { visitor.ready })
         #expect(!silent[0].hasEnded)
         #expect(test.loop.run { silent.allSatisfy(\.hasEnded) })
@@ -160,17 +160,17 @@ private final class Visitor: HTTP2ClientDelegate, HTTP2StreamHandler {
         var notes: [String] = []
         test.server.reportFiles = { notes.append("\($0)") }
         let before = try certificates.client()
-        let first = try Visitor(test, before)
+        let first = try RecordingTLSClient(test, before)
         #expect(test.loop.run { first.ready })
         try certificates.make()
-        let second = try Visitor(test, certificates.client())
+        let second = try RecordingTLSClient(test, certificates.client())
         #expect(test.loop.run { second.ready })
         #expect(notes == ["reloaded"])
         // The existing connection continues to work.
         try first.ask("/now")
         #expect(test.loop.run { first.ended })
         try Data("not a key".utf8).write(to: URL(fileURLWithPath: certificates.directory + "/key.pem"))
-        let third = try Visitor(test, certificates.client())
+        let third = try RecordingTLSClient(test, certificates.client())
         #expect(test.loop.run { third.ready })
         #expect(notes.count == 2 && notes[1].contains("key.pem"))
     }
@@ -197,7 +197,7 @@ private final class Visitor: HTTP2ClientDelegate, HTTP2StreamHandler {
             _ = test.loop.run(forAtMost: 0.02) { client.hasEnded }
             client.close()
         }
-        let visitor = try Visitor(test, certificates.client())
+        let visitor = try RecordingTLSClient(test, certificates.client())
         #expect(test.loop.run { visitor.ready })
     }
 }

@@ -24,12 +24,12 @@ private func frame(_ kind: UInt8, _ text: String, isLast: Bool = true) -> [UInt8
 }
 
 /// Everything that a reader returns for these bytes, if they arrive in parts of this size, and its error.
-private func read(_ bytes: [UInt8], partsOf size: Int = .max, limit: Int = 1000) -> ([WebSocketEvent], WebSocketEnd?) {
+private func read(_ bytes: [UInt8], partsOf size: Int = .max, limit: Int = 1000) -> ([WebSocketEvent], WebSocketCloseReason?) {
     var reader = WebSocketReader(limit: limit)
     var input = ByteBuffer()
     var events: [WebSocketEvent] = []
     var rest = bytes[...]
-    do throws(WebSocketEnd) {
+    do throws(WebSocketCloseReason) {
         while !rest.isEmpty {
             input.append(Array(rest.prefix(size)))
             rest = rest.dropFirst(size)

@@ -15,7 +15,7 @@ import Trace
 
 /// A peer whose connections break. Each stream carries one message and the beginning of another: one byte of it on the
 /// first connection, two bytes on the second, and so on.
-private final class Cutter: SocketHandler {
+private final class TruncatingPeer: SocketHandler {
     private let message: Message
     private var connections: [StreamKind: Int] = [:]
     private var responses: [ObjectIdentifier: ByteSlice] = [:]
@@ -116,7 +116,7 @@ struct PeersTests {
         }
         #expect(!cluster[1].isConnected(to: 9))
         cluster[1].add(joiner)
-        #expect(cluster.loop.run { cluster[1].peers.openStreams == 4 && joiner.peers.openStreams == 4 })
+        #expect(cluster.loop.run { cluster[1].peers.openStreamCount == 4 && joiner.peers.openStreamCount == 4 })
     }
 
     @Test("when connections are lost, the streams are opened again")
@@ -137,7 +137,7 @@ struct PeersTests {
         #expect(cluster.loop.run { first.reports.dropFirst(before).contains(.unreachable(2)) })
         try first.listen(on: cluster.loop)
         try second.listen(on: cluster.loop)
-        #expect(cluster.loop.run { first.peers.openStreams == 4 && second.peers.openStreams == 4 })
+        #expect(cluster.loop.run { first.peers.openStreamCount == 4 && second.peers.openStreamCount == 4 })
         #expect(first.reports.last == .connected(2))
         first.peers.send(message(.app, from: 1, to: 2))
         #expect(cluster.loop.run { second.received.count == 1 })
@@ -147,10 +147,10 @@ struct PeersTests {
     func cutMessage() throws {
         var options = Peers.Options()
         options.redialInterval = 1_000_000
-        options.silenceLimit = 60_000_000_000
+        options.readTimeout = 60_000_000_000
         let cluster = try Cluster(1, options)
         let (member, sent) = (cluster[1], message(.app, from: 7, to: 1))
-        let cutter = Cutter(sending: sent)
+        let cutter = TruncatingPeer(sending: sent)
         let listener = try Listener(at: Endpoint("127.0.0.1:0")!.resolve()[0], on: cluster.loop) { socket in
             socket.handler = cutter
             socket.startReading()
@@ -169,13 +169,13 @@ struct PeersTests {
         #expect(!cluster.loop.run(forAtMost: 1.2) { cluster[1].reports.count > 1 })
         #expect(cluster[1].peers.connectedSince(2) == began && began != nil)
 
-        let mute = Mute()
+        let mute = UnresponsivePeer()
         let listener = try Listener(at: Endpoint("127.0.0.1:0")!.resolve()[0], on: cluster.loop) { mute.accept($0) }
         cluster[1].peers.add(7, at: ["http://\(listener.address)"])
         #expect(cluster.loop.run { cluster[1].reports.contains(.connected(7)) })
         // This peer has never made a request, but what it sends on the stream must be judged by its version.
-        #expect(cluster[1].peers.program(of: 7) == .etcd("3.5.1"))
-        #expect(cluster[1].peers.program(of: 2) == .thisServer)
+        #expect(cluster[1].peers.implementation(of: 7) == .etcd("3.5.1"))
+        #expect(cluster[1].peers.implementation(of: 2) == .thisServer)
         #expect(cluster.loop.run { cluster[1].reports.contains(.disconnected(7)) })
         #expect(cluster[1].hasLogged("http://\(listener.address): the server sent nothing for 500 ms"))
         #expect(cluster.loop.run { mute.accepted >= 4 })
@@ -188,7 +188,7 @@ struct PeersTests {
         var frames = ByteBuffer()
         var writer = FrameWriter(.messages)
         for type in [MessageType.snap, .vote] { writer.write(message(type, from: 7, to: 1), into: &frames) }
-        let (faulty, sent) = (Mute(), frames.slice())
+        let (faulty, sent) = (UnresponsivePeer(), frames.slice())
         let listener = try Listener(at: Endpoint("127.0.0.1:0")!.resolve()[0], on: cluster.loop) {
             faulty.accept($0, sending: sent)
         }
@@ -202,14 +202,14 @@ struct PeersTests {
     @Test("a peer whose machine has lost power is disconnected, although its connections stay open")
     func powerFailure() throws {
         let cluster = try Cluster(1)
-        let (mute, dead) = (Mute(), Mute())
+        let (mute, dead) = (UnresponsivePeer(), UnresponsivePeer())
         let listener = try Listener(at: Endpoint("127.0.0.1:0")!.resolve()[0], on: cluster.loop) { socket in
             if mute.accepted < 2 { mute.accept(socket) } else { dead.hold(socket) }
         }
         cluster[1].peers.add(7, at: ["http://\(listener.address)"])
         let client = RawClient(to: try Endpoint("127.0.0.1:\(cluster[1].port)")!.resolve()[0], on: cluster.loop)
         client.send(Request.stream("message", from: 7, to: 1))
-        #expect(cluster.loop.run { cluster[1].peers.openStreams == 3 })
+        #expect(cluster.loop.run { cluster[1].peers.openStreamCount == 3 })
         #expect(cluster.loop.run(forAtMost: 2) { cluster[1].reports.contains(.disconnected(7)) })
         client.close()
         listener.close()
@@ -258,7 +258,7 @@ struct PeersTests {
     @Test("a peer that does not read costs a limited amount of memory")
     func slowReader() throws {
         var options = TestMember.quick
-        options.queuedBytes = 1 << 20
+        options.maxQueuedBytes = 1 << 20
         let cluster = try Cluster(1, options)
         let member = cluster[1]
         member.server.closeAll()
@@ -286,7 +286,7 @@ struct PeersTests {
     @Test("appends wait for a congested stream, without duplicates and without a report to Raft")
     func backpressure() throws {
         var options = TestMember.quick
-        (options.silenceLimit, options.queuedBytes) = (60_000_000_000, 1 << 20)
+        (options.readTimeout, options.maxQueuedBytes) = (60_000_000_000, 1 << 20)
         let cluster = try Cluster(2, options)
         var append = message(.app, from: 1, to: 2, bytes: 100_000)
         // Raft sends 40 appends, which is more than a stream's buffer holds, then goes back and repeats most of them.
@@ -304,7 +304,7 @@ struct PeersTests {
     @Test("the owner learns when it can forward proposals again")
     func drained() throws {
         var options = TestMember.quick
-        options.silenceLimit = 60_000_000_000
+        options.readTimeout = 60_000_000_000
         let cluster = try Cluster(3, options)
         cluster[1].peers.send(message(.prop, from: 1, to: 2, bytes: 1 << 20))
         #expect(cluster[1].peers.checkCongestion(of: 2) && !cluster[1].peers.checkCongestion(of: 3))
@@ -315,7 +315,7 @@ struct PeersTests {
     @Test("a limited number of messages waits for POST requests")
     func slowPosts() throws {
         let cluster = try Cluster(1)
-        let silent = Mute()
+        let silent = UnresponsivePeer()
         let listener = try Listener(at: Endpoint("127.0.0.1:0")!.resolve()[0], on: cluster.loop) { silent.hold($0) }
         cluster[1].peers.addRemote(5, at: ["http://\(listener.address)"])
         // Four heartbeats are posted, and only the newest of the others stays in the queue.
@@ -334,7 +334,7 @@ struct PeersTests {
         cluster.members.append(other)
         other.add(cluster[1])
         cluster[1].peers.add(2, at: ["ftp://x", "http://127.0.0.1:1", other.url, "http://127.0.0.1:2"])
-        #expect(cluster.loop.run { cluster[1].peers.openStreams == 4 })
+        #expect(cluster.loop.run { cluster[1].peers.openStreamCount == 4 })
         cluster[1].peers.add(2, at: ["ftp://x"])
         #expect(cluster.loop.run { cluster[1].hasLogged("none of its peer URLs can be used: ftp://x") })
         #expect(cluster[1].isConnected(to: 2), "open streams stay open")
@@ -382,7 +382,7 @@ struct PeersTests {
         cluster.members += members
         members[0].add(members[1])
         members[1].add(members[0])
-        #expect(cluster.loop.run { members.allSatisfy { $0.peers.openStreams == 4 } })
+        #expect(cluster.loop.run { members.allSatisfy { $0.peers.openStreamCount == 4 } })
         members[0].peers.send(message(.app, from: 11, to: 12, bytes: 1_000_000))
         #expect(cluster.loop.run { members[1].received.count == 1 })
         #expect(members[1].received.first?.message == message(.app, from: 11, to: 12, bytes: 1_000_000))

@@ -76,7 +76,7 @@ struct RealMemberTests {
 
         // The first vote requests may come with POST requests, before the streams exist.
         func has(_ type: MessageType) -> Bool { member.received.contains { $0.message.type == type } }
-        #expect(loop.run(forAtMost: 20) { member.peers.openStreams == 4 }, "\(real.log.suffix(3000))")
+        #expect(loop.run(forAtMost: 20) { member.peers.openStreamCount == 4 }, "\(real.log.suffix(3000))")
         #expect(loop.run(forAtMost: 20) { has(.preVote) && has(.vote) && has(.app) }, "\(real.log.suffix(3000))")
         for stream in ["reader", "writer"].flatMap({
             ["\($0)-type\":\"stream Message", "\($0)-type\":\"stream MsgApp v2"]

@@ -147,7 +147,7 @@ struct SnapshotTests {
         #expect(sink.largestPart <= 192 * 1024)
         #expect(cluster[2].received.map(\.message) == [message()])
         #expect(cluster[2].received.first?.name == name)
-        #expect(cluster[1].peers.openStreams == 4, "other messages are not affected")
+        #expect(cluster[1].peers.openStreamCount == 4, "other messages are not affected")
     }
 
     @Test("if the source fails or the sender disappears, the image is rejected")

@@ -38,7 +38,7 @@ final class TestMember: PeersDelegate {
     static var quick: Peers.Options {
         var options = Peers.Options()
         options.redialInterval = 20_000_000
-        options.silenceLimit = 500_000_000
+        options.readTimeout = 500_000_000
         options.heartbeatInterval = 100_000_000
         options.probeInterval = 50_000_000
         return options
@@ -90,7 +90,7 @@ final class Cluster {
     init(_ count: Int, _ options: Peers.Options = TestMember.quick) throws {
         members = try (0..<count).map { try TestMember(MemberID(rawValue: UInt64($0 + 1)), on: loop, options) }
         for member in members { for other in members where other !== member { member.add(other) } }
-        let isReady = loop.run { self.members.allSatisfy { $0.peers.openStreams == 4 * (count - 1) } }
+        let isReady = loop.run { self.members.allSatisfy { $0.peers.openStreamCount == 4 * (count - 1) } }
         #expect(isReady)
     }
 
@@ -115,7 +115,7 @@ extension TestMember {
 }
 
 /// A server that accepts streams but sends nothing or faulty messages on them, or does not even respond.
-final class Mute: SocketHandler {
+final class UnresponsivePeer: SocketHandler {
     private(set) var accepted = 0
     private var response = ByteBuffer()
 
@@ -184,7 +184,7 @@ final class Certificates {
     }
 
     func client() throws -> TLSContext {
-        var rules = TLSRules()
+        var rules = TLSPolicy()
         rules.applicationProtocols = []
         return try TLSContext(.client, files: TLSFiles(trustedCA: path), rules: rules)
     }

@@ -86,11 +86,11 @@ final class KnownHistory {
     private func disturb() {
         let id = cluster.leader ?? 1
         if cluster.ids.count > 1, random.once(in: 2) {
-            cluster.intercepts = { $0.from == id || $0.to == id }
+            cluster.dropsOnDelivery = { $0.from == id || $0.to == id }
             for _ in 0..<3 { send(.put, put(anyKey()), to: id) }
             cluster.run(for: 4000)
             for _ in 0..<random.pick([4, 60]) { act(at: cluster.leader ?? 1) }
-            cluster.intercepts = nil
+            cluster.dropsOnDelivery = nil
         } else {
             cluster.crash(id, .killed)
             cluster.start(id)

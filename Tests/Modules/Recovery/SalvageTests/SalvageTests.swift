@@ -59,11 +59,11 @@ private struct Trial: CustomStringConvertible {
     }
 }
 
-extension Findings {
+extension SalvageFindings {
     fileprivate var firstDoubt: String {
         if !losses.isEmpty { return "a gap" }
         if end != .intact, end != .chosen { return "the end of the log" }
-        return uncommitted != nil ? "a commit" : doubts.keys.min().map { "\($0)" } ?? "leases, users or numbers"
+        return uncommitted != nil ? "a commit" : keyWarnings.keys.min().map { "\($0)" } ?? "leases, users or numbers"
     }
 }
 
@@ -77,7 +77,7 @@ private final class KeyCounts: CustomStringConvertible {
     func add(_ checker: OutcomeChecker) {
         let wrongKeys = checker.wrongKeys
         wrong += wrongKeys.count
-        for (doubt, keys) in checker.outcome.findings.doubts {
+        for (doubt, keys) in checker.outcome.findings.keyWarnings {
             if doubt.hasEvidence {
                 named += keys.count
                 namedAndWrong += keys.count { wrongKeys.contains($0.name) }
@@ -189,8 +189,8 @@ struct SalvageTests {
         let history = try KnownHistory(seed: 1, size: 1)
         let isNoticed = (0..<UInt64(50)).contains { number in
             let trial = Trial(of: history, seed: number)
-            guard var outcome = try? Outcome(of: trial.members), !outcome.findings.doubts.isEmpty else { return false }
-            outcome.findings.doubts = [:]
+            guard var outcome = try? Outcome(of: trial.members), !outcome.findings.keyWarnings.isEmpty else { return false }
+            outcome.findings.keyWarnings = [:]
             if case .wrong = OutcomeChecker(history: history, outcome: outcome, corruptions: trial.corruptions).verdict
             {
                 return true

@@ -111,7 +111,7 @@ private func database(
 
 extension Outcome {
     fileprivate var values: [ByteSlice: ByteSlice] { keys.mapValues(\.value) }
-    fileprivate func keys(with doubt: KeyDoubt) -> [ByteSlice] { findings.doubts[doubt]?.map(\.name) ?? [] }
+    fileprivate func keys(with doubt: KeyWarning) -> [ByteSlice] { findings.keyWarnings[doubt]?.map(\.name) ?? [] }
 }
 
 @Suite("Salvage: traps")
@@ -127,7 +127,7 @@ struct TrapTests {
             var corrupt = log
             corrupt.flip(bit: bit)
             let outcome = try Outcome(of: [corrupt.files])
-            #expect(outcome.values == ["a": "1", "b": "2", "c": "3"] && outcome.findings.isWhole, "bit \(bit)")
+            #expect(outcome.values == ["a": "1", "b": "2", "c": "3"] && outcome.findings.isLossless, "bit \(bit)")
         }
     }
 
@@ -198,7 +198,7 @@ struct TrapTests {
 
     @Test("a backup must fit the entries before it, and one common pair is not enough")
     func backupOfAnotherHistory() throws {
-        func salvage(_ commands: [InternalRaftRequest.Command], member: ByteSlice = "1") throws -> Findings {
+        func salvage(_ commands: [InternalRaftRequest.Command], member: ByteSlice = "1") throws -> SalvageFindings {
             var log = WrittenLog()
             for (index, command) in zip(UInt64(8)..., commands + [put("later", "1")]) { log.entry(index, command) }
             log.commit(11)
@@ -209,11 +209,11 @@ struct TrapTests {
         func creations(_ keys: ByteSlice...) -> [InternalRaftRequest.Command] {
             keys.map { update($0, from: 0, to: "1") }
         }
-        #expect(try salvage(puts("a", "b", "c")).isWhole && salvage(creations("a", "b", "c")).isWhole)
+        #expect(try salvage(puts("a", "b", "c")).isLossless && salvage(creations("a", "b", "c")).isLossless)
         #expect(throws: SalvageError.self) { try salvage(puts("x", "y", "c")) }
         #expect(throws: SalvageError.self) { try salvage(puts("a", "b", "c"), member: "2") }
         let doubtful = try salvage(creations("x", "y", "c"))
-        #expect(doubtful.unmatched == ["source 1"] && !doubtful.isWhole)
+        #expect(doubtful.unmatchedBackups == ["source 1"] && !doubtful.isLossless)
     }
 
     @Test("a backup may have a name that ends in .snap")
@@ -278,7 +278,7 @@ struct TrapTests {
             }
             let outcome = try Outcome(of: files)
             #expect(outcome.values == ["a": "1"] && outcome.findings.member?.id == members[0])
-            return outcome.findings.isWhole
+            return outcome.findings.isLossless
         }
         #expect(try isWhole([2, 1]) && isWhole([1, 3], promotes: true))
         #expect(try !isWhole([1]) && !isWhole([1, 1]) && !isWhole([1, 3]))
@@ -300,7 +300,7 @@ struct TrapTests {
         var log = written(value)
         log.erase(512..<1024)
         let outcome = try Outcome(of: [log.files])
-        #expect(outcome.values.isEmpty && !outcome.findings.isWhole)
+        #expect(outcome.values.isEmpty && !outcome.findings.isLossless)
     }
 
     @Test("elements that overlap are damage, and are not all copied")

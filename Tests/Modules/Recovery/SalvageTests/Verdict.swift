@@ -15,7 +15,7 @@ import Simulation
 
 /// The new database of a salvage, and its findings.
 struct Outcome {
-    var findings: Findings
+    var findings: SalvageFindings
     var keys: [ByteSlice: KeyValue] = [:]
     var leases: Set<LeaseID> = []
     var roles: Set<ByteSlice> = []
@@ -91,7 +91,7 @@ struct OutcomeChecker {
     let outcome: Outcome
     var corruptions: [Corruption] = []
 
-    private var findings: Findings { outcome.findings }
+    private var findings: SalvageFindings { outcome.findings }
     private var mayHide: Bool { corruptions.contains(where: \.canHide) }
 
     /// The best verdict among the revisions that the findings allow.
@@ -119,8 +119,8 @@ struct OutcomeChecker {
     private func verdict(at revision: Int64) -> Verdict {
         let truth = history.states[Int(revision) - 1]
         let named = Dictionary(
-            uniqueKeysWithValues: findings.doubts.flatMap { doubt, keys in keys.map { ($0.name, doubt) } })
-        var worst = findings.isWhole ? Verdict.whole : .rightButInDoubt
+            uniqueKeysWithValues: findings.keyWarnings.flatMap { doubt, keys in keys.map { ($0.name, doubt) } })
+        var worst = findings.isLossless ? Verdict.whole : .rightButInDoubt
         if revision < history.settled, findings.end != .chosen {
             worst = findings.end == .intact ? .endWithoutTrace : .endReported
         }
@@ -130,7 +130,7 @@ struct OutcomeChecker {
         return revision < history.settled || findings.end != .intact ? worst : max(worst, verdictOnAccounts)
     }
 
-    private func verdict(on key: ByteSlice, _ truth: KeyValue?, _ doubt: KeyDoubt?) -> Verdict {
+    private func verdict(on key: ByteSlice, _ truth: KeyValue?, _ doubt: KeyWarning?) -> Verdict {
         let found = outcome.keys[key]
         let isUnverified = findings.unverified.contains { $0.name == key }
         if let found, !history.values.contains(found.value), doubt != .corrupt {

@@ -10,16 +10,16 @@ import Testing
 
 private func read(
     _ arguments: String..., environment: [(String, String)] = []
-) -> (CommandLineVerdict, [String]) {
+) -> (CommandLineAction, [String]) {
     var warnings: [String] = []
-    let verdict = FlagReading.read(
+    let verdict = FlagParser.read(
         arguments: arguments, environment: environment.map { (name: $0.0, value: $0.1) }, warnings: &warnings)
     return (verdict, warnings)
 }
 
 private func settings(_ arguments: String..., environment: [(String, String)] = []) throws -> Settings {
     var warnings: [String] = []
-    let verdict = FlagReading.read(
+    let verdict = FlagParser.read(
         arguments: arguments, environment: environment.map { (name: $0.0, value: $0.1) }, warnings: &warnings)
     guard case .start(let settings) = verdict else { throw SettingsError("\(verdict)") }
     return settings
@@ -44,7 +44,7 @@ struct FlagTests {
     func spellings() throws {
         for words in [["-name", "x"], ["--name", "x"], ["-name=x"], ["--name=x"]] {
             var warnings: [String] = []
-            guard case .start(let settings) = FlagReading.read(arguments: words, environment: [], warnings: &warnings)
+            guard case .start(let settings) = FlagParser.read(arguments: words, environment: [], warnings: &warnings)
             else {
                 Issue.record("\(words)")
                 continue
@@ -119,7 +119,7 @@ struct FlagTests {
     @Test("invalid flags have the same messages as in Go's flag package", arguments: misuses)
     func misuse(arguments: [String], text: String) {
         var warnings: [String] = []
-        guard case .misused(let said) = FlagReading.read(arguments: arguments, environment: [], warnings: &warnings)
+        guard case .misused(let said) = FlagParser.read(arguments: arguments, environment: [], warnings: &warnings)
         else {
             Issue.record("\(arguments) was taken")
             return
@@ -198,7 +198,7 @@ struct FlagTests {
     func rejected(arguments: [String], text: String) {
         var warnings: [String] = []
         guard
-            case .rejected(let error) = FlagReading.read(arguments: arguments, environment: [], warnings: &warnings)
+            case .rejected(let error) = FlagParser.read(arguments: arguments, environment: [], warnings: &warnings)
         else {
             Issue.record("\(arguments) was taken")
             return
@@ -217,7 +217,7 @@ struct FlagTests {
             let flags = ["--enable-fault-injection", "--listen-client-urls=\(url)", "--advertise-client-urls=\(url)"]
             for isAllowed in [false, true] {
                 var warnings: [String] = []
-                let verdict = FlagReading.read(
+                let verdict = FlagParser.read(
                     arguments: flags + (isAllowed ? ["--unsafe-remote-fault-injection"] : []), environment: [],
                     warnings: &warnings)
                 switch verdict {
@@ -264,11 +264,11 @@ struct FlagTests {
     }
 
     /// Reads settings from a file with this text.
-    private func file(_ text: String, _ more: String...) throws -> (CommandLineVerdict, [String]) {
+    private func file(_ text: String, _ more: String...) throws -> (CommandLineAction, [String]) {
         let scratch = try TemporaryDirectory()
         try text.write(toFile: scratch["etcd.conf"], atomically: false, encoding: .utf8)
         var warnings: [String] = []
-        let verdict = FlagReading.read(
+        let verdict = FlagParser.read(
             arguments: ["--config-file", scratch["etcd.conf"]] + more, environment: [], warnings: &warnings)
         return (verdict, warnings)
     }
@@ -425,7 +425,7 @@ struct FlagTests {
 
     @Test("the retention of automatic compactions is a number of hours, a duration or a number of revisions")
     func retention() throws {
-        let cases: [(mode: String, text: String, expected: KeptHistory)] = [
+        let cases: [(mode: String, text: String, expected: HistoryRetention)] = [
             ("periodic", "0", .everything), ("periodic", "8", .period(28_800_000)),
             ("periodic", "30m", .period(1_800_000)),
             ("revision", "1000", .revisions(1000)), ("revision", "1h", .revisions(3_600_000_000_000)),

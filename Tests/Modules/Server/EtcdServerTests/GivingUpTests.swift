@@ -17,7 +17,7 @@ import Testing
 /// A client in this process. Unlike etcdctl, it can stop in the middle of a call.
 final class Client {
     /// How a client leaves.
-    enum Leaving: CaseIterable { case cancel, deadline, disconnect }
+    enum CancellationKind: CaseIterable { case cancel, deadline, disconnect }
 
     /// Takes the head of a reply and nothing more.
     private final class Reader: GRPCClientHandler {
@@ -56,7 +56,7 @@ final class Client {
     }
 
     /// Begins a call whose reply is larger than the flow-control window, and leaves before the rest is sent.
-    func begin(_ path: String, _ request: some WireMessage, thenLeaveBy leaving: Leaving) throws {
+    func begin(_ path: String, _ request: some WireMessage, thenLeaveBy leaving: CancellationKind) throws {
         let reader = Reader()
         let call = channel.call(
             "/etcdserverpb.\(path)", timeout: leaving == .deadline ? 200_000_000 : nil, handler: reader)
@@ -103,7 +103,7 @@ extension Processes {
             let server = try ServerProcess(Program.ours)
             let client = try Client(server)
             _ = try client.rewrite()
-            for leaving in Client.Leaving.allCases {
+            for leaving in Client.CancellationKind.allCases {
                 try Client(server).begin("Maintenance/Snapshot", SnapshotRequest(), thenLeaveBy: leaving)
             }
             #expect(server.log.contains("sending database snapshot to client"))
@@ -132,7 +132,7 @@ extension Processes {
             _ = try Client(server).rewrite()
             var kilobytes: [Int] = []
             for _ in 0..<21 {
-                for leaving in Client.Leaving.allCases {
+                for leaving in Client.CancellationKind.allCases {
                     try Client(server).begin(
                         "KV/Range", RangeRequest(key: "key", rangeEnd: "kez"), thenLeaveBy: leaving)
                 }

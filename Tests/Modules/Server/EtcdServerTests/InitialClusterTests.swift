@@ -19,7 +19,7 @@ struct InitialClusterTests {
 
     private func settings(_ arguments: [String]) throws -> Settings {
         var warnings: [String] = []
-        let verdict = FlagReading.read(arguments: arguments, environment: [], warnings: &warnings)
+        let verdict = FlagParser.read(arguments: arguments, environment: [], warnings: &warnings)
         guard case .start(let settings) = verdict else { throw SettingsError("\(verdict)") }
         return settings
     }

@@ -83,7 +83,7 @@ struct LogTests {
 
     @Test("a host that is rejected again and again gets one line per second and error, with the number of attempts")
     func rejections() {
-        var rejected = RejectedConnections()
+        var rejected = RejectionLogThrottle()
         let times = stride(from: UInt64(5_000_000_000), to: 8_000_000_000, by: 50_000_000)
         let lines = times.compactMap { rejected.add(from: "10.0.0.2", "wrong name", at: $0) }
         #expect(lines == [1, 20, 20])
@@ -102,20 +102,20 @@ struct LogTests {
         var seconds: Int64 = -2_000_000_000
         while seconds < 9_000_000_000 {
             let theirs = formatter.string(from: Date(timeIntervalSince1970: Double(seconds)))
-            #expect(Moment.text(seconds * 1_000_000_000 + 7_080_999) == theirs + ".007080Z")
+            #expect(RFC3339Time.text(seconds * 1_000_000_000 + 7_080_999) == theirs + ".007080Z")
             seconds += 86_399 * 37
         }
-        #expect(Moment.preciseText(1_000_000_120) == "1970-01-01T00:00:01.00000012Z")
-        #expect(Moment.preciseText(1_000_000_000) == "1970-01-01T00:00:01Z")
+        #expect(RFC3339Time.preciseText(1_000_000_120) == "1970-01-01T00:00:01.00000012Z")
+        #expect(RFC3339Time.preciseText(1_000_000_000) == "1970-01-01T00:00:01Z")
     }
 
     @Test("times of Go are parsed, with any time zone")
     func parsedMoments() {
-        #expect(Moment.parse("1970-01-01T00:00:01.5Z") == 1_500_000_000)
-        #expect(Moment.parse("1970-01-01T09:00:01.500+09:00") == 1_500_000_000)
-        #expect(Moment.parse("1969-12-31T20:30:01-03:30") == 1_000_000_000)
+        #expect(RFC3339Time.parse("1970-01-01T00:00:01.5Z") == 1_500_000_000)
+        #expect(RFC3339Time.parse("1970-01-01T09:00:01.500+09:00") == 1_500_000_000)
+        #expect(RFC3339Time.parse("1969-12-31T20:30:01-03:30") == 1_000_000_000)
         for text in ["", "1970-01-01", "1970-01-01T00:00:01", "1970-13-01T00:00:01Z"] {
-            #expect(Moment.parse(text) == nil)
+            #expect(RFC3339Time.parse(text) == nil)
         }
     }
 }

@@ -21,18 +21,18 @@ import WriteAheadLog
 extension OnRealFiles {
     @Suite("Killed processes", .needsOtherPrograms)
     struct KillTests {
-        private struct Promised {
+        private struct AcknowledgedState {
             var entry: UInt64 = 0
             var effect: UInt64 = 0
         }
 
-        private func promised(_ directory: TemporaryDirectory) throws -> Promised {
+        private func promised(_ directory: TemporaryDirectory) throws -> AcknowledgedState {
             let disk = FileSystem()
-            guard try disk.status(of: directory["promised"]) != nil else { return Promised() }
+            guard try disk.status(of: directory["promised"]) != nil else { return AcknowledgedState() }
             let bytes = try disk.contents(of: directory["promised"], limit: 16)
-            guard bytes.count == 16 else { return Promised() }
+            guard bytes.count == 16 else { return AcknowledgedState() }
             return withExtendedLifetime(bytes) {
-                Promised(entry: bytes.view.littleEndian(at: 0), effect: bytes.view.littleEndian(at: 8))
+                AcknowledgedState(entry: bytes.view.littleEndian(at: 0), effect: bytes.view.littleEndian(at: 8))
             }
         }
 
@@ -45,7 +45,7 @@ extension OnRealFiles {
         func rounds() throws {
             let directory = try TemporaryDirectory()
             let rounds = Settings.long ? 500 : 12
-            var before = Promised()
+            var before = AcknowledgedState()
             var snapshots = 0
             for round in 1...rounds {
                 let writer = try Subprocess([builtProgram("crashwriter"), directory.path])
@@ -68,7 +68,7 @@ extension OnRealFiles {
         }
 
         /// Checks the log and the tree. Returns the index of the snapshot at which reading the log started.
-        private func check(_ directory: TemporaryDirectory, _ promised: Promised, _ note: Comment) throws -> Int {
+        private func check(_ directory: TemporaryDirectory, _ promised: AcknowledgedState, _ note: Comment) throws -> Int {
             let disk = FileSystem()
             let recorded = try LogReader.survey(directory["member/wal"], on: disk)
             let newest = try SnapshotFiles.newest(among: recorded, in: directory["member/snap"], on: disk)

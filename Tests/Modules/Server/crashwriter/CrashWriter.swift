@@ -30,7 +30,7 @@ import WriteAheadLog
 struct CrashWriter {
     static func main() throws {
         guard CommandLine.arguments.count == 2 else { fatalError("usage: crashwriter DIRECTORY") }
-        var member = try Miniature(CommandLine.arguments[1])
+        var member = try StubMember(CommandLine.arguments[1])
         try member.run()
     }
 }
@@ -66,7 +66,7 @@ final class Inbox: Sendable {
 }
 
 /// A small replacement for a member. After the start, only the two other threads write the log and the database.
-struct Miniature: ~Copyable {
+struct StubMember: ~Copyable {
     private let inbox: Inbox
     private let log: LogThread
     private let pages: PageThread

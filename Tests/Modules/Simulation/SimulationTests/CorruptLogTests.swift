@@ -8,7 +8,7 @@ struct CorruptLogTests {
     @Test("a member with a damaged log has forgotten nothing, or refuses to start and changes no file")
     func rules() async {
         let (first, runs) = (RandomFaultTests.firstSeed, max(1, RandomFaultTests.seeds / 8))
-        let (sum, broken) = await RandomFaultTests.run(first..<(first + runs)) { Chaos(seed: $0, corruptsLogs: true) }
+        let (sum, broken) = await RandomFaultTests.run(first..<(first + runs)) { RandomRun(seed: $0, corruptsLogs: true) }
         print("damaged logs, \(runs) runs: \(sum[.corruptLogs]) damaged, \(sum[.refusedStarts]) starts refused")
         for (seed, violation) in broken.prefix(5) {
             Issue.record("ETCD_TEST_FIRST_SEED=\(seed) ETCD_TEST_SEEDS=1: \(violation)")

@@ -32,7 +32,7 @@ struct RandomFaultTests {
 
     /// Runs the seeds in two tasks.
     static func run(
-        _ seeds: Range<UInt64>, stopsAtFirst: Bool = false, _ make: @escaping @Sendable (UInt64) -> Chaos
+        _ seeds: Range<UInt64>, stopsAtFirst: Bool = false, _ make: @escaping @Sendable (UInt64) -> RandomRun
     ) async -> (counts: Counts<ClusterEvent>, broken: [(seed: UInt64, violation: RuleViolation)]) {
         await withTaskGroup(of: (Counts<ClusterEvent>, [(UInt64, RuleViolation)]).self) { group in
             for part in 0..<2 {
@@ -61,7 +61,7 @@ struct RandomFaultTests {
     @Test("no rule is violated with any seed, and every kind of event happens often enough")
     func rules() async {
         let start = ContinuousClock.now
-        let (sum, broken) = await Self.run(Self.firstSeed..<(Self.firstSeed + Self.seeds)) { Chaos(seed: $0) }
+        let (sum, broken) = await Self.run(Self.firstSeed..<(Self.firstSeed + Self.seeds)) { RandomRun(seed: $0) }
         print("chaos, \(Self.seeds) runs in \((ContinuousClock.now - start) / .seconds(1)) s: \(sum)")
         for (seed, violation) in broken.prefix(5) {
             Issue.record("ETCD_TEST_FIRST_SEED=\(seed) ETCD_TEST_SEEDS=1: \(violation)")
@@ -82,7 +82,7 @@ struct RandomFaultTests {
         })
     func shellFlaws(index: Int) async {
         let (flaw, name, rule) = SimulatedMember.Flaws.all[index]
-        await expectCaught(name, by: rule) { Chaos(seed: $0, flaws: flaw) }
+        await expectCaught(name, by: rule) { RandomRun(seed: $0, flaws: flaw) }
     }
 
     @Test(
@@ -90,7 +90,7 @@ struct RandomFaultTests {
         arguments: Raft.Flaws.all.indices)
     func raftFlaws(index: Int) async {
         let (flaw, name) = Raft.Flaws.all[index]
-        await expectCaught(name) { Chaos(seed: $0, raftFlaws: flaw) }
+        await expectCaught(name) { RandomRun(seed: $0, raftFlaws: flaw) }
     }
 
     /// These runs are longer, and each ends with a round trip through all versions.
@@ -98,7 +98,7 @@ struct RandomFaultTests {
     func versions() async {
         let runs = max(1, Self.seeds / 25)
         let (sum, broken) = await Self.run(Self.firstSeed..<(Self.firstSeed + runs)) {
-            Chaos(seed: $0, changesVersions: true)
+            RandomRun(seed: $0, changesVersions: true)
         }
         print("versions, \(runs) runs: \(sum)")
         for (seed, violation) in broken.prefix(5) {
@@ -117,7 +117,7 @@ struct RandomFaultTests {
         for (flaw, rule) in bugs {
             // In some runs, the last downgrade fails first.
             let seed = (UInt64(1)...200).first {
-                Chaos(seed: $0, changesVersions: true, memberFlaws: flaw).run()?.rule == rule.rawValue
+                RandomRun(seed: $0, changesVersions: true, memberFlaws: flaw).run()?.rule == rule.rawValue
             }
             #expect(seed != nil, "\(rule.rawValue)")
             print("planted: a violation of \(rule.rawValue), caught at seed \(seed ?? 0)")
@@ -125,7 +125,7 @@ struct RandomFaultTests {
     }
 
     private func expectCaught(
-        _ name: String, by rule: RuleViolation.Rule? = nil, _ make: @escaping @Sendable (UInt64) -> Chaos
+        _ name: String, by rule: RuleViolation.Rule? = nil, _ make: @escaping @Sendable (UInt64) -> RandomRun
     ) async {
         // Some bugs have an effect only in rare situations, so this may need more runs than the first test in a debug
         // build.
@@ -141,7 +141,7 @@ struct RandomFaultTests {
     @Test("equal seeds lead to equal runs", .needsOptimizer)
     func repeats() {
         let runs = (1...2).map { _ in
-            let chaos = Chaos(seed: 7)
+            let chaos = RandomRun(seed: 7)
             _ = chaos.run()
             return chaos.cluster.counts
         }

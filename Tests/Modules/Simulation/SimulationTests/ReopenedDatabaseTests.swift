@@ -37,7 +37,7 @@ struct ReopenedDatabaseTests {
         cluster.crash(1, .anySectors)
         cluster.start(1)
         cluster.run(for: 300)
-        return cluster.broken
+        return cluster.firstViolation
     }
 
     private func broken(flaws: SimulatedMember.Flaws) -> [RuleViolation] {

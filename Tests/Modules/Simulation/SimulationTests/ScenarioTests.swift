@@ -37,7 +37,7 @@ struct ScenarioTests {
 
     @Test("a scenario can also record a trace")
     func traced() throws {
-        let memory = TraceMemory()
+        let memory = MemoryTraceSink()
         _ = try Scenario(tracingTo: memory).run("members n1 n2 n3; elect n1; run 20")
         let leads = memory.events.contains { event in
             if case .roleChanged(let change) = event { return change.role == .leader }

@@ -12,12 +12,12 @@ struct ShrinkerTests {
 
     @Test("stretches leave the steps that cannot be deleted with their neighbours")
     func stretches() {
-        #expect(shrinker.withoutStretches(Array(0..<100), [(8, 4), (1, 1)]) == [7, 20, 45, 60])
+        #expect(shrinker.removingChunks(Array(0..<100), [(8, 4), (1, 1)]) == [7, 20, 45, 60])
     }
 
     @Test("two distant steps are deleted together, and a smallest run stays")
     func pairs() {
-        #expect(shrinker.withoutPair([7, 20, 33, 45, 60]) == [7, 33, 60])
-        #expect(shrinker.withoutPair([7, 60]) == nil)
+        #expect(shrinker.removingPair([7, 20, 33, 45, 60]) == [7, 33, 60])
+        #expect(shrinker.removingPair([7, 60]) == nil)
     }
 }

@@ -67,7 +67,7 @@ struct SimulatedDiskTests {
         _ = try disk.open("b", .creatingNew)
         let left = disk.afterCrash(.killed, random: &random)
         #expect(try sectors(left) == "su" && left.list("/") == ["a", "b"])
-        #expect(left.unsyncedBytes == 512 && left.unsyncedNames == 1)
+        #expect(left.unsyncedBytes == 512 && left.unsyncedDirectoryChanges == 1)
         let lost = left.afterCrash(.synced, random: &random)
         #expect(try sectors(lost) == "ss" && lost.list("/") == ["a"])
         // The next process writes more, syncs all of it, and it is safe. Nothing of this reaches the first disk
@@ -198,7 +198,7 @@ struct SimulatedDiskTests {
         #expect(try disk.afterCrash(.synced, random: &random).list("d") == ["a"], "a removal can be undone")
         try disk.syncDirectory("d")
         #expect(try disk.afterCrash(.synced, random: &random).list("d") == [])
-        #expect(disk.unsyncedNames == 0)
+        #expect(disk.unsyncedDirectoryChanges == 0)
     }
 
     @Test("a rename is atomic", arguments: [false, true])
@@ -323,7 +323,7 @@ struct SimulatedDiskTests {
         try file.syncData()
         var random = RandomGenerator(seed: 0)
         let before = disk.afterCrash(.synced, random: &random)
-        let offset = try disk.flipSomeBit(of: "a")
+        let offset = try disk.flipRandomBit(of: "a")
         for (left, what) in [(disk, "now"), (disk.afterCrash(.synced, random: &random), "after the crash")] {
             let bytes = try text(left)
             let changed = bytes.indices.filter { bytes[$0] != UInt8(ascii: "x") }
@@ -424,7 +424,7 @@ struct SimulatedDiskTests {
     @Test("data that were not changed after a sync survive every crash", arguments: 0..<100)
     func keepsSyncedData(seed: UInt64) throws {
         let (disk, contents) = try randomRun(seed: seed)
-        for survival in Survival.all + [.firstBytes(Int(seed) * 37)] {
+        for survival in CrashMode.all + [.firstBytes(Int(seed) * 37)] {
             var random = RandomGenerator(seed: seed)
             let left = disk.afterCrash(survival, random: &random)
             for (path, content) in contents {
@@ -444,7 +444,7 @@ struct SimulatedDiskTests {
     func deterministic(seed: UInt64) throws {
         let runs = try (0..<2).map { _ in try randomRun(seed: seed).disk }
         #expect(runs[0].journal == runs[1].journal)
-        for survival in Survival.all {
+        for survival in CrashMode.all {
             let left = try runs.map { disk in
                 var random = RandomGenerator(seed: seed &+ 1)
                 let after = disk.afterCrash(survival, random: &random)

@@ -33,16 +33,16 @@ struct SimulatorPartsTests {
         for number in 0..<500 {
             let delay = random.roll(50)
             times.append(eventQueue.now + delay)
-            eventQueue.plan(number, after: delay)
-            if random.roll(3) == 0 { times[eventQueue.take(until: 1_000_000)!] = -1 }
+            eventQueue.schedule(number, after: delay)
+            if random.roll(3) == 0 { times[eventQueue.popNext(until: 1_000_000)!] = -1 }
         }
         var last = (time: -1, number: -1)
-        while let number = eventQueue.take(until: 1_000_000) {
+        while let number = eventQueue.popNext(until: 1_000_000) {
             #expect(times[number] == eventQueue.now)
             #expect(eventQueue.now > last.time || (eventQueue.now == last.time && number > last.number))
             last = (eventQueue.now, number)
         }
-        #expect(eventQueue.take(until: eventQueue.now + 7) == nil)
+        #expect(eventQueue.popNext(until: eventQueue.now + 7) == nil)
         #expect(eventQueue.isEmpty)
     }
 

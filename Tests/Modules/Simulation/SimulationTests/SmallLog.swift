@@ -13,7 +13,7 @@ import Bytes
 import Disk
 
 /// A step that can be left out, to plant a bug.
-enum LeftOut: String, CaseIterable {
+enum OmittedStep: String, CaseIterable {
     /// Without it, records are acknowledged before they are durable.
     case syncOfData
     /// Without it, the name of a new file is not durable.
@@ -32,12 +32,12 @@ struct SmallLog<D: Disk> {
     private let disk: D
     private var file: D.File
     private var end: Int
-    private let without: LeftOut?
+    private let without: OmittedStep?
     private(set) var records: [ByteSlice] = []
     private static var directory: String { "log" }
 
     /// Opens the log, or creates an empty one.
-    init(_ disk: D, without: LeftOut? = nil) throws(DiskError) {
+    init(_ disk: D, without: OmittedStep? = nil) throws(DiskError) {
         self.disk = disk
         self.without = without
         let made = try disk.status(of: Self.directory) == nil

@@ -21,23 +21,23 @@ struct SmallLogCrashTests {
     }
 
     /// The acknowledged records, and the one that is being written.
-    private final class Promise {
+    private final class ExpectedRecords {
         var acknowledged: [ByteSlice] = []
         var pending: ByteSlice?
     }
 
     /// Writes records with a log that leaves out a step, and simulates a crash at each point.
-    private func crashEverywhere(_ seed: UInt64, without: LeftOut?, failingSync: Bool = false) -> Report {
+    private func crashEverywhere(_ seed: UInt64, without: OmittedStep?, failingSync: Bool = false) -> Report {
         var random = RandomGenerator(seed: seed)
         var report = Report()
-        let promise = Promise()
+        let promise = ExpectedRecords()
         // Checksums protect against sectors that were partly written, so the disk may produce them here.
         var settings = SimulatedDisk.Settings()
         settings.sectorsAreAtomic = false
         let disk = SimulatedDisk(settings, random: random.fork("disk"))
         var survivalRandom = random.fork("survival")
         disk.atCrashPoint = { [unowned disk] point in
-            for survival in Survival.all {
+            for survival in CrashMode.all {
                 let left = disk.afterCrash(survival, random: &survivalRandom)
                 report.recoveries += 1
                 if let loss = Self.findLoss(left, promise, without) {
@@ -60,7 +60,7 @@ struct SmallLogCrashTests {
             // The log must stop after a failed sync. The last crash is checked below.
         }
         disk.atCrashPoint = nil
-        for survival in Survival.all {
+        for survival in CrashMode.all {
             let left = disk.afterCrash(survival, random: &survivalRandom)
             report.recoveries += 1
             if let loss = Self.findLoss(left, promise, without) {
@@ -72,7 +72,7 @@ struct SmallLogCrashTests {
     }
 
     /// Returns an error in the log after a crash, or nil.
-    private static func findLoss(_ disk: SimulatedDisk, _ promise: Promise, _ without: LeftOut?) -> String? {
+    private static func findLoss(_ disk: SimulatedDisk, _ promise: ExpectedRecords, _ without: OmittedStep?) -> String? {
         do {
             let log = try SmallLog(disk, without: without)
             let expected = promise.acknowledged
@@ -104,8 +104,8 @@ struct SmallLogCrashTests {
         #expect(report.crashPoints[.write] < 12, "the log continued after a failed sync")
     }
 
-    @Test("if any step is left out, the test finds an error", .needsOptimizer, arguments: LeftOut.allCases)
-    func leavingOutIsCaught(step: LeftOut) {
+    @Test("if any step is left out, the test finds an error", .needsOptimizer, arguments: OmittedStep.allCases)
+    func leavingOutIsCaught(step: OmittedStep) {
         // A single seed may not show the bug, but one of six must.
         let losses = (0..<6).flatMap { seed in
             crashEverywhere(seed, without: step, failingSync: step == .stopAfterFailedSync).losses

@@ -29,7 +29,7 @@ struct SnapshotStallTests {
             cluster.put(at: 1, key: "k", value: "\(round)" + padding)
             if round >= 6 { cluster.start(3) }
         }
-        return cluster.broken
+        return cluster.firstViolation
     }
 
     @Test("the follower always restarts with everything that it acknowledged")

@@ -179,10 +179,10 @@ struct StoreModel {
     // MARK: Transactions
 
     /// The selected branch of a transaction, and those of its nested transactions.
-    private struct Decided {
+    private struct SelectedBranch {
         var holds: Bool
         var operations: [RequestOp]
-        var inner: [Decided]
+        var inner: [SelectedBranch]
     }
 
     mutating func txn(_ request: TxnRequest, isReadOnly: Bool) -> Result<TxnResponse, APIError> {
@@ -195,10 +195,10 @@ struct StoreModel {
         return .success(response)
     }
 
-    private func decide(_ request: TxnRequest) -> Decided {
+    private func decide(_ request: TxnRequest) -> SelectedBranch {
         let holds = request.compare.allSatisfy(holds)
         let operations = holds ? request.success : request.failure
-        var decided = Decided(holds: holds, operations: operations, inner: [])
+        var decided = SelectedBranch(holds: holds, operations: operations, inner: [])
         for operation in operations {
             if case .requestTxn(let inner) = operation.request { decided.inner.append(decide(inner)) }
         }
@@ -242,7 +242,7 @@ struct StoreModel {
         }
     }
 
-    private func refusePuts(_ decided: Decided) -> APIError? {
+    private func refusePuts(_ decided: SelectedBranch) -> APIError? {
         var inner = decided.inner.makeIterator()
         for operation in decided.operations {
             switch operation.request {
@@ -258,7 +258,7 @@ struct StoreModel {
         return nil
     }
 
-    private func refuseRanges(_ decided: Decided) -> APIError? {
+    private func refuseRanges(_ decided: SelectedBranch) -> APIError? {
         var inner = decided.inner.makeIterator()
         for operation in decided.operations {
             switch operation.request {
@@ -272,7 +272,7 @@ struct StoreModel {
         return nil
     }
 
-    private mutating func run(_ decided: Decided, _ sub: inout Int64) -> TxnResponse {
+    private mutating func run(_ decided: SelectedBranch, _ sub: inout Int64) -> TxnResponse {
         var response = TxnResponse(succeeded: decided.holds)
         var inner = decided.inner.makeIterator()
         for operation in decided.operations {

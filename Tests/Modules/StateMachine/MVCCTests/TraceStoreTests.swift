@@ -15,7 +15,7 @@ struct TraceStoreTests {
     @Test("each change, range, transaction and compaction step is one event, in order, with its cause")
     func events() throws {
         let fixture = try Fixture()
-        let memory = TraceMemory()
+        let memory = MemoryTraceSink()
         fixture.store.trace = Tracer(
             to: TraceRecorder(TraceOrigin(member: 8, epoch: BootEpoch(rawValue: 1)), sink: memory))
         try fixture.put("a", "1")
@@ -65,7 +65,7 @@ struct TraceStoreTests {
         let fixture = try Fixture()
         for key in ["a", "b", "c"] { try fixture.put(key, "1") }
         fixture.budget = budget
-        let memory = TraceMemory()
+        let memory = MemoryTraceSink()
         fixture.store.trace = Tracer(
             to: TraceRecorder(TraceOrigin(member: 8, epoch: BootEpoch(rawValue: 1)), sink: memory))
         let ranges = Array(
@@ -102,7 +102,7 @@ struct TraceStoreTests {
     func generations(seed: UInt64) throws {
         var random = RandomGenerator(seed: seed)
         let fixture = try Fixture()
-        let memory = TraceMemory()
+        let memory = MemoryTraceSink()
         fixture.store.trace = Tracer(
             to: TraceRecorder(TraceOrigin(member: 8, epoch: BootEpoch(rawValue: 1)), sink: memory))
         var known: [String: KnownChanges] = [:]
@@ -138,7 +138,7 @@ struct TraceStoreTests {
     @Test("a compaction counts neither deleted keys nor newer ones as kept")
     func kept() throws {
         let fixture = try Fixture()
-        let memory = TraceMemory()
+        let memory = MemoryTraceSink()
         fixture.store.trace = Tracer(
             to: TraceRecorder(TraceOrigin(member: 8, epoch: BootEpoch(rawValue: 1)), sink: memory))
         try fixture.put("deleted", "1")
@@ -156,7 +156,7 @@ struct TraceStoreTests {
         for number in 0..<5 { try fixture.put("k", "\(number)") }
         try fixture.beginCompaction(4)
         try fixture.commit()
-        let memory = TraceMemory()
+        let memory = MemoryTraceSink()
         let tracer = Tracer(to: TraceRecorder(TraceOrigin(member: 8, epoch: BootEpoch(rawValue: 2)), sink: memory))
         let backend = try fixture.file.open()
         let store = try Store(restoring: backend, seed: 1, trace: tracer)

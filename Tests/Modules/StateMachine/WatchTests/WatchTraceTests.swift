@@ -15,7 +15,7 @@ struct WatchTraceTests {
         var limits = WatchHub.Limits()
         limits.streamBytes = 100
         let rig = try WatchRig(limits)
-        let memory = TraceMemory()
+        let memory = MemoryTraceSink()
         let origin = TraceOrigin(member: 0x3E, epoch: BootEpoch(rawValue: 1))
         rig.hub.trace = Tracer(to: TraceRecorder(origin, sink: memory))
         rig.open(7)
@@ -60,7 +60,7 @@ struct WatchTraceTests {
         var limits = WatchHub.Limits()
         limits.streamBytes = 1
         let rig = try WatchRig(limits)
-        let memory = TraceMemory()
+        let memory = MemoryTraceSink()
         rig.hub.trace = Tracer(to: TraceRecorder(TraceOrigin(member: 1, epoch: BootEpoch(rawValue: 1)), sink: memory))
         rig.open(1)
         rig.blocked = [1]
@@ -72,7 +72,7 @@ struct WatchTraceTests {
     @Test("the events say whether a compaction or a closed stream ended a watcher")
     func ends() throws {
         let rig = try WatchRig()
-        let memory = TraceMemory()
+        let memory = MemoryTraceSink()
         let origin = TraceOrigin(member: 0x3E, epoch: BootEpoch(rawValue: 1))
         rig.hub.trace = Tracer(to: TraceRecorder(origin, sink: memory))
         for _ in 0..<5 { try rig.put("a") }

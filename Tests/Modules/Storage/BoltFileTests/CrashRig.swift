@@ -207,7 +207,7 @@ final class CrashRig {
     // MARK: Crashes
 
     private func simulateCrashes() throws {
-        for survival in [random.pick(Survival.all), random.pick(Survival.all)] {
+        for survival in [random.pick(CrashMode.all), random.pick(CrashMode.all)] {
             let after = disk.afterCrash(survival, random: &random)
             if bug == .notSyncedWhenReopened { after.settings.ignoresSyncsOf = [""] }
             try recover(after, "after \(survival), acknowledged \(acknowledged)")
@@ -241,7 +241,7 @@ final class CrashRig {
 
         // The pages of that commit are written, and the power fails before its meta page is.
         for step in [CommitStep.resize, .writePages] { try database.execute(step, of: batch) }
-        let last = after.afterCrash(random.pick(Survival.powerFailures), random: &random)
+        let last = after.afterCrash(random.pick(CrashMode.powerFailures), random: &random)
         let left = try DatabaseFile.open("/db", on: last, reserving: 2 << 20).get()
         defer { withExtendedLifetime(left) {} }
         let second = try FrozenVersion(mapping: left.mapping.reserved, fileLength: left.mapping.count)

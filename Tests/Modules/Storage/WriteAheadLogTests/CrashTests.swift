@@ -261,7 +261,7 @@ struct CrashChecker<Store: Disk> {
     mutating func check(_ disk: SimulatedDisk, _ random: inout RandomGenerator, _ model: LogModel, depth: Int = 1)
         throws
     {
-        for survival in Survival.all {
+        for survival in CrashMode.all {
             let left = disk.afterCrash(survival, random: &random)
             do {
                 if depth > 0, random.happens(perMille: 30) { try checkRecovery(on: left, &random, model) }
@@ -375,7 +375,7 @@ struct CrashTests {
     }
 
     /// Bugs that have an effect only after a crash.
-    enum Planted: String, CaseIterable {
+    enum PlantedCrashBug: String, CaseIterable {
         case noSync, directoryNotSynced, checksumNotCarriedOverACut, wrongTruncationPoint, notSyncedWhenReopened
 
         func plant(in plan: FailingDisk.Plan) {
@@ -389,8 +389,8 @@ struct CrashTests {
         }
     }
 
-    @Test("the test finds planted bugs with the same seeds", arguments: Planted.allCases)
-    func planted(bug: Planted) {
+    @Test("the test finds planted bugs with the same seeds", arguments: PlantedCrashBug.allCases)
+    func planted(bug: PlantedCrashBug) {
         for seed in Settings.seeds(usually: 40) {
             do {
                 _ = try run(seed: seed, opensWithoutSync: bug == .notSyncedWhenReopened) { inner in

@@ -100,7 +100,7 @@ struct SnapshotFileTests {
         try SnapshotFiles.write(snapshot(9, term: 1), in: directory, on: disk)
         let (random, left) = (Box(RandomGenerator(seed: 1)), Box<[SimulatedDisk]>([]))
         disk.atCrashPoint = { [unowned disk] _ in
-            for survival in Survival.all { left.value.append(disk.afterCrash(survival, random: &random.value)) }
+            for survival in CrashMode.all { left.value.append(disk.afterCrash(survival, random: &random.value)) }
         }
         try SnapshotFiles.write(snapshot(9, term: 1), in: directory, on: disk)
         #expect(left.value.count > 10)

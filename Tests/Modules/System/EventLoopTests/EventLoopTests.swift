@@ -126,7 +126,7 @@ internal import Testing
     @Test("deadlines that are more than one round away fire at the right time")
     func rounds() {
         let loop = EventLoop()
-        let wheel = Deadlines(on: loop, slots: 4)  // one round takes 32 ms
+        let wheel = TimingWheel(on: loop, slots: 4)  // one round takes 32 ms
         let begin = loop.now
         var fired: [(Int, UInt64)] = []
         let all = [150, 10, 90, 40].map { time in
@@ -255,14 +255,14 @@ internal import Testing
 
     @Test("a mailbox released on another thread is closed on the loop's thread, which also releases its receiver")
     func forgottenElsewhere() {
-        final class Witness {
+        final class LifetimeProbe {
             static let endedOn = Mutex<pthread_t?>(nil)
             func receive(_ batch: [Int]) {}
             deinit { Self.endedOn.withLock { $0 = pthread_self() } }
         }
         let loop = EventLoop()
         func thread() -> WorkerThread {
-            let witness = Witness()
+            let witness = LifetimeProbe()
             // The job has the last reference to the mailbox and releases it on that thread.
             let box = Mailbox<Int>(on: loop) { witness.receive($0) }
             return WorkerThread(named: "sender") {
@@ -271,7 +271,7 @@ internal import Testing
             }
         }
         let sender = thread()
-        let endedOn = { Witness.endedOn.withLock { $0 } }
+        let endedOn = { LifetimeProbe.endedOn.withLock { $0 } }
         let end = Timer(on: loop) { if endedOn() != nil { loop.stop() } }
         end.start(after: 1_000_000, repeating: 1_000_000)
         loop.run()

@@ -5,7 +5,7 @@ internal import EventLoop
 internal import Testing
 
 /// Calls a function for each message, and sends bytes when asked.
-private final class Partner: SocketHandler {
+private final class CallbackSocketHandler: SocketHandler {
     var onReceive: (Socket) -> Void
     private(set) var bytes = 0
     private var output: [UInt8] = []
@@ -33,10 +33,10 @@ private final class Partner: SocketHandler {
 /// A server with fifty clients, which have a loop of their own.
 private final class BusyServer {
     let loop = EventLoop()
-    let receiver = Partner()
+    let receiver = CallbackSocketHandler()
     private(set) var accepted: [Socket] = []
     private let clients = EventLoop()
-    private var senders: [(Partner, Socket)] = []
+    private var senders: [(CallbackSocketHandler, Socket)] = []
 
     init() throws {
         let port = try Listener(at: Endpoint("127.0.0.1:0")!.resolve()[0], on: loop) { [unowned self] socket in
@@ -44,7 +44,7 @@ private final class BusyServer {
             socket.handler = receiver
             socket.startReading()
         }
-        senders = (0..<50).map { _ in Partner() }.map { ($0, .connect(to: port.address, on: clients, handler: $0)) }
+        senders = (0..<50).map { _ in CallbackSocketHandler() }.map { ($0, .connect(to: port.address, on: clients, handler: $0)) }
         while accepted.count < 50 { for loop in [clients, loop] { loop.runTurn() } }
         clients.runTurn()
     }
@@ -74,7 +74,7 @@ struct LongTurnTests {
     @Test("a turn reads 250 KB from clients, and 500 KB from members", arguments: [(false, 250_000), (true, 500_000)])
     func flood(isBetweenMembers: Bool, limit: Int) throws {
         let server = try BusyServer()
-        for socket in server.accepted { socket.isBetweenMembers = isBetweenMembers }
+        for socket in server.accepted { socket.isPeerConnection = isBetweenMembers }
         #expect(server.receive(40_000) <= limit + 40_000)
     }
 
@@ -89,8 +89,8 @@ struct LongTurnTests {
     func member() throws {
         let server = try BusyServer()
         var order: [Bool] = []
-        server.accepted[49].isBetweenMembers = true
-        server.receiver.onReceive = { order.append($0.isBetweenMembers) }
+        server.accepted[49].isPeerConnection = true
+        server.receiver.onReceive = { order.append($0.isPeerConnection) }
         _ = server.receive(20_000)
         #expect(order.prefix(30).contains(true))
     }

@@ -5,7 +5,7 @@ internal import EventLoop
 internal import Testing
 
 /// Sends back what it receives, or what the test provides.
-private final class Talker: SocketHandler {
+private final class EchoHandler: SocketHandler {
     var received: [UInt8] = []
     var toSend: [UInt8] = []
     var produced = 0
@@ -66,13 +66,13 @@ private final class Talker: SocketHandler {
         arguments: ["127.0.0.1:0", "[::1]:0", "unix:/tmp/socket-test-\(UInt32.random(in: 0...(.max)))"])
     func echo(address: String) throws {
         let loop = EventLoop()
-        let server = Talker()
+        let server = EchoHandler()
         server.echoes = true
         let listener = try Listener(at: Endpoint(address)!.resolve()[0], on: loop) { socket in
             socket.handler = server
             socket.startReading()
         }
-        let client = Talker()
+        let client = EchoHandler()
         client.toSend = Array("hello".utf8)
         let socket = Socket.connect(to: listener.address, on: loop, handler: client)
         socket.wantsFlush()
@@ -89,7 +89,7 @@ private final class Talker: SocketHandler {
     @Test("all input of a turn is answered with a single write")
     func batching() throws {
         let loop = EventLoop()
-        let server = Talker()
+        let server = EchoHandler()
         // The handler requests a hundred flushes, but its output must be written only once.
         server.onReceive = { socket in
             for _ in 0..<100 {
@@ -101,7 +101,7 @@ private final class Talker: SocketHandler {
             socket.handler = server
             socket.startReading()
         }
-        let client = Talker()
+        let client = EchoHandler()
         client.toSend = [1]
         let socket = Socket.connect(to: listener.address, on: loop, handler: client)
         socket.wantsFlush()
@@ -113,7 +113,7 @@ private final class Talker: SocketHandler {
     @Test("no output is produced for a peer that does not read")
     func slowReader() throws {
         let loop = EventLoop()
-        let server = Talker()
+        let server = EchoHandler()
         server.endless = true
         var accepted: Socket?
         let listener = try Listener(at: Endpoint("127.0.0.1:0")!.resolve()[0], on: loop) { socket in
@@ -121,13 +121,13 @@ private final class Talker: SocketHandler {
             socket.handler = server
             socket.wantsFlush()
         }
-        final class Deaf: SocketHandler {
+        final class NonReadingHandler: SocketHandler {
             func socket(_ socket: Socket, received bytes: ByteView) {}
             func socketReachedEnd(_ socket: Socket) {}
             func socket(_ socket: Socket, produce output: inout ByteBuffer, limit: Int) -> Bool { false }
             func socketClosed(_ socket: Socket, error: SystemError?) {}
         }
-        let deaf = Deaf()
+        let deaf = NonReadingHandler()
         _ = Socket.connect(to: listener.address, on: loop, handler: deaf)
         run(loop) { (accepted?.queuedBytes ?? 0) > 0 }
         let (produced, flushes) = (server.produced, server.flushes)
@@ -149,7 +149,7 @@ private final class Talker: SocketHandler {
     @Test("the last message arrives even if input from the peer was not read")
     func lastWords() throws {
         let loop = EventLoop()
-        let server = Talker()
+        let server = EchoHandler()
         server.onReceive = { socket in
             server.toSend = Array("goodbye".utf8)
             socket.finish()
@@ -158,7 +158,7 @@ private final class Talker: SocketHandler {
             socket.handler = server
             socket.startReading()
         }
-        let client = Talker()
+        let client = EchoHandler()
         client.toSend = [UInt8](repeating: 7, count: 1_000_000)
         let socket = Socket.connect(to: listener.address, on: loop, handler: client)
         socket.wantsFlush()
@@ -171,7 +171,7 @@ private final class Talker: SocketHandler {
     @Test("a peer that reads slowly receives everything, although the connection is about to close")
     func slowFarewell() throws {
         let loop = EventLoop()
-        let server = Talker()
+        let server = EchoHandler()
         server.onReceive = { socket in
             server.toSend = [UInt8](repeating: 7, count: 30_000_000)
             socket.finish()
@@ -180,7 +180,7 @@ private final class Talker: SocketHandler {
             socket.handler = server
             socket.startReading()
         }
-        let client = Talker()
+        let client = EchoHandler()
         client.toSend = [1]
         client.onReceive = { socket in
             client.onReceive = nil
@@ -202,7 +202,7 @@ private final class Talker: SocketHandler {
         let listener = try Listener(at: Endpoint("127.0.0.1:0")!.resolve()[0], on: loop) { $0.close() }
         let address = listener.address
         listener.close()
-        let client = Talker()
+        let client = EchoHandler()
         _ = Socket.connect(to: address, on: loop, handler: client)
         run(loop) { client.closed == 1 }
         #expect(client.error?.isConnectionRefused == true)
@@ -215,9 +215,9 @@ private final class Talker: SocketHandler {
     @Test("using a closed socket has no effect")
     func afterwards() throws {
         let loop = EventLoop()
-        let server = Talker()
+        let server = EchoHandler()
         let listener = try Listener(at: Endpoint("127.0.0.1:0")!.resolve()[0], on: loop) { $0.handler = server }
-        let client = Talker()
+        let client = EchoHandler()
         let socket = Socket.connect(to: listener.address, on: loop, handler: client)
         run(loop) { client.connected }
         socket.close()

@@ -69,11 +69,11 @@ struct HandshakeTests {
             trustedCA: authority.path("ca.pem"), revocationList: crl)
     }
 
-    func serverContext(_ rules: TLSRules = TLSRules(), name: String = "server", crl: String = "") throws -> TLSContext {
+    func serverContext(_ rules: TLSPolicy = TLSPolicy(), name: String = "server", crl: String = "") throws -> TLSContext {
         try TLSContext(.server, files: files(name, crl: crl), rules: rules)
     }
 
-    func clientContext(_ rules: TLSRules = TLSRules(), name: String? = nil) throws -> TLSContext {
+    func clientContext(_ rules: TLSPolicy = TLSPolicy(), name: String? = nil) throws -> TLSContext {
         try TLSContext(
             .client, files: name.map { files($0) } ?? TLSFiles(trustedCA: authority.path("ca.pem")), rules: rules)
     }
@@ -118,14 +118,14 @@ struct HandshakeTests {
 
     @Test("without a common version or cipher suite, the error explains the problem")
     func versions() throws {
-        var old = TLSRules()
+        var old = TLSPolicy()
         old.maximumVersion = .tls12
         old.cipherSuites = ["TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384"]
         var connection = try Connection(clientContext(), serverContext(old))
         connection.run()
         #expect(connection.client.version == "TLSv1.2" && connection.client.state == .open)
 
-        var new = TLSRules()
+        var new = TLSPolicy()
         new.minimumVersion = .tls13
         connection = try Connection(clientContext(old), serverContext(new))
         connection.run()
@@ -135,8 +135,8 @@ struct HandshakeTests {
 
     @Test("invalid settings are rejected with etcd's messages")
     func badSettings() {
-        func rejection(_ change: (inout TLSRules) -> Void) -> String {
-            var rules = TLSRules()
+        func rejection(_ change: (inout TLSPolicy) -> Void) -> String {
+            var rules = TLSPolicy()
             change(&rules)
             do {
                 _ = try serverContext(rules)
@@ -159,11 +159,11 @@ struct HandshakeTests {
 
     @Test("clients with an unknown, revoked or differently named certificate are rejected")
     func clients() throws {
-        var required = TLSRules()
+        var required = TLSPolicy()
         required.clientCertificate = .required
         var alert = ""
-        func outcome(_ rules: TLSRules, client name: String?, crl: String = "", old: Bool = false) throws -> String {
-            var mine = TLSRules()
+        func outcome(_ rules: TLSPolicy, client name: String?, crl: String = "", old: Bool = false) throws -> String {
+            var mine = TLSPolicy()
             if old { mine.maximumVersion = .tls12 }
             let connection = try Connection(clientContext(mine, name: name), serverContext(rules, crl: crl))
             connection.run()
@@ -225,10 +225,10 @@ struct HandshakeTests {
         let mine = TLSFiles(
             certificate: replacement.path("client.pem"), key: replacement.path("client.key"),
             trustedCA: authority.path("ca.pem"))
-        var required = TLSRules()
+        var required = TLSPolicy()
         required.clientCertificate = .required
         let connection = try Connection(
-            TLSContext(.client, files: mine, rules: TLSRules()), serverContext(required))
+            TLSContext(.client, files: mine, rules: TLSPolicy()), serverContext(required))
         connection.run()
         #expect(connection.serverError?.description.contains("one has the right name: its key is different") == true)
         #expect(connection.clientError?.description.contains("our certificate, but a different key") == true)
@@ -236,7 +236,7 @@ struct HandshakeTests {
 
     @Test("a client that skips verification accepts every server")
     func unverified() throws {
-        var rules = TLSRules()
+        var rules = TLSPolicy()
         rules.skipsVerification = true
         let stranger = try TLSContext(.client, files: TLSFiles(), rules: rules)
         let connection = try Connection(stranger, serverContext(), host: "somebody.else")

@@ -21,7 +21,7 @@ struct TraceFilesTests {
     /// All records of all files in a directory, oldest first.
     private func records(_ directory: String) throws -> [TraceRecord] {
         var records: [TraceRecord] = []
-        for path in try TraceNames(member: Self.member, directory: directory).traceFiles(on: disk) {
+        for path in try TraceFileNames(member: Self.member, directory: directory).traceFiles(on: disk) {
             let text = try disk.contents(of: path, limit: 1 << 30)
             var lines = TraceLines()
             withExtendedLifetime(text) { lines.feed(text.view) }
@@ -36,7 +36,7 @@ struct TraceFilesTests {
         let directory = try TemporaryDirectory()
         let files = try TraceFiles(TraceSettings(directory: directory.path), member: Self.member)
         let tracer = Tracer(to: TraceRecorder(files.origin, sink: files))
-        let memory = TraceMemory()
+        let memory = MemoryTraceSink()
         let twin = Tracer(to: TraceRecorder(files.origin, sink: memory))
         let before = SystemClock.wallNanoseconds
         for number in 0..<5000 {
@@ -66,31 +66,31 @@ struct TraceFilesTests {
             #expect(files.origin == TraceOrigin(member: Self.member, epoch: .init(rawValue: UInt64(epoch))))
             files.close()
         }
-        let names = TraceNames(member: Self.member, directory: settings.directory)
+        let names = TraceFileNames(member: Self.member, directory: settings.directory)
         #expect(try disk.contents(of: names.epochFile, limit: 10) == "3\n")
         try disk.remove(names.epochFile)
-        #expect(try names.countStart(on: disk).rawValue == 4)
+        #expect(try names.startEpoch(on: disk).rawValue == 4)
         _ = try disk.open(names.epochFile, .replacing)
-        #expect(try names.countStart(on: disk).rawValue == 4, "the names of the trace files contain the epoch")
+        #expect(try names.startEpoch(on: disk).rawValue == 4, "the names of the trace files contain the epoch")
         // The files of another member in the same directory do not count.
-        #expect(try TraceNames(member: 1, directory: settings.directory).countStart(on: disk).rawValue == 1)
+        #expect(try TraceFileNames(member: 1, directory: settings.directory).startEpoch(on: disk).rawValue == 1)
     }
 
     @Test("an epoch is never used twice, whenever the machine crashes")
     func epochSurvivesCrashes() throws {
         let simulated = SimulatedDisk(random: RandomGenerator(seed: 1))
-        let names = TraceNames(member: Self.member, directory: "trace")
+        let names = TraceFileNames(member: Self.member, directory: "trace")
         var given = BootEpoch(rawValue: 0)
         var checked = 0
         simulated.atCrashPoint = { [unowned simulated] _ in
-            for (index, survival) in Survival.all.enumerated() {
+            for (index, survival) in CrashMode.all.enumerated() {
                 var random = RandomGenerator(seed: UInt64(index))
-                let next = try? names.countStart(on: simulated.afterCrash(survival, random: &random))
+                let next = try? names.startEpoch(on: simulated.afterCrash(survival, random: &random))
                 #expect(next.map { $0 > given } == true, "\(survival)")
                 checked += 1
             }
         }
-        for _ in 0..<5 { given = try names.countStart(on: simulated) }
+        for _ in 0..<5 { given = try names.startEpoch(on: simulated) }
         #expect(given.rawValue == 5 && checked > 60)
     }
 
@@ -111,7 +111,7 @@ struct TraceFilesTests {
             if number % 20 == 0 { usleep(50) }
         }
         files.close()
-        let names = TraceNames(member: Self.member, directory: directory.path)
+        let names = TraceFileNames(member: Self.member, directory: directory.path)
         let paths = try names.traceFiles(on: disk)
         let sizes = try paths.map { try disk.status(of: $0)?.size ?? 0 }
         #expect(sizes.allSatisfy { $0 <= 20_000 } && paths.count > 2)
@@ -137,7 +137,7 @@ struct TraceFilesTests {
             }
         }
         files.close()
-        let paths = try TraceNames(member: Self.member, directory: directory.path).traceFiles(on: disk)
+        let paths = try TraceFileNames(member: Self.member, directory: directory.path).traceFiles(on: disk)
         #expect(paths.count == 6, "the two files with other events, one for each idle stretch, and the two newest")
         var (numbers, next): (Set<Int>, UInt64) = ([1], 2)
         for record in try records(directory.path) where record.sequence.rawValue > 1 {
@@ -188,7 +188,7 @@ struct TraceFilesTests {
         settings.pauseNanoseconds = 600_000_000_000
         let files = try TraceFiles(settings, member: Self.member)
         let tracer = Tracer(to: TraceRecorder(files.origin, sink: files))
-        let path = try #require(TraceNames(member: Self.member, directory: directory.path).traceFiles(on: disk).first)
+        let path = try #require(TraceFileNames(member: Self.member, directory: directory.path).traceFiles(on: disk).first)
         // Each frame has at least 40 bytes, so 1,000 of them fill more than half of the ring, but not all of it.
         for number in 0..<1_000 { tracer.emit(MemberStopped(reason: "number \(number), and so on")) }
         let end = ContinuousClock.now + .seconds(30)
@@ -248,7 +248,7 @@ struct TraceFilesTests {
         }
         files.close()
         let all = clock.now - start
-        let paths = try TraceNames(member: Self.member, directory: directory.path).traceFiles(on: disk)
+        let paths = try TraceFileNames(member: Self.member, directory: directory.path).traceFiles(on: disk)
         let sizes = try paths.map { try disk.status(of: $0)?.size ?? 0 }.reduce(0, +)
         #expect(sizes > rounds * 100)
         if full {

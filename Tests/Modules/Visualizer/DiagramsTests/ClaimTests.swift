@@ -26,7 +26,7 @@ struct ClaimTests {
         var counts: [String: Int] = [:]
         for part in 0...2 {
             let isWhole = part == 0
-            let history = Played.history(
+            let history = ScenarioCache.history(
                 isWhole ? run.records : run.cutTraces(seed: seed * 10 + UInt64(part)), isComplete: false)
             let checker = ClaimChecker(run: run, history: history)
             for (kind, filter) in Self.choices(history, seed: seed) {
@@ -78,11 +78,11 @@ struct ClaimTests {
 
     @Test("in complete traces, almost every message is known to be received or lost")
     func decided() {
-        var fates: [Fate: Int] = [:]
+        var fates: [DeliveryStatus: Int] = [:]
         let run = ObservedRun(seed: 3)
-        let history = Played.history(run.records, isComplete: false)
+        let history = ScenarioCache.history(run.records, isComplete: false)
         for event in 0..<history.count {
-            if let sent = history.message(sentAt: event) { fates[sent.fate, default: 0] += 1 }
+            if let sent = history.message(sentAt: event) { fates[sent.delivery, default: 0] += 1 }
         }
         let all = fates.values.reduce(0, +)
         #expect(all > 1000 && fates[.lost, default: 0] > 10, "\(fates)")
@@ -92,7 +92,7 @@ struct ClaimTests {
     @Test("the comparison notices a wrong statement of each kind")
     func planted() throws {
         let run = ObservedRun(seed: 1)
-        let history = Played.history(run.records, isComplete: false)
+        let history = ScenarioCache.history(run.records, isComplete: false)
         let checker = ClaimChecker(run: run, history: history)
         let diagram = try DiagramKind.write.draw(DiagramRequest(history), width: 100)
         for case .committed(let index, let term, let holders, let event) in diagram.claims {
@@ -101,7 +101,7 @@ struct ClaimTests {
             #expect(!checker.isTrue(.committed(index, Term(rawValue: term.rawValue + 1), on: holders, at: event)))
             #expect(!checker.isTrue(.overwritten(index, term)))
         }
-        let received = try #require((0..<history.count).first { history.message(sentAt: $0)?.fate == .received })
+        let received = try #require((0..<history.count).first { history.message(sentAt: $0)?.delivery == .received })
         #expect(!checker.isTrue(.message(.lost, at: received)) && checker.isTrue(.message(.received, at: received)))
         let (term, leader) = try #require(run.leaders.first)
         let other = try #require(run.samples[0].keys.first { $0 != leader })
@@ -149,7 +149,7 @@ struct ClaimChecker {
         run.voters.intersection(members).count > run.voters.count / 2
     }
 
-    private func isTrue(_ fate: Fate, _ sending: TraceRecord) -> Bool {
+    private func isTrue(_ fate: DeliveryStatus, _ sending: TraceRecord) -> Bool {
         // Pictures mark what they infer about a member without a trace. Others received what it sent. What it has received
         // follows from what it sent later, and can be wrong.
         if history.isInferred(sending.member) { return fate == .received || fate == .notRecorded }

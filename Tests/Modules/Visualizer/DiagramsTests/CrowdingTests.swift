@@ -12,7 +12,7 @@ import TraceModel
 struct CrowdingTests {
     @Test(
         "labels in detailed pictures cover nothing", .needsOptimizer,
-        arguments: KnownScenario.all.map(\.name))
+        arguments: BuiltInScenario.all.map(\.name))
     func requests(name: String) throws {
         var drawn: [DiagramKind] = []
         defer {
@@ -21,23 +21,23 @@ struct CrowdingTests {
         }
         for kind in [DiagramKind.write, .read, .timeline, .election, .replication] {
             // There is no such diagram if the scenario has no write or read.
-            guard let diagram = try? Played.diagram(name, kind) else { continue }
+            guard let diagram = try? ScenarioCache.diagram(name, kind) else { continue }
             drawn.append(kind)
-            let crowding = Crowding(diagram.canvas.dot)
+            let crowding = TextOverlaps(diagram.canvas.dot)
             #expect(crowding.onArrows == [], "\(kind)")
             #expect(crowding.onWords == [], "\(kind)")
         }
     }
 
-    @Test("labels in space-time diagrams cover nothing", .needsOptimizer, arguments: KnownScenario.all.map(\.name))
+    @Test("labels in space-time diagrams cover nothing", .needsOptimizer, arguments: BuiltInScenario.all.map(\.name))
     func spaceTime(name: String) throws {
-        var request = DiagramRequest(Played.history(try Played.records(name)))
+        var request = DiagramRequest(ScenarioCache.history(try ScenarioCache.records(name)))
         request.level = .lecture
         let diagrams =
             [try DiagramKind.election.draw(request, width: 80)]
             + [DiagramKind.write, .read].compactMap { try? $0.draw(request, width: 80) }
         for diagram in diagrams {
-            let crowding = Crowding(diagram.canvas.dot)
+            let crowding = TextOverlaps(diagram.canvas.dot)
             #expect(crowding.onArrows == [] && crowding.onWords == [], "\(diagram.canvas.title)")
         }
     }
@@ -49,13 +49,13 @@ struct CrowdingTests {
         let to = canvas.mark(.ring, at: Point(200, 120), Palette.entry, classes: "message append")
         canvas.arrow(from: from, to: to, Palette.append, classes: "message append")
         canvas.text("clear", at: Point(80, 90), classes: "note")
-        var crowding = Crowding(canvas.dot)
+        var crowding = TextOverlaps(canvas.dot)
         #expect(crowding.arrows.count == 1 && crowding.words.count == 1)
         #expect(crowding.onArrows == [] && crowding.onWords == [])
 
         canvas.text("struck", at: Point(80, 109), classes: "message append")
         canvas.text("clean", at: Point(84, 91), classes: "note")
-        crowding = Crowding(canvas.dot)
+        crowding = TextOverlaps(canvas.dot)
         #expect(crowding.onArrows == ["struck"])
         #expect(crowding.onWords == ["clear / clean"])
     }

@@ -16,9 +16,9 @@ import Trace
 import TraceModel
 
 /// Runs each scenario once for all tests.
-enum Played {
+enum ScenarioCache {
     static func records(_ name: String, seed: UInt64 = 1) throws -> [TraceRecord] {
-        let scenario = try #require(KnownScenario.named(name))
+        let scenario = try #require(BuiltInScenario.named(name))
         let trace = ClusterTrace()
         _ = try Scenario(tracingTo: trace).run(scenario.script(seed: seed))
         return trace.records
@@ -40,7 +40,7 @@ enum Played {
     }
 
     static func diagram(_ name: String, _ kind: DiagramKind? = nil, width: Int = 100) throws -> Diagram {
-        let scenario = try #require(KnownScenario.named(name))
+        let scenario = try #require(BuiltInScenario.named(name))
         let own = try #require(DiagramKind(rawValue: scenario.diagram))
         let request = DiagramRequest(history(try records(name)), title: scenario.title)
         return try (kind ?? own).draw(request, width: width)
@@ -64,7 +64,7 @@ enum Played {
 
 @Suite("Pictures of scenarios", .serialized)
 struct DemoDiagramsTests {
-    static let names = KnownScenario.all.map(\.name)
+    static let names = BuiltInScenario.all.map(\.name)
 
     @Test("there are scenarios for everything important that can happen to a cluster, with unique names")
     func scenarios() {
@@ -79,18 +79,18 @@ struct DemoDiagramsTests {
 
     @Test("every picture matches its golden files, also when drawn twice", arguments: names)
     func goldens(name: String) throws {
-        let diagram = try Played.diagram(name)
-        try expectGolden(diagram.canvas.dot, at: Played.golden("\(name).dot"))
-        try expectGolden(diagram.text.plain, at: Played.golden("\(name).txt"))
+        let diagram = try ScenarioCache.diagram(name)
+        try expectGolden(diagram.canvas.dot, at: ScenarioCache.golden("\(name).dot"))
+        try expectGolden(diagram.text.plain, at: ScenarioCache.golden("\(name).txt"))
         // Drawing is slow in a debug build, so only the release build checks that it's repeatable.
         guard isOptimized else { return }
-        let again = try Played.diagram(name)
+        let again = try ScenarioCache.diagram(name)
         #expect(again.canvas.dot == diagram.canvas.dot && again.text == diagram.text)
     }
 
     @Test("members that were killed before they wrote their last events are named in one line")
     func killed() throws {
-        let records = try Played.records("leader-dies")
+        let records = try ScenarioCache.records("leader-dies")
         let crash = try #require(
             records.firstIndex {
                 if case .faultInjected = $0.event { true } else { false }
@@ -100,7 +100,7 @@ struct DemoDiagramsTests {
         var rest = records
         rest[crash].sequence = records[lost[lost.startIndex]].sequence
         for index in lost.reversed() { rest.remove(at: index) }
-        let history = Played.history(rest)
+        let history = ScenarioCache.history(rest)
         for kind in [DiagramKind.election, .replication, .timeline] {
             let text = try kind.draw(DiagramRequest(history), width: 200).text.plain
             #expect(text.contains("\nThe trace of n1 ends early: it was killed"), "\(text.suffix(600))")
@@ -110,10 +110,10 @@ struct DemoDiagramsTests {
 
     @Test("a leader whose trace just ends, because it was killed, is drawn as down until it starts again")
     func unrecordedCrash() throws {
-        let records = try Played.records("leader-dies").filter {
+        let records = try ScenarioCache.records("leader-dies").filter {
             if case .faultInjected = $0.event { false } else { true }
         }
-        let text = try DiagramKind.timeline.draw(DiagramRequest(Played.history(records)), width: 100).text.plain
+        let text = try DiagramKind.timeline.draw(DiagramRequest(ScenarioCache.history(records)), width: 100).text.plain
         let lines = text.split(separator: "\n")
         let crash = try #require(lines.firstIndex { $0.contains("n1 crashes") }, "\(text)")
         let restart = try #require(lines.lastIndex { $0.contains("n1 starts") }, "\(text)")
@@ -122,7 +122,7 @@ struct DemoDiagramsTests {
 
     @Test("a picture that begins in the middle of an election also counts the earlier votes")
     func earlierVotes() throws {
-        var request = DiagramRequest(Played.history(try Played.records("leader-dies")))
+        var request = DiagramRequest(ScenarioCache.history(try ScenarioCache.records("leader-dies")))
         let history = request.history
         let last = try #require(
             history.order.lastIndex { history.payload(VoteCounted.self, at: Int($0))?.pre == false })
@@ -134,7 +134,7 @@ struct DemoDiagramsTests {
 
     @Test("a timeline shows a crash before the timeouts that it causes, and the restart when it happened")
     func crashInTimeline() throws {
-        let diagram = try Played.diagram("leader-dies", .timeline)
+        let diagram = try ScenarioCache.diagram("leader-dies", .timeline)
         let lines = diagram.text.plain.split(separator: "\n")
         /// The first line with these words.
         func line(_ words: String) throws -> Int {
@@ -146,8 +146,8 @@ struct DemoDiagramsTests {
 
     @Test("events are shown in the order in which they happened", arguments: names)
     func displayOrder(name: String) throws {
-        let history = Played.history(try Played.records(name))
-        let times = history.shown().map { history.time(of: $0.event)?.monotonic ?? 0 }
+        let history = ScenarioCache.history(try ScenarioCache.records(name))
+        let times = history.displayOrder().map { history.time(of: $0.event)?.monotonic ?? 0 }
         #expect(times.last ?? 0 > 0 && times == times.sorted())
     }
 
@@ -157,9 +157,9 @@ struct DemoDiagramsTests {
     func widths(name: String) throws {
         for kind in [DiagramKind.election, .replication, .timeline] {
             for width in [60, 100, 160] {
-                let diagram = try Played.diagram(name, kind, width: width)
+                let diagram = try ScenarioCache.diagram(name, kind, width: width)
                 for line in diagram.text.plain.split(separator: "\n") {
-                    #expect(TextPage.columns(line) <= width, "\(kind): \(line)")
+                    #expect(TextPage.displayWidth(line) <= width, "\(kind): \(line)")
                 }
             }
         }
@@ -169,18 +169,18 @@ struct DemoDiagramsTests {
         "an SVG is well-formed, has a role, a title and a description, and one title per group", .needsOptimizer,
         arguments: names)
     func svg(name: String) throws {
-        let page = try Played.svg(try Played.diagram(name).canvas)
+        let page = try ScenarioCache.svg(try ScenarioCache.diagram(name).canvas)
         let parser = XMLParser(data: Data(page.utf8))
         let reader = SVGReader()
         parser.delegate = reader
         #expect(parser.parse(), "\(String(describing: parser.parserError))")
         #expect(reader.role == "img")
-        #expect(reader.titles.first == KnownScenario.named(name)?.title)
+        #expect(reader.titles.first == BuiltInScenario.named(name)?.title)
         #expect((reader.descriptions.first?.count ?? 0) > 60)
         #expect(!reader.titles.contains { $0.hasPrefix("n") && $0.count > 2 && Int($0.dropFirst()) != nil })
         #expect(reader.classes.contains { $0.contains("note") })
         #expect(!page.contains("<!--"))
-        #expect(try Played.svg(try Played.diagram(name).canvas) == page)
+        #expect(try ScenarioCache.svg(try ScenarioCache.diagram(name).canvas) == page)
     }
 
     @Test("the PNG of every scenario is not blank", .needsOptimizer, arguments: names)
@@ -188,8 +188,8 @@ struct DemoDiagramsTests {
         for kind in [DiagramKind.election, .replication, .timeline] + (name == "read-index" ? [.read, .write] : []) {
             // No leader is elected, so the logs have only the grey entries of term 1.
             if name == "vote-survives-crash", kind == .replication { continue }
-            let canvas = try Played.diagram(name, kind).canvas
-            let png = try Played.rendered(canvas, .png)
+            let canvas = try ScenarioCache.diagram(name, kind).canvas
+            let png = try ScenarioCache.rendered(canvas, .png)
             let pixels = try Pixels(png: png.view)
             #expect(pixels.blankness == nil, "\(name), \(kind): \(pixels)")
         }
@@ -199,22 +199,22 @@ struct DemoDiagramsTests {
     func blank() throws {
         let empty = Canvas(title: "A headline of some length", subtitle: "and what it means", about: "")
         var large = empty
-        _ = large.pin(at: Point(900, 900))
+        _ = large.addAnchor(at: Point(900, 900))
         var white = empty
         white.box(at: Point(400, 400), width: 800, height: 700, Palette.blank)
         var black = large
         for row in 0..<30 {
-            black.text(Words(String(repeating: "letters ", count: 12)), at: Point(0, 60 + 28 * Double(row)))
+            black.text(RichText(String(repeating: "letters ", count: 12)), at: Point(0, 60 + 28 * Double(row)))
         }
         for canvas in [empty, large, white, black] {
-            let png = try Played.rendered(canvas, .png)
+            let png = try ScenarioCache.rendered(canvas, .png)
             #expect(try Pixels(png: png.view).blankness != nil)
         }
     }
 
     @Test("a PDF can be rendered")
     func pages() throws {
-        let pdf = try Played.rendered(try Played.diagram("leader-dies").canvas, .pdf)
+        let pdf = try ScenarioCache.rendered(try ScenarioCache.diagram("leader-dies").canvas, .pdf)
         #expect(pdf.view.prefix(4) == ByteView(stringLiteral: "%PDF"))
     }
 
@@ -222,10 +222,10 @@ struct DemoDiagramsTests {
 
     @Test("if a kind of event is removed, the missing numbers are reported", .needsOptimizer)
     func gaps() throws {
-        let records = try Played.records("leader-dies")
+        let records = try ScenarioCache.records("leader-dies")
         for kind in Set(records.map { "\(type(of: $0.event.payload).kind.name)" }).sorted() {
             let rest = records.filter { "\(type(of: $0.event.payload).kind.name)" != kind }
-            let history = Played.history(rest)
+            let history = ScenarioCache.history(rest)
             // Missing events at the end of a boot cannot be noticed, because no later number follows.
             let isLastOnly = records.allSatisfy { record in
                 "\(type(of: record.event.payload).kind.name)" != kind
@@ -253,11 +253,11 @@ struct DemoDiagramsTests {
             add(try #require(row.event(row.blank)))
         }
         add(.timeoutDrawn(TimeoutDrawn(ticks: 7)))
-        var request = DiagramRequest(Played.history(records))
+        var request = DiagramRequest(ScenarioCache.history(records))
         request.filter.showsAll = true
         let whole = try DiagramKind.timeline.draw(request, width: 100).canvas.dot
-        for kind in Set(records.map(Removing.kind)) {
-            request.history = Played.history(Removing.without(kind, records))
+        for kind in Set(records.map(EventRemoval.kind)) {
+            request.history = ScenarioCache.history(EventRemoval.without(kind, records))
             #expect(try DiagramKind.timeline.draw(request, width: 100).canvas.dot != whole, "\(kind)")
         }
     }
@@ -266,10 +266,10 @@ struct DemoDiagramsTests {
 
     @Test("clocks that differ by hours change no vote and no leader, and no clock puts an effect before its cause")
     func clocks() throws {
-        let records = try Played.records("leader-dies")
+        let records = try ScenarioCache.records("leader-dies")
         let hour: Int64 = 3_600_000_000_000
         let votes = { (records: [TraceRecord]) in
-            let history = Played.history(records)
+            let history = ScenarioCache.history(records)
             return Set(history.tallies(in: history.elections.flatMap(\.stages)).flatMap(\.claims))
         }
         for (number, skews) in [[0, 0, 0], [0, hour, -2 * hour], [9 * hour, -hour, 1]].enumerated() {
@@ -282,9 +282,9 @@ struct DemoDiagramsTests {
                 return record
             }
             #expect(votes(stamped.shuffled()) == votes(records))
-            let history = Played.history(stamped)
+            let history = ScenarioCache.history(stamped)
             var seen: Set<Int> = []
-            for event in history.shown().map(\.event) {
+            for event in history.displayOrder().map(\.event) {
                 let lane = history.lanes[history.lane(of: event)].events
                 #expect(event == lane.lowerBound || seen.contains(event - 1))
                 if case .raftMessageReceived = history.record(at: event).event, let sending = history.partner(of: event)

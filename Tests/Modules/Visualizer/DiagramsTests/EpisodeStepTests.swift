@@ -15,7 +15,7 @@ struct EpisodeStepTests {
     private func diagram(_ kind: DiagramKind, _ records: [TraceRecord], _ level: DiagramLevel = .plain) throws
         -> Diagram
     {
-        var request = DiagramRequest(Played.history(records))
+        var request = DiagramRequest(ScenarioCache.history(records))
         request.level = level
         return try kind.draw(request, width: 80)
     }
@@ -37,7 +37,7 @@ struct EpisodeStepTests {
             ("partition n1 | n2 n3; run 5; put n1 x=1; tick 5", "waiting for a majority"),
         ])
     func longestWait(commands: String, wait: String) throws {
-        let text = try words(.write, Played.commands(commands))
+        let text = try words(.write, ScenarioCache.commands(commands))
         #expect(
             text.contains("\(wait).") && text.split(separator: "░").dropFirst().first?.contains(wait) == true, "\(text)"
         )
@@ -45,7 +45,7 @@ struct EpisodeStepTests {
 
     @Test("every row of a ladder has its time, in order, and each term is introduced once")
     func times() throws {
-        let text = try words(.write, Played.commands("put n2 x=1; tick 1"))
+        let text = try words(.write, ScenarioCache.commands("put n2 x=1; tick 1"))
         let times = text.matches(of: /(\d+) ms [│●]/).count
         let steps = try #require(text.firstMatch(of: /(\d+) n2 replied/).flatMap { Int($0.1) })
         #expect(times >= steps && text.contains(/1 0 ms .* 3 2 ms .* 9 ms │<╌+ OK/), "\(text)")
@@ -54,13 +54,13 @@ struct EpisodeStepTests {
 
     @Test("clocks that are minutes apart change no step and no time")
     func offsetClocks() throws {
-        let records = try Played.commands("tick 2; put n2 x=1; tick 1")
+        let records = try ScenarioCache.commands("tick 2; put n2 x=1; tick 1")
         #expect(try words(.write, records.withClocks(apart: 80)) == words(.write, records))
     }
 
     @Test("a disk that recovers after the client gave up is shown after that")
     func gaveUp() throws {
-        var records = try Played.commands("crash n3; disk n2 hangs; put n1 x=1; tick 4; disk n2 normal; tick 1")
+        var records = try ScenarioCache.commands("crash n3; disk n2 hangs; put n1 x=1; tick 4; disk n2 normal; tick 1")
         let request = try #require(records.last { RequestReceived.payload(of: $0.event) != nil })
         let halfway = try #require(
             records.firstIndex { $0.member == request.member && $0.time!.wall > request.time!.wall + 100_000_000 })
@@ -74,39 +74,39 @@ struct EpisodeStepTests {
 
     @Test("a new leader's first commit is that of its own entry, whenever the next client writes")
     func firstCommit() throws {
-        let text = try words(.election, Played.commands("transfer n1 -> n2; tick 9; put n2 x=1; tick 1"))
+        let text = try words(.election, ScenarioCache.commands("transfer n1 -> n2; tick 9; put n2 x=1; tick 1"))
         #expect(text.contains("13 ms │ first commit"), "\(text)")
     }
 
     @Test("an election after a fault that nobody injected names that fault, and not an earlier one")
     func observedFault() throws {
-        let records = try Played.commands("crash n3; tick 2; restart n3; tick 5; pause n1; tick 25; resume n1; tick 2")
+        let records = try ScenarioCache.commands("crash n3; tick 2; restart n3; tick 5; pause n1; tick 25; resume n1; tick 2")
         let text = try words(.election, records.unlabeled)
         #expect(text.hasPrefix("The leader n1 stalled. n") && !text.contains("n3 crashed"), "\(text)")
     }
 
     @Test("a member that catches up after a fault that nobody injected has a repair")
     func observedAbsence() throws {
-        let records = try Played.commands("partition n3 | n1 n2; tick 3; put n1 x=1; tick 9; heal; tick 3")
+        let records = try ScenarioCache.commands("partition n3 | n1 n2; tick 3; put n1 x=1; tick 9; heal; tick 3")
         #expect(try words(.replication, records.unlabeled).hasPrefix("n3 was out of contact. It missed 1 write."))
     }
 
     @Test("a write that comes after a member's return doesn't count as missed")
     func nothingMissed() throws {
-        let records = try Played.commands("crash n3; tick 2; restart n3; tick 3; put n1 x=1; tick 1")
+        let records = try ScenarioCache.commands("crash n3; tick 2; restart n3; tick 3; put n1 x=1; tick 1")
         #expect(try words(.replication, records).hasPrefix("`put x 1` was copied to 3 of 3 members."))
     }
 
     @Test("a heartbeat that was repeated after a partition has a step of its own")
     func repeatedHeartbeat() throws {
-        let text = try words(.read, Played.commands("partition n1 | n2 n3; run 5; read n1 x; tick 2; heal; tick 2"))
+        let text = try words(.read, ScenarioCache.commands("partition n1 | n2 n3; run 5; read n1 x; tick 2; heal; tick 2"))
         #expect(text.contains(/asked them.*network healed.*n1 asked again.*confirmed n1/), "\(text)")
     }
 
     @Test("a forwarded read is followed to a leader that never gets its majority")
     func unconfirmedForwardedRead() throws {
         let text = try words(
-            .read, Played.commands("partition n1 n2 | n3 n4 n5; run 5; read n2 x; tick 24", members: 5))
+            .read, ScenarioCache.commands("partition n1 n2 | n3 n4 n5; run 5; read n2 x; tick 24", members: 5))
         #expect(text.contains(/waiting for a majority.*n1 asked them/), "\(text)")
     }
 
@@ -123,7 +123,7 @@ struct EpisodeStepTests {
     @Test("ignoring a pre-vote isn't a silence, but not answering the new leader is")
     func ignoredPreVote() throws {
         let marks = { (commands: String) in
-            RunSummary(Played.history(try Played.commands(commands).unlabeled)).phases.map {
+            RunSummary(ScenarioCache.history(try ScenarioCache.commands(commands).unlabeled)).phases.map {
                 $0.value.members.compactMapValues(\.impairment)
             }
         }
@@ -133,7 +133,7 @@ struct EpisodeStepTests {
 
     @Test("a repair shows the logs before and after, and in a lecture the rejection and the retry")
     func repair() throws {
-        let records = try Played.records("follower-repair")
+        let records = try ScenarioCache.records("follower-repair")
         let text = try words(.replication, records, .lecture)
         #expect(
             text.contains(/Before.*n1 ⋯│term 2 ┃term 2 !.*After.*rejected.*accepted.*discarded its entries 6 to 8/),
@@ -145,8 +145,8 @@ struct EpisodeStepTests {
         "in a space-time diagram, every message slopes forward in time",
         arguments: [DiagramKind.election, .write, .read])
     func slopes(kind: DiagramKind) throws {
-        let diagram = try diagram(kind, Played.commands("put n2 x=1; run 20; read n3 x; run 20"), .lecture)
-        let drawn = Crowding(diagram.canvas.dot)
+        let diagram = try diagram(kind, ScenarioCache.commands("put n2 x=1; run 20; read n3 x; run 20"), .lecture)
+        let drawn = TextOverlaps(diagram.canvas.dot)
         #expect(drawn.arrows.count >= 6 && drawn.arrows.allSatisfy { $0.to.x > $0.from.x && $0.to.y != $0.from.y })
 
         let name = kind == .election ? "RequestVote" : kind == .write ? "AppendEntries" : "ReadIndex"

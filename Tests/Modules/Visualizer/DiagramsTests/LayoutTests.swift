@@ -16,7 +16,7 @@ import TraceModel
 struct LayoutTests {
     /// A scenario in which the members and keys have the given names.
     private func records(named name: String, key: String) throws -> [TraceRecord] {
-        try Played.records("follower-repair").map { record in
+        try ScenarioCache.records("follower-repair").map { record in
             var record = record
             switch record.event {
             case .memberStarted(var started):
@@ -42,8 +42,8 @@ struct LayoutTests {
     func strangers(text: String) throws {
         let records = try records(named: text, key: text)
         for kind in [DiagramKind.election, .replication, .timeline] {
-            let diagram = try kind.draw(DiagramRequest(Played.history(records)), width: 100)
-            let page = try Played.svg(diagram.canvas)
+            let diagram = try kind.draw(DiagramRequest(ScenarioCache.history(records)), width: 100)
+            let page = try ScenarioCache.svg(diagram.canvas)
             let parser = XMLParser(data: Data(page.utf8))
             #expect(parser.parse(), "\(kind): \(String(describing: parser.parserError))")
             for line in diagram.text.plain.split(separator: "\n") {
@@ -67,12 +67,12 @@ struct LayoutTests {
     @Test("binary keys are escaped and shortened in the middle")
     func keys() {
         let bytes = ByteSlice([0, 255, 65, 34, 10])
-        #expect(Lettering.printable(bytes.view) == "\\x00\\xffA\"\\x0a")
+        #expect(Typography.printable(bytes.view) == "\\x00\\xffA\"\\x0a")
         let long = ByteSlice(utf8: String(repeating: "key/", count: 50))
-        #expect(Lettering.printable(long.view, limit: 12) == "key/key/…ey/")
+        #expect(Typography.printable(long.view, limit: 12) == "key/key/…ey/")
         #expect(
-            Lettering.decimal(-0.04, 1) == "0" && Lettering.decimal(12.345, 2) == "12.35"
-                && Lettering.decimal(-3.5, 1) == "-3.5")
+            Typography.decimal(-0.04, 1) == "0" && Typography.decimal(12.345, 2) == "12.35"
+                && Typography.decimal(-3.5, 1) == "-3.5")
     }
 
     @Test("a shortened key fits no other key of its picture, wherever they differ", arguments: [4, 9, 16, 24])
@@ -106,7 +106,7 @@ struct LayoutTests {
 
     @Test("a filter draws the selected part and counts what it hides")
     func filters() throws {
-        let history = Played.history(try Played.records("leader-dies"))
+        let history = ScenarioCache.history(try ScenarioCache.records("leader-dies"))
         var filter = Filter()
         filter.terms = 3...3
         let late = try DiagramKind.election.draw(DiagramRequest(history, filter: filter), width: 100)
@@ -147,22 +147,22 @@ struct LayoutTests {
 
     @Test(
         "a few folded events do not get a line of their own in a timeline", .needsOptimizer,
-        arguments: KnownScenario.all.map(\.name))
+        arguments: BuiltInScenario.all.map(\.name))
     func folds(name: String) throws {
-        let lines = try Played.diagram(name, .timeline, width: 160).text.plain.split(separator: "\n")
+        let lines = try ScenarioCache.diagram(name, .timeline, width: 160).text.plain.split(separator: "\n")
         let folds = lines.filter { $0.contains("  ..  ") }
         #expect(!folds.isEmpty, "found no folded events")
         #expect(lines.contains { $0.contains("(+ 1 minor event)") })
         #expect(!folds.contains { $0.contains("(1 minor event)") || $0.contains("(2 minor events)") })
         #expect(folds.count * 4 < lines.count, "\(folds.count) of \(lines.count)")
         // The legend explains the symbols.
-        let dot = try Played.diagram(name, .timeline).canvas.dot
+        let dot = try ScenarioCache.diagram(name, .timeline).canvas.dot
         #expect(dot.contains("class=\"legend\"") && dot.contains("follower"))
     }
 
     @Test("a leader's crash is drawn above the election that follows, although no message orders the two")
     func preferences() throws {
-        let about = try Played.diagram("leader-dies", .election).text.plain
+        let about = try ScenarioCache.diagram("leader-dies", .election).text.plain
         let crash = try #require(about.range(of: "n1 crashed", options: .backwards))
         let timeout = try #require(about.range(of: "n2 asked whether it could win"))
         #expect(crash.lowerBound < timeout.lowerBound)
@@ -170,7 +170,7 @@ struct LayoutTests {
 
     @Test("the detailed logs have each append that was rejected, and the repair")
     func repair() throws {
-        let words = try Played.diagram("follower-repair", .replication).text.plain
+        let words = try ScenarioCache.diagram("follower-repair", .replication).text.plain
         for part in [
             "n1 rejects prevLogIndex 7, prevLogTerm 3", "n1 truncates its log from entry 6",
             "matchIndex 8, nextIndex 9",
@@ -192,10 +192,10 @@ struct LayoutTests {
 
     @Test("a member that stopped before the selected part is drawn as down until it starts again")
     func stoppedEarlier() throws {
-        var records = try Played.records("leader-dies")
+        var records = try ScenarioCache.records("leader-dies")
         let crash = try #require(records.firstIndex { if case .faultInjected = $0.event { true } else { false } })
         records[crash].event = .memberStopped(MemberStopped(reason: "shutdown"))
-        let history = Played.history(records)
+        let history = ScenarioCache.history(records)
         let stop = try #require(history.order.firstIndex { history.payload(MemberStopped.self, at: Int($0)) != nil })
         var filter = Filter()
         filter.window = (stop + 1)...history.count
@@ -223,26 +223,26 @@ struct LayoutTests {
 
     @Test("members with the same name are shown with their IDs, and a filter selects all of them")
     func sameName() throws {
-        var records = try Played.records("leader-dies")
+        var records = try ScenarioCache.records("leader-dies")
         for index in records.indices where records[index].member == 3 {
             guard case .memberStarted(var started) = records[index].event else { continue }
             started.name = "n2"
             records[index].event = .memberStarted(started)
         }
-        let history = Played.history(records)
+        let history = ScenarioCache.history(records)
         #expect(try text(.timeline, history, Filter()).contains("n2:3 becomes leader in term 3"))
         #expect(MemberNames(history).members(called: "n2") == [2, 3])
     }
 
     @Test("a vote is rejected because of an old log, whatever the member voted for before")
     func rejectedPreVote() throws {
-        var records = try Played.records("leader-dies")
+        var records = try ScenarioCache.records("leader-dies")
         for index in records.indices {
             guard case .voteDecided(var reply) = records[index].event, reply.pre, reply.vote == 1 else { continue }
             (reply.granted, reply.lastTerm, reply.lastIndex) = (false, 1, 1)
             records[index].event = .voteDecided(reply)
         }
-        let timeline = try text(.timeline, Played.history(records), Filter())
+        let timeline = try text(.timeline, ScenarioCache.history(records), Filter())
         #expect(timeline.contains("n2 rejects n3: its log, which ends at 1/1"))
         #expect(!timeline.contains("it voted for n1"))
     }
@@ -260,15 +260,15 @@ struct LayoutTests {
         }
         var filter = Filter()
         filter.request = "133"
-        let timeline = try text(.timeline, Played.history(records), filter)
+        let timeline = try text(.timeline, ScenarioCache.history(records), filter)
         #expect(timeline.contains("forwards request 133 to the leader"))
         #expect(timeline.contains("writes y at revision 7.0"))
-        #expect(try text(.mvcc, Played.history(records), filter).contains("\ny "))
+        #expect(try text(.mvcc, ScenarioCache.history(records), filter).contains("\ny "))
     }
 
     @Test("a key selects an entry that was overwritten: appended, sent, truncated, never committed")
     func lostEntry() throws {
-        let history = Played.history(try Played.records("follower-repair"))
+        let history = ScenarioCache.history(try ScenarioCache.records("follower-repair"))
         var filter = Filter()
         filter.keys = ["y"]
         let timeline = try text(.timeline, history, filter)
@@ -290,7 +290,7 @@ struct LayoutTests {
 
     @Test("a key selects the first acknowledgement of its entry by each follower, and no rejection")
     func acknowledgements() throws {
-        let history = Played.history(try Played.records("follower-repair"))
+        let history = ScenarioCache.history(try ScenarioCache.records("follower-repair"))
         var filter = Filter()
         filter.keys = ["x"]
         let lines = try text(.timeline, history, filter).split(separator: "\n")

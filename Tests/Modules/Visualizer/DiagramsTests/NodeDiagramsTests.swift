@@ -67,9 +67,9 @@ struct NodeDiagramsTests {
             case .readBehind: SampleHistories.behind()
             case .writeTxn: SampleHistories.transaction()
             case .writeCompact: SampleHistories.compaction()
-            case .writeSlowDisk: Played.history(try Played.records("slow-disk"))
-            case .writeOverwritten: Played.history(try Played.records("minority-leader"))
-            case .readThree, .readLost: Played.history(try Played.records("read-index"))
+            case .writeSlowDisk: ScenarioCache.history(try ScenarioCache.records("slow-disk"))
+            case .writeOverwritten: ScenarioCache.history(try ScenarioCache.records("minority-leader"))
+            case .readThree, .readLost: ScenarioCache.history(try ScenarioCache.records("read-index"))
             case .readFollower: SampleHistories.followerRead()
             case .readUnconfirmed: SampleHistories.unconfirmed()
             case .readCancelled: SampleHistories.unconfirmed(isCancelled: true)
@@ -86,8 +86,8 @@ struct NodeDiagramsTests {
     @Test("DOT and text of every picture match the golden files", arguments: Kind.allCases)
     func goldens(kind: Kind) throws {
         let diagram = try kind.draw()
-        try expectGolden(diagram.canvas.dot, at: Played.golden("node-\(kind.rawValue).dot"))
-        try expectGolden(diagram.text.plain, at: Played.golden("node-\(kind.rawValue).txt"))
+        try expectGolden(diagram.canvas.dot, at: ScenarioCache.golden("node-\(kind.rawValue).dot"))
+        try expectGolden(diagram.text.plain, at: ScenarioCache.golden("node-\(kind.rawValue).txt"))
         #expect(try kind.draw().canvas.dot == diagram.canvas.dot, "the same history, the same picture")
     }
 
@@ -95,7 +95,7 @@ struct NodeDiagramsTests {
     func widths(width: Int) throws {
         for kind in Kind.allCases {
             for line in try kind.draw(width: width).text.plain.split(separator: "\n") {
-                #expect(TextPage.columns(line) <= width, "\(kind): \(line)")
+                #expect(TextPage.displayWidth(line) <= width, "\(kind): \(line)")
             }
         }
     }
@@ -130,7 +130,7 @@ struct NodeDiagramsTests {
 
     @Test("the PNG of every picture is not blank", .needsOptimizer, arguments: Kind.allCases)
     func pixels(kind: Kind) throws {
-        let png = try Played.rendered(try kind.draw().canvas, .png)
+        let png = try ScenarioCache.rendered(try kind.draw().canvas, .png)
         let pixels = try Pixels(png: png.view)
         #expect(pixels.blankness == nil, "\(kind): \(pixels)")
     }
@@ -141,7 +141,7 @@ struct NodeDiagramsTests {
     func overwritten() throws {
         let history = try Kind.writeOverwritten.sample()
         let path = try #require(history.requests([.put]).compactMap(history.writePath).last { $0.overwritten != nil })
-        #expect(path.overwritten != nil && path.successor == 3 && path.index == 7 && path.term == 2)
+        #expect(path.overwritten != nil && path.overwritingTerm == 3 && path.index == 7 && path.term == 2)
         #expect(path.committed == nil && path.decided == nil && path.applyIssued == nil && path.applied == nil)
         let dot = try Kind.writeOverwritten.draw().canvas.dot
         #expect(dot.contains("It was discarded") && dot.contains("no reply"))
@@ -184,7 +184,7 @@ struct NodeDiagramsTests {
             put n1 y=1
             run 30
             """)
-        var request = DiagramRequest(Played.history(trace.records))
+        var request = DiagramRequest(ScenarioCache.history(trace.records))
         request.filter.keys = ["y"]
         let text = try DiagramKind.timeline.draw(request, width: 200).text.plain
         for follower in 2...5 { #expect(text.contains("n\(follower) -> n1 ok · match"), "\(text)") }
@@ -208,7 +208,7 @@ struct NodeDiagramsTests {
             let records = (0..<sample.count).map { sample.record(at: $0) }
             let own = records.filter { $0.member == 0x8e9e_05c5_2164_694d }
             #expect(own.count < records.count)
-            let dot = try kind.draw(Played.history(own)).canvas.dot
+            let dot = try kind.draw(ScenarioCache.history(own)).canvas.dot
             #expect(!dot.contains("×"), "\(kind)")
         }
     }
@@ -216,7 +216,7 @@ struct NodeDiagramsTests {
     @Test("text in pictures of writes and reads does not cover arrows or other text", arguments: Kind.allCases)
     func crowding(kind: Kind) throws {
         guard kind.diagram == .write || kind.diagram == .read else { return }
-        let crowding = Crowding(try kind.draw().canvas.dot)
+        let crowding = TextOverlaps(try kind.draw().canvas.dot)
         #expect(crowding.arrows.count >= 2 && crowding.words.count >= 3)
         #expect(crowding.onArrows == [], "\(kind)")
         #expect(crowding.onWords == [], "\(kind)")
@@ -238,7 +238,7 @@ struct NodeDiagramsTests {
             // In a quoted label, a bracket is harmless. In an HTML label, it would be a syntax error or an element.
             let markup = diagram.canvas.dot.split(separator: "\n").filter { $0.contains("label=<") }
             #expect(!markup.isEmpty && markup.allSatisfy { !$0.contains("<b>") && !$0.contains("</td>") })
-            for line in diagram.text.plain.split(separator: "\n") { #expect(TextPage.columns(line) <= 80) }
+            for line in diagram.text.plain.split(separator: "\n") { #expect(TextPage.displayWidth(line) <= 80) }
         }
     }
 

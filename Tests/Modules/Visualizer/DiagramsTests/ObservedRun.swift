@@ -76,7 +76,7 @@ final class ObservedRun {
             cluster.run(for: 1)
             if seed % 2 == 0, now == start, now < addition { cluster.add(9) }
             if seed % 2 == 0, now == addition, let leader = cluster.leader, !cluster.member(leader).isPaused {
-                cluster.change(at: leader, .addLearnerNode, 9)
+                cluster.changeMembership(at: leader, .addLearnerNode, 9)
             }
             observe(cluster)
             if random.roll(15) == 0 {
@@ -87,7 +87,7 @@ final class ObservedRun {
             nextFault += random.roll(200...1500)
             disturb(cluster)
         }
-        precondition(cluster.broken == nil, "\(cluster.broken!)")
+        precondition(cluster.firstViolation == nil, "\(cluster.firstViolation!)")
         for record in records {
             guard let name = record.message else { continue }
             if case .raftMessageReceived = record.event {

@@ -9,12 +9,12 @@ import TraceModel
 @Suite("Pictures of overlapping faults")
 struct OverlappingFaultsTests {
     private func records(_ commands: String, members: Int = 3) throws -> [TraceRecord] {
-        try Played.commands(commands, members: members)
+        try ScenarioCache.commands(commands, members: members)
     }
 
     /// What a prompt would draw, as one line.
     private func words(_ kind: DiagramKind, _ records: [TraceRecord], _ level: DiagramLevel = .plain) throws -> String {
-        var request = DiagramRequest(Played.history(records))
+        var request = DiagramRequest(ScenarioCache.history(records))
         request.level = level
         request.isAtPrompt = true
         return try kind.draw(request, width: 80).text.plain.split(whereSeparator: \.isWhitespace).joined(separator: " ")
@@ -40,7 +40,7 @@ struct OverlappingFaultsTests {
     func formerLeader() throws {
         let run = try records("crash n3; tick 20; crash n2; tick 30; crash n1; tick 3")
         #expect(try words(.election, run).contains(/^n2 crashed. n1 crashed.*n3: down/))
-        var request = DiagramRequest(Played.history(run))
+        var request = DiagramRequest(ScenarioCache.history(run))
         let kind = try request.choose(episode: 2, as: .election)
         #expect(try kind.draw(request, width: 80).canvas.title == "n3 crashed. n1 stayed leader for the next 2 s.")
     }
@@ -212,7 +212,7 @@ struct OverlappingFaultsTests {
             "crash n4; put n1 x=1; tick 1; crash n5; put n1 x=2; tick 1; restart n4; run 5; restart n5; tick 5",
             members: 5)
         #expect(try words(.replication, run).hasPrefix("n5 was down. It missed 1 write."))
-        var request = DiagramRequest(Played.history(run))
+        var request = DiagramRequest(ScenarioCache.history(run))
         try request.choose(subject: "n4", for: .replication)
         #expect(
             try DiagramKind.replication.draw(request, width: 80).canvas.title.hasPrefix(

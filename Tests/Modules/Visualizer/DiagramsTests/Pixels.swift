@@ -52,7 +52,7 @@ struct Pixels {
             offset += 12 + size
         }
         guard channels >= 3 else { throw PixelError(reason: "no colours") }
-        var unpacking = Unpacking(bytes: packed)
+        var unpacking = Inflater(bytes: packed)
         let rows = try unpacking.unpack(expecting: height * (1 + width * channels))
         count(rows, channels)
     }
@@ -102,7 +102,7 @@ struct Pixels {
 struct PixelError: Error { var reason: String }
 
 /// Decodes a zlib stream with stored blocks and blocks with dynamic Huffman codes.
-private struct Unpacking {
+private struct Inflater {
     let bytes: [UInt8]
     private var offset = 2
     private var bits: UInt32 = 0

@@ -21,14 +21,14 @@ struct PlainDiagramsTests {
         let extras: [(String, DiagramKind?)] = [
             ("replication", .write), ("minority-leader", .write), ("replication", .mvcc),
         ]
-        for (name, kind) in KnownScenario.all.map({ ($0.name, DiagramKind(rawValue: $0.diagram)) }) + extras {
-            var request = DiagramRequest(Played.history(try Played.records(name)))
+        for (name, kind) in BuiltInScenario.all.map({ ($0.name, DiagramKind(rawValue: $0.diagram)) }) + extras {
+            var request = DiagramRequest(ScenarioCache.history(try ScenarioCache.records(name)))
             request.level = level
             let diagram = try #require(kind).draw(request, width: 100)
             #expect(Self.excesses(of: diagram) == [], "\(name)")
             all += "==== \(name)\n\(diagram.text.plain)\n"
         }
-        try expectGolden(all, at: Played.golden("\(level)-pictures.txt"))
+        try expectGolden(all, at: ScenarioCache.golden("\(level)-pictures.txt"))
     }
 
     @Test(
@@ -38,7 +38,7 @@ struct PlainDiagramsTests {
         let run = ObservedRun(seed: seed)
         var stated: Set<String> = []
         for records in [run.records, run.cutTraces(seed: seed)] {
-            var request = DiagramRequest(Played.history(records, isComplete: false))
+            var request = DiagramRequest(ScenarioCache.history(records, isComplete: false))
             request.level = level
             let checker = ClaimChecker(run: run, history: request.history)
             var choices = [DiagramKind.election, .replication, .write, .read, .mvcc].map { ($0, request) }
@@ -60,7 +60,7 @@ struct PlainDiagramsTests {
                 guard let diagram = try? kind.draw(request, width: 80) else { continue }
                 let wrong =
                     diagram.claims.filter { !checker.isTrue($0) }.map { "\($0)" } + Self.excesses(of: diagram)
-                    + Crowding(diagram.canvas.dot).onWords
+                    + TextOverlaps(diagram.canvas.dot).onWords
                 if !wrong.isEmpty { Issue.record("\(wrong) in\n\(diagram.text.plain)") }
                 stated.formUnion(diagram.claims.map(ClaimChecker.name))
             }
@@ -77,7 +77,7 @@ struct PlainDiagramsTests {
             "restart n3", "elect n2", "tick 5",
         ]
         _ = try Scenario(tracingTo: trace).run(script.joined(separator: "\n"))
-        var request = DiagramRequest(Played.history(trace.records))
+        var request = DiagramRequest(ScenarioCache.history(trace.records))
         request.level = .plain
         let answer = try DiagramKind.replication.draw(request, width: 80).canvas.title
         #expect(answer == "n1 had to discard `put x` to match n2's log.")
@@ -92,7 +92,7 @@ struct PlainDiagramsTests {
             "tick 40",
         ]
         _ = try Scenario(tracingTo: trace).run(script.joined(separator: "\n"))
-        var request = DiagramRequest(Played.history(trace.records))
+        var request = DiagramRequest(ScenarioCache.history(trace.records))
         request.level = .plain
         let diagram = try DiagramKind.election.draw(request, width: 80)
         #expect(
@@ -108,7 +108,7 @@ struct PlainDiagramsTests {
             "crash n2", "tick 30",
         ]
         _ = try Scenario(tracingTo: trace).run(script.joined(separator: "\n"))
-        var request = DiagramRequest(Played.history(trace.records))
+        var request = DiagramRequest(ScenarioCache.history(trace.records))
         request.level = .plain
         let answer = try DiagramKind.election.draw(request, width: 80).canvas.title
         #expect(answer == "n1 crashed. The leader n2 crashed. No leader was elected.")
@@ -122,18 +122,18 @@ struct PlainDiagramsTests {
             "elect n1", "tick 5",
         ]
         _ = try Scenario(tracingTo: trace).run(script.joined(separator: "\n"))
-        let diagram = try DiagramKind.write.draw(DiagramRequest(Played.history(trace.records)), width: 200)
+        let diagram = try DiagramKind.write.draw(DiagramRequest(ScenarioCache.history(trace.records)), width: 200)
         #expect(diagram.text.plain.contains("a copy on 1 of 3 disks"))
     }
 
     @Test("a detailed picture exceeds the limits")
-    func planted() throws { #expect(Self.excesses(of: try Played.diagram("minority-leader")).count >= 3) }
+    func planted() throws { #expect(Self.excesses(of: try ScenarioCache.diagram("minority-leader")).count >= 3) }
 
     static func excesses(of diagram: Diagram) -> [String] {
         let lines = diagram.text.plain.split(separator: "\n", omittingEmptySubsequences: false).dropLast()
         let size = extent(of: diagram.canvas.dot)
         let limits = [
-            ("columns", lines.map { TextPage.columns($0) }.max() ?? 0, 80), ("lines", lines.count, 46),
+            ("columns", lines.map { TextPage.displayWidth($0) }.max() ?? 0, 80), ("lines", lines.count, 46),
             ("pixels wide", size.width, 1280), ("pixels high", size.height, 720),
         ]
         return limits.filter { $0.1 > $0.2 }.map { "\($0.1) \($0.0)" }
@@ -159,7 +159,7 @@ struct PlainDiagramsTests {
             as [(String, UInt64)]
         {
             #expect(
-                style.contains("--\(name): light-dark(\(Palette.line(ofTerm: term).hex.lowercased()),"), "term \(term)")
+                style.contains("--\(name): light-dark(\(Palette.outline(ofTerm: term).hex.lowercased()),"), "term \(term)")
         }
     }
 }

@@ -32,9 +32,9 @@ struct ProofTests {
         let records = (0..<sample.count).map { sample.record(at: $0) }
         let whole = try kind.draw().canvas.dot
         var changed: Set<String> = []
-        for name in Set(records.map(Removing.kind)) {
-            let rest = Removing.without(name, records)
-            let dot = try? kind.draw(Played.history(rest)).canvas.dot
+        for name in Set(records.map(EventRemoval.kind)) {
+            let rest = EventRemoval.without(name, records)
+            let dot = try? kind.draw(ScenarioCache.history(rest)).canvas.dot
             if dot != whole { changed.insert(name) }
         }
         let drawn = Self.drawnFrom[kind] ?? []
@@ -236,12 +236,12 @@ struct ProofTests {
         let sample = try kind.sample()
         let records = (0..<sample.count).map { sample.record(at: $0) }
         var reported = 0
-        for name in Set(records.map(Removing.kind)).sorted() {
-            let rest = records.filter { Removing.kind($0) != name }
+        for name in Set(records.map(EventRemoval.kind)).sorted() {
+            let rest = records.filter { EventRemoval.kind($0) != name }
             guard Self.isNoticed(rest) else { continue }
             reported += 1
             do {
-                let dot = try kind.draw(Played.history(rest)).canvas.dot
+                let dot = try kind.draw(ScenarioCache.history(rest)).canvas.dot
                 #expect(dot.contains("are missing"), "\(kind) without \(name)")
             } catch let error as DiagramError {
                 // A diagram of a request needs the request.
@@ -279,7 +279,7 @@ struct ProofTests {
         let dot = try diagram.draw(DiagramRequest(sample), width: 100).canvas.dot
         #expect(dot.contains("are missing; the trace itself reports the loss"))
         // Without that report, the missing numbers still reveal the loss.
-        let silent = Played.history(Removing.without("gap", records))
+        let silent = ScenarioCache.history(EventRemoval.without("gap", records))
         let other = try diagram.draw(DiagramRequest(silent), width: 100).canvas.dot
         #expect(other != dot && other.contains("are missing; a file may be missing"))
     }
@@ -294,7 +294,7 @@ struct ProofTests {
             let records = (0..<sample.count).map { sample.record(at: $0) }
             let rest = records.enumerated().filter { $0.offset % 5 != phase }.map(\.element)
             do {
-                let torn = try kind.draw(Played.history(rest))
+                let torn = try kind.draw(ScenarioCache.history(rest))
                 #expect(
                     torn.canvas.dot.contains("are missing") || !Self.isNoticed(rest), "\(kind), \(phase)")
             } catch let error as DiagramError {

@@ -13,7 +13,7 @@ import TraceModel
 /// A member that only emits events.
 final class RecordedNode {
     let id: MemberID
-    let memory: TraceMemory
+    let memory: MemoryTraceSink
     let tracer: Tracer
     private let clock: Clock
     private(set) var index: UInt64 = 4
@@ -37,7 +37,7 @@ final class RecordedNode {
     init(_ id: MemberID, name: String, clock: Clock, skew: Int64 = 0, keys: Int = 0) {
         self.id = id
         self.clock = clock
-        memory = TraceMemory {
+        memory = MemoryTraceSink {
             TraceTime(
                 monotonic: clock.now &+ UInt64(bitPattern: 7_000_000 + skew / 1000),
                 wall: 1_795_169_656_000_000_000 + Int64(clock.now) + skew)

@@ -110,7 +110,7 @@ enum SampleHistories {
         gap.sequence = last
         gap.event = .gap(Gap(first: .init(rawValue: last.rawValue - 6), last: last))
         records.append(gap)
-        return Played.history(records)
+        return ScenarioCache.history(records)
     }
 
     /// One member: a write that is rejected because the database has reached its size limit.

@@ -12,7 +12,7 @@ struct StaleReadTests {
     private func run(reading read: RequestReceived, after milliseconds: Int64, stalledFor stall: Int = 0) throws
         -> [TraceRecord]
     {
-        var records = try Played.commands("put n1 x=1; tick 2; partition n3 | n1 n2; run 50; put n1 x=2; run 20")
+        var records = try ScenarioCache.commands("put n1 x=1; tick 2; partition n3 | n1 n2; run 50; put n1 x=2; run 20")
         let reply = try #require(records.last { RequestCompleted.payload(of: $0.event) != nil }?.time)
         let last = try #require(records.last { $0.member == 3 })
         let now = reply.wall + milliseconds * 1_000_000
@@ -45,7 +45,7 @@ struct StaleReadTests {
     }
 
     private func isStale(_ records: [TraceRecord]) -> Bool {
-        !RunSummary(Played.history(records)).requests.stale.isEmpty
+        !RunSummary(ScenarioCache.history(records)).requests.stale.isEmpty
     }
 
     @Test("only a linearizable read violates anything by being stale")

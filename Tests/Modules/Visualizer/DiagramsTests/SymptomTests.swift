@@ -36,13 +36,13 @@ extension [TraceRecord] {
     }
 
     func drawn(_ kind: DiagramKind = .timeline) throws -> String {
-        var request = DiagramRequest(Played.history(self))
+        var request = DiagramRequest(ScenarioCache.history(self))
         request.level = .plain
         return try kind.draw(request, width: 400).text.plain
     }
 
     fileprivate var phases: [Interval<Phase>] {
-        let history = Played.history(self)
+        let history = ScenarioCache.history(self)
         return history.phases(until: history.span.upperBound)
     }
 
@@ -70,7 +70,7 @@ struct SymptomTests {
     @Test("only the broken members are marked, even without the heartbeats", arguments: faults.indices)
     func marks(row: Int) throws {
         let fault = Self.faults[row]
-        let records = try Played.commands(fault.commands + "; tick 1", members: fault.size).unlabeled
+        let records = try ScenarioCache.commands(fault.commands + "; tick 1", members: fault.size).unlabeled
         let phases = records.blanking { $0.kind.name.description.hasPrefix("raft-message") }.phases
         var marks: [MemberID: Impairment] = [:]
         for phase in phases { marks.merge(phase.value.members.compactMapValues(\.impairment)) { $1 } }
@@ -82,15 +82,15 @@ struct SymptomTests {
         "followers that are still frozen when the traces end are silent, and the leader isn't blamed",
         arguments: [15, 40])
     func stillFrozen(ticks: Int) throws {
-        let records = try Played.commands("pause n2; pause n3; tick \(ticks)").unlabeled
-        let last = try #require(RunSummary(Played.history(records, isComplete: false)).phases.last?.value)
+        let records = try ScenarioCache.commands("pause n2; pause n3; tick \(ticks)").unlabeled
+        let last = try #require(RunSummary(ScenarioCache.history(records, isComplete: false)).phases.last?.value)
         #expect(last.isOutage && last.members[1]?.impairment == nil)
         #expect(last.members[2]?.presence == .silent && last.members[3]?.presence == .silent)
     }
 
     @Test("offset clocks change neither the length of the run nor its outage", arguments: [-80, 80])
     func offsetClocks(seconds: Int64) throws {
-        let records = try Played.commands("crash n1; tick 25; restart n1; tick 3")
+        let records = try ScenarioCache.commands("crash n1; tick 25; restart n1; tick 3")
         let offset = records.withClocks(apart: seconds)
         #expect(abs(offset.outageSeconds - records.outageSeconds) < 0.02)
         #expect(offset.phases.reduce(0) { $0 + $1.length } < 4_000_000_000)
@@ -98,7 +98,7 @@ struct SymptomTests {
 
     @Test("a trace without symptoms gives a lower bound, and says why")
     func oldTrace() throws {
-        var records = try Played.commands("crash n1; tick 25").blanking { SymptomObserved.payload(of: $0) != nil }
+        var records = try ScenarioCache.commands("crash n1; tick 25").blanking { SymptomObserved.payload(of: $0) != nil }
         for index in records.indices {
             guard case .memberStarted(var started) = records[index].event else { continue }
             started.symptomThreshold = 0
@@ -110,23 +110,23 @@ struct SymptomTests {
 
     @Test("a put that waits for a failed transfer is traced as proposed only once Raft accepts it")
     func rejectedProposal() throws {
-        let records = try Played.commands("crash n3; transfer n1 -> n3; put n1 x=1; tick 12")
+        let records = try ScenarioCache.commands("crash n3; transfer n1 -> n3; put n1 x=1; tick 12")
         #expect(records.count { RequestProposed.payload(of: $0.event).map { $0.request != .none } == true } == 1)
     }
 
     @Test("a follower that reaches only the leader isn't in a minority")
     func star() throws {
-        let records = try Played.commands("cut n2 -> n3; cut n2 -> n4; cut n2 -> n5; tick 1", members: 5)
+        let records = try ScenarioCache.commands("cut n2 -> n3; cut n2 -> n4; cut n2 -> n5; tick 1", members: 5)
         #expect(records.phases.last?.value.isInMinority(2) == false)
     }
 
     @Test("a member that missed no write has no catch-up episode, and a follower's crash isn't an election")
     func episodes() throws {
-        let history = Played.history(try Played.commands("crash n1; tick 25; restart n1; tick 3; crash n1; tick 1"))
+        let history = ScenarioCache.history(try ScenarioCache.commands("crash n1; tick 25; restart n1; tick 3; crash n1; tick 1"))
         #expect(!RunSummary(history).episodes.contains { $0.kind == .replication })
         var request = DiagramRequest(history)
         request.level = .plain
-        #expect(try Played.svg(DiagramKind.timeline.draw(request, width: 80).canvas).contains(">fault<"))
+        #expect(try ScenarioCache.svg(DiagramKind.timeline.draw(request, width: 80).canvas).contains(">fault<"))
     }
 
     // MARK: Random runs
@@ -145,7 +145,7 @@ struct SymptomTests {
 
     @Test("no diagram of a random run reports a violation or missing traces", .needsOptimizer, arguments: 1...10)
     func randomDiagrams(seed: Int) throws {
-        let history = Played.history(Self.randomRun(seed: UInt64(seed), putsEvery: 4000, reads: true).unlabeled)
+        let history = ScenarioCache.history(Self.randomRun(seed: UInt64(seed), putsEvery: 4000, reads: true).unlabeled)
         for number in 0...RunSummary(history).episodes.count {
             var request = DiagramRequest(history)
             request.level = .plain
@@ -180,7 +180,7 @@ struct SymptomTests {
                 run(for: random.roll(1200...3000))
             }
             cluster.network.heal()
-            cluster.noteLinks()
+            cluster.traceLinkChanges()
             for id in cluster.ids {
                 cluster.resume(id)
                 cluster.setSyncTime(of: id, settings.syncTime)
@@ -197,11 +197,11 @@ struct SymptomTests {
         switch random.roll(6) {
         case 0: cluster.crash(victim)
         case 1: cluster.pause(victim)
-        case 2: cluster.setSyncTime(of: victim, SimulatedMember.hangs)
+        case 2: cluster.setSyncTime(of: victim, SimulatedMember.infiniteSyncTime)
         case 3: for other in others { cluster.network.cut(Link(from: other, to: victim)) }
         case 4: for other in others { cluster.network.cut(Link(from: victim, to: other)) }
         default: cluster.network.partition([[victim], others])
         }
-        cluster.noteLinks()
+        cluster.traceLinkChanges()
     }
 }

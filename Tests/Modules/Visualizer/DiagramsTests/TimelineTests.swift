@@ -14,7 +14,7 @@ import TraceModel
 @Suite("The timeline of a whole run")
 struct TimelineTests {
     private func timeline(_ records: [TraceRecord], time: String? = nil) throws -> Diagram {
-        var request = DiagramRequest(Played.history(records))
+        var request = DiagramRequest(ScenarioCache.history(records))
         (request.level, request.filter.time) = (.plain, time.flatMap(Filter.timeRange))
         return try DiagramKind.timeline.draw(request, width: 80)
     }
@@ -25,9 +25,9 @@ struct TimelineTests {
 
     @Test("a run with two faults matches the golden file")
     func golden() throws {
-        let diagram = try timeline(Played.commands(Self.story))
-        try expectGolden(diagram.text.plain, at: Played.golden("timeline.txt"))
-        try expectGolden(diagram.canvas.dot, at: Played.golden("timeline.dot"))
+        let diagram = try timeline(ScenarioCache.commands(Self.story))
+        try expectGolden(diagram.text.plain, at: ScenarioCache.golden("timeline.txt"))
+        try expectGolden(diagram.canvas.dot, at: ScenarioCache.golden("timeline.dot"))
     }
 
     @Test(
@@ -38,7 +38,7 @@ struct TimelineTests {
         let commits = Dictionary(grouping: run.records) { CommitAdvanced.payload(of: $0.event)?.commit ?? .zero }
         let firstCommits = commits.filter { $0.key > .zero }.values.compactMap { $0[0].time?.wall }
         var checked = 0
-        for phase in RunSummary(Played.history(run.records)).phases where phase.length > 4_000_000 {
+        for phase in RunSummary(ScenarioCache.history(run.records)).phases where phase.length > 4_000_000 {
             let now = Int((phase.start + phase.end) / 2_000_000)
             for (member, real) in run.samples[now - 1] {
                 guard let state = phase.value.members[member], state.presence != .notStarted else { continue }
@@ -61,25 +61,25 @@ struct TimelineTests {
     private func checkLayout(_ records: [TraceRecord]) throws {
         let diagram = try timeline(records)
         #expect(PlainDiagramsTests.excesses(of: diagram) == [], "\(diagram.text.plain)")
-        #expect(Crowding(diagram.canvas.dot).onWords == [])
+        #expect(TextOverlaps(diagram.canvas.dot).onWords == [])
     }
 
     @Test("a run with a hundred episodes still fits one screen and one slide", .needsOptimizer)
     func crowded() throws {
         let round = "put n1 x=1; tick 6; crash n3; put n1 y=2; tick 6; restart n3; tick 6; "
-        try checkLayout(Played.commands(String(repeating: round, count: 25) + "tick 1", members: 5))
+        try checkLayout(ScenarioCache.commands(String(repeating: round, count: 25) + "tick 1", members: 5))
     }
 
     @Test("an episode keeps its number as the run goes on, and that number opens it")
     func numbers() throws {
-        let records = try Played.commands(Self.story)
+        let records = try ScenarioCache.commands(Self.story)
         let episodes = { (count: Int) in
-            RunSummary(Played.history(Array(records.prefix(count)))).episodes.map { "\($0.kind) \($0.start)" }
+            RunSummary(ScenarioCache.history(Array(records.prefix(count)))).episodes.map { "\($0.kind) \($0.start)" }
         }
         let all = episodes(.max)
         for count in stride(from: 300, to: records.count, by: 500) { #expect(all.starts(with: episodes(count))) }
         let titles = try (1...all.count).map { number in
-            var request = DiagramRequest(Played.history(records))
+            var request = DiagramRequest(ScenarioCache.history(records))
             request.level = .plain
             let kind = try request.choose(episode: number, as: .timeline)
             return try kind.draw(request, width: 80).canvas.title
@@ -93,30 +93,30 @@ struct TimelineTests {
 
     @Test("lost events are drawn as unknown, and a fault that ended among them doesn't go on")
     func lostHistory() throws {
-        let records = try Played.commands("tick 5; disk n2 slow 5; tick 10; disk n2 normal; tick 30")
+        let records = try ScenarioCache.commands("tick 5; disk n2 slow 5; tick 10; disk n2 normal; tick 30")
         let kept = records.filter { $0.member != 2 || !(1_000_000_000...2_500_000_000).contains($0.time?.wall ?? 0) }
-        let lane = RunSummary(Played.history(kept)).phases.joined { $0.members[2] }.suffix(3).map(\.value)
+        let lane = RunSummary(ScenarioCache.history(kept)).phases.joined { $0.members[2] }.suffix(3).map(\.value)
         #expect(
             lane.map(\.presence) == [.running, .unknown, .running] && lane.map(\.disk) == [.slowDisk(5), nil, nil])
     }
 
     @Test("a member whose newest files are missing hasn't crashed, because the others still hear from it")
     func lostEnd() throws {
-        let kept = try Played.commands("tick 60").filter { $0.member != 1 || $0.time?.wall ?? 0 < 1_000_000_000 }
-        let history = Played.history(kept, isComplete: false)
+        let kept = try ScenarioCache.commands("tick 60").filter { $0.member != 1 || $0.time?.wall ?? 0 < 1_000_000_000 }
+        let history = ScenarioCache.history(kept, isComplete: false)
         let last = try #require(RunSummary(history).phases.last?.value)
         #expect(history.faults.isEmpty && last.members[1]?.presence == .unknown && !last.isOutage)
     }
 
     @Test("a member that is killed while it's paused is down")
     func killedWhilePaused() throws {
-        let history = Played.history(try Played.commands("pause n2; tick 3; crash n2; tick 3"))
+        let history = ScenarioCache.history(try ScenarioCache.commands("pause n2; tick 3; crash n2; tick 3"))
         #expect(RunSummary(history).phases.last?.value.obstacle(of: 2) == .down)
     }
 
     @Test("a time range leaves out the rest")
     func zoom() throws {
-        let records = try Played.commands(Self.story)
+        let records = try ScenarioCache.commands(Self.story)
         let text = try timeline(records, time: "0.5-2.5s").text.plain
         #expect(text.contains("[3] n3 crashes") && !text.contains("put x 1") && !text.contains("isolated"))
         #expect(throws: DiagramError.self) { try timeline(records, time: "900-") }

@@ -12,10 +12,10 @@ import Testing
 struct SandboxTests {
     @Test("each example in the help works", .needsOptimizer)
     func examples() throws {
-        let rows = try ShownFilm(["help"]).outputs[1].split(separator: "\n").filter { $0.hasPrefix("  ") }
+        let rows = try DecodedAnimation(["help"]).outputs[1].split(separator: "\n").filter { $0.hasPrefix("  ") }
         #expect(rows.count > 30)
         for row in rows {
-            let film = try ShownFilm([String(row.split(separator: "  ")[0])], rest: 500)
+            let film = try DecodedAnimation([String(row.split(separator: "  ")[0])], rest: 500)
             #expect(!film.failures[1], "\(row): \(film.outputs[1])")
         }
     }
@@ -31,7 +31,7 @@ struct SandboxTests {
             kubectl get pods, disk n9, fill a 0, power-cut n1 db, flip n1 x 1, flip n1 db 99999999, zero n1 log 999, \
             heal n1 leader, heal n1 n2 n3
             """.split(separator: ", ").map(String.init)
-        let film = try ShownFilm(lines, gap: 10)
+        let film = try DecodedAnimation(lines, gap: 10)
         #expect(zip(lines, film.failures.dropFirst()).filter { !$1 }.map(\.0) == [])
     }
 
@@ -41,7 +41,7 @@ struct SandboxTests {
             "get a*", "get a --prefix --limit 1", "get ab c --keys-only", "etcdctl get a --rev=2 --endpoints=follower",
             "get *", "txn value(a) = 3 then del a --prefix else put c 1",
         ]
-        let film = try ShownFilm(["put a 1", "put ab 2", "put a 3", "put b two words"] + reads)
+        let film = try DecodedAnimation(["put a 1", "put ab 2", "put a 3", "put b two words"] + reads)
         #expect(
             film.outputs[5...] == [
                 "a\n3\nab\n2", "a\n3", "ab\n\nb\n", "a\n1", "a\n3\nab\n2\nb\ntwo words", "SUCCESS\n\n2",
@@ -54,7 +54,7 @@ struct SandboxTests {
             "put a 1 -x", "put a 1 —lease=1", "put a 1 -w json", "put a 1 --prev-kv=1", "put a 1 --lease",
             "txn then put a 1 --x",
         ]
-        let film = try ShownFilm(wrong + ["put b -1", "put c -- --prev-kv", "--endpoints n2 put d 1", "get *"])
+        let film = try DecodedAnimation(wrong + ["put b -1", "put c -- --prev-kv", "--endpoints n2 put d 1", "get *"])
         #expect(!film.failures[1...wrong.count].contains(false))
         #expect(film.outputs.last == "b\n-1\nc\n--prev-kv\nd\n1")
     }
@@ -81,19 +81,19 @@ struct SandboxTests {
             (["delay n3 200", "delay n2 200", "delay n3 0"], true), (["delay n3 200", "delay n2 200", "heal"], true),
         ])
     func delay(faults: [String], isFast: Bool) throws {
-        #expect(try ShownFilm(faults + ["put x 1"], rest: 600).outputs.last == (isFast ? "OK" : ""))
+        #expect(try DecodedAnimation(faults + ["put x 1"], rest: 600).outputs.last == (isFast ? "OK" : ""))
     }
 
     @Test("`logs` shows the last events of a member that does nothing", arguments: ["kill", "stop", "pause"])
     func quietMember(command: String) throws {
-        let film = try ShownFilm(["\(command) n1", "logs n1"], gap: 3000)
+        let film = try DecodedAnimation(["\(command) n1", "logs n1"], gap: 3000)
         #expect(["n1 crashes", "n1 stops", "n1 is paused"].contains { film.outputs[2].contains($0) })
     }
 
     @Test("`draw` answers first, also with --details")
     func diagrams() throws {
         let kinds = ["election", "election --details", "replication", "write", "read", "key x"]
-        let film = try ShownFilm(
+        let film = try DecodedAnimation(
             ["put x 1", "kill leader", "timeout n2", "put x 2", "get x", "start"] + kinds.map { "draw \($0)" })
         let answers = [
             "crashed. n", "crashed. n", "n1 was down. It missed 2 log entries", "`put x 2` succeeded",
@@ -104,30 +104,30 @@ struct SandboxTests {
             #expect(diagram.prefix { $0 != "\n" }.contains(answer) && !diagram.contains("incomplete"), "\(diagram)")
         }
         #expect(
-            try ShownFilm(["put x 1", "put y 2", "get x", "draw read"]).outputs[4].hasPrefix("`get x` returned `1`"))
+            try DecodedAnimation(["put x 1", "put y 2", "get x", "draw read"]).outputs[4].hasPrefix("`get x` returned `1`"))
     }
 
     @Test("a removal that would cost the majority is rejected", arguments: ["kill n2", "pause n2", "isolate n2"])
     func dangerousRemoval(fault: String) throws {
-        let film = try ShownFilm([fault, "remove n3", "put x 1", "remove n2"])
+        let film = try DecodedAnimation([fault, "remove n3", "put x 1", "remove n2"])
         #expect(film.outputs[2...3] == ["Error: etcdserver: unhealthy cluster", "OK"])
         #expect(film.outputs[4].hasPrefix("n2 was removed"))
     }
 
     @Test("the leader rejects what a server rejects")
     func rejections() throws {
-        let unhealthy = try ShownFilm(["kill n2", "add"], rest: 11_000)
+        let unhealthy = try DecodedAnimation(["kill n2", "add"], rest: 11_000)
         #expect(unhealthy.outputs[2].hasSuffix("\nError: etcdserver: unhealthy cluster"))
         #expect(unhealthy.roles(at: unhealthy.lastStep).count == 3)
-        let learner = try ShownFilm(["add", "add", "transfer n4"], gap: 600)
+        let learner = try DecodedAnimation(["add", "add", "transfer n4"], gap: 600)
         #expect(learner.outputs[2].contains("too many learner members"))
         #expect(learner.outputs[3].contains("bad leader transferee"))
-        #expect(try ShownFilm(["remove n1"], members: 1).outputs[1].contains("not enough started members"))
+        #expect(try DecodedAnimation(["remove n1"], members: 1).outputs[1].contains("not enough started members"))
     }
 
     @Test("each change of the members gets a reply, and no sentence has an old configuration")
     func replies() throws {
-        let film = try ShownFilm(["add", "transfer n4", "remove n1"], gap: 3000, rest: 3000)
+        let film = try DecodedAnimation(["add", "transfer n4", "remove n1"], gap: 3000, rest: 3000)
         #expect(film.outputs[1].hasSuffix("n4 has caught up and is now a voter."))
         #expect(film.outputs[2] == "n1 has made n4 the leader.")
         #expect(film.outputs[3].hasPrefix("n1 was removed"))
@@ -140,7 +140,7 @@ struct SandboxTests {
     @Test("`add` continues with a learner that was committed after its request had timed out")
     func lateAddition() throws {
         let lines = ["hang-disk n2", "hang-disk n3", "add", "status", "heal", "add"]
-        let film = try ShownFilm(lines, gap: 3000, rest: 3000)
+        let film = try DecodedAnimation(lines, gap: 3000, rest: 3000)
         #expect(film.outputs[3] == "Error: context deadline exceeded")
         #expect(film.outputs[6].hasSuffix("n4 has caught up and is now a voter."))
         #expect(film.roles(at: film.lastStep).keys.sorted() == ["n1", "n2", "n3", "n4"])
@@ -148,7 +148,7 @@ struct SandboxTests {
 
     @Test("the empty entry that replaces a second change has no crown")
     func crowns() throws {
-        let film = try ShownFilm(["add", "add", "remove n2"], gap: 10)
+        let film = try DecodedAnimation(["add", "add", "remove n2"], gap: 10)
         #expect(film.crowns(of: "n1") == [2])
     }
 
@@ -161,16 +161,16 @@ struct SandboxTests {
             (["isolate n3", "heal"], "All links are restored"),
         ])
     func sentence(lines: [String], words: String) throws {
-        let film = try ShownFilm(lines, members: 5, gap: 0, rest: 0)
+        let film = try DecodedAnimation(lines, members: 5, gap: 0, rest: 0)
         #expect(film.sentences.last?.contains(words) == true, "\(film.sentences.suffix(1))")
         #expect(film.contradictions == [])
     }
 
     @Test("the links of a member that cannot report them are shown", arguments: ["kill", "stop", "pause"])
     func links(command: String) throws {
-        let cut = try ShownFilm(["\(command) n3", "isolate n3"], rest: 0)
+        let cut = try DecodedAnimation(["\(command) n3", "isolate n3"], rest: 0)
         #expect(cut.sentences.last == "n3 is partitioned from n1 n2")
-        let healed = try ShownFilm(["isolate n3", "\(command) n3", "heal n1 n3"], gap: 100, rest: 0)
+        let healed = try DecodedAnimation(["isolate n3", "\(command) n3", "heal n1 n3"], gap: 100, rest: 0)
         #expect(healed.peers(cutFrom: "n3", at: healed.lastStep) == ["n2"])
     }
 
@@ -232,7 +232,7 @@ struct SandboxTests {
             time += random.pick([0, 0, 10, 100, 300, 700, 700, 2500])
         }
         sandbox.run(until: time)
-        let film = try ShownFilm(sandbox)
+        let film = try DecodedAnimation(sandbox)
         #expect(film.contradictions == [], "\(script)")
         for name in film.roles(at: film.lastStep).keys {
             #expect(Set(film.crowns(of: name)).count == film.crowns(of: name).count, "\(script)")

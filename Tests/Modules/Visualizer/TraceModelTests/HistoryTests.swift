@@ -121,7 +121,7 @@ private func order(_ history: CausalHistory) -> [String] {
             record(2, 2, name: (7, 2), received(from: 1)),
         ])
         #expect(merged.lostMessages == [0])
-        #expect((0..<merged.count).count(where: merged.isRepeated) == 1)
+        #expect((0..<merged.count).count(where: merged.isDuplicateReceive) == 1)
         #expect(merged.partner(of: 2) == 3 && merged.partner(of: 4) == 2)
     }
 
@@ -214,7 +214,7 @@ private func order(_ history: CausalHistory) -> [String] {
                 #expect(positions[sending] < positions[event])
             }
             #expect(pairs > 100)
-            #expect((0..<merged.count).contains(where: merged.isRepeated))
+            #expect((0..<merged.count).contains(where: merged.isDuplicateReceive))
             // The simulation knows the true order of events. Replaying the merged order must end in the same states.
             var (merge, truth): ([MemberID: Replica], [MemberID: Replica]) = ([:], [:])
             for event in merged.order {
@@ -305,7 +305,7 @@ extension TracedCluster {
 
 extension CausalHistory {
     /// The sendings of all messages that were lost.
-    var lostMessages: [Int] { (0..<count).filter { message(sentAt: $0)?.fate == .lost } }
+    var lostMessages: [Int] { (0..<count).filter { message(sentAt: $0)?.delivery == .lost } }
 }
 
 @Suite("Members without a trace")
@@ -337,12 +337,12 @@ struct InferredMemberTests {
             for record in traced.trace.records where record.member == member { real.apply(record.event) }
             let merged = history(traced.trace.records.filter { $0.member != member })
             #expect(merged.isInferred(member) && merged.problems.count == 0, "\(merged.problems.list)")
-            let inferred = try #require(merged.state(at: merged.wholeCut).replicas[member])
+            let inferred = try #require(merged.state(at: merged.finalCut).replicas[member])
             #expect(inferred.role == real.role && inferred.term == real.term && inferred.leader == real.leader)
             #expect(inferred.entries.map(\.term) == real.entries.map(\.term) && inferred.first == real.first)
             #expect(inferred.commit == real.commit, "seed \(seed)")
             let export = TLAExport(merged)
-            #expect(export.remarks.isEmpty, "seed \(seed): \(export.remarks)")
+            #expect(export.warnings.isEmpty, "seed \(seed): \(export.warnings)")
             do { _ = try SpecificationChecker.follow(try parse(export.text)) } catch {
                 Issue.record("seed \(seed): \(error)")
             }

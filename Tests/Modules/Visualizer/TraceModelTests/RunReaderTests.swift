@@ -142,7 +142,7 @@ struct RunReaderTests {
         #expect(RunSummary(outline).episodes.map(\.start) == RunSummary(whole).episodes.map(\.start))
 
         func ends(_ history: CausalHistory) -> [MemberID: [LogIndex]] {
-            var chronicle = Chronicle(history)
+            var chronicle = HistoryCursor(history)
             while chronicle.next() != nil {}
             return chronicle.replicas.mapValues { [$0.last, $0.durable, $0.commit] }
         }

@@ -37,7 +37,7 @@ struct StateTests {
             #expect(!history.isConsistent(broken))
         }
         #expect(receipts > 20)
-        #expect(history.state(at: history.wholeCut) == state)
+        #expect(history.state(at: history.finalCut) == state)
         let leaders = state.replicas.values.filter { $0.role == .leader }
         #expect(leaders.count == 1)
         let leader = leaders[0]

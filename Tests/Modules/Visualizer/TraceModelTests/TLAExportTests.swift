@@ -29,7 +29,7 @@ func parse(_ view: ByteView) throws -> [JSONValue] {
 /// Checks a complete export. Returns the checker, the lines, and the remarks about unsupported events.
 private func follow(_ traced: TracedCluster, named name: String) throws -> (SpecificationChecker, [JSONValue], [String])
 {
-    #expect(traced.cluster.broken == nil)
+    #expect(traced.cluster.firstViolation == nil)
     let history = traced.history()
     #expect(history.problems.count == 0, "\(history.problems.list)")
     let export = TLAExport(history)
@@ -42,7 +42,7 @@ private func follow(_ traced: TracedCluster, named name: String) throws -> (Spec
     // The script that checks traces for the specification sorts the lines first.
     let rows = export.text.lossyText.split(separator: "\n")
     #expect(rows == rows.sorted())
-    return (try SpecificationChecker.follow(lines), lines, export.remarks)
+    return (try SpecificationChecker.follow(lines), lines, export.warnings)
 }
 
 @Suite struct TLAExportTests {
@@ -101,12 +101,12 @@ private func follow(_ traced: TracedCluster, named name: String) throws -> (Spec
         address.context = ByteSlice(utf8: #"{"id":\#(leader.rawValue),"peerURLs":["http://new:2380"],"name":"n"}"#)
         traced.cluster.operate(leader, .proposeChange(.single(address)))
         traced.cluster.run(for: 300)
-        traced.cluster.change(at: leader, .addLearnerNode, 4)
+        traced.cluster.changeMembership(at: leader, .addLearnerNode, 4)
         traced.cluster.crash(4)
         traced.cluster.run(for: 300)
         traced.write(2, at: leader)
         let export = TLAExport(TracedCluster.history(of: traced.trace.records.filter { $0.member != 4 }))
-        #expect(export.remarks.isEmpty, "\(export.remarks)")
+        #expect(export.warnings.isEmpty, "\(export.warnings)")
         let lines = try parse(export.text)
         let checker = try SpecificationChecker.follow(lines)
         #expect(checker.names["ChangeConf"] == 1 && checker.nodes["4"]?.log.isEmpty == true)
@@ -120,7 +120,7 @@ private func follow(_ traced: TracedCluster, named name: String) throws -> (Spec
         let slow = traced.cluster.members.keys.sorted().first { $0 != leader }!
         traced.cluster.crash(slow)
         for kind in [ConfChangeType.addLearnerNode, .addNode] {
-            traced.cluster.change(at: leader, kind, 4)
+            traced.cluster.changeMembership(at: leader, kind, 4)
             traced.cluster.run(for: 600)
         }
         traced.cluster.start(slow)
@@ -142,8 +142,8 @@ private func follow(_ traced: TracedCluster, named name: String) throws -> (Spec
             let lost = Set(boot.suffix(count))
             let export = TLAExport(
                 TracedCluster.history(of: records.indices.filter { !lost.contains($0) }.map { records[$0] }))
-            remarks[count] = export.remarks
-            if export.remarks.isEmpty { _ = try SpecificationChecker.follow(try parse(export.text)) }
+            remarks[count] = export.warnings
+            if export.warnings.isEmpty { _ = try SpecificationChecker.follow(try parse(export.text)) }
         }
         #expect(remarks[3] == [] && remarks[100]?.contains { $0.contains("is killed") } == true, "\(remarks)")
     }
@@ -161,7 +161,7 @@ private func follow(_ traced: TracedCluster, named name: String) throws -> (Spec
             records.firstIndex { if case .requestReceived = $0.event { true } else { false } })
         let secondBoot = try #require(records.firstIndex { $0.epoch > records[0].epoch })
         let export = TLAExport(TracedCluster.history(of: Array(records[..<firstWrite] + records[secondBoot...])))
-        #expect(export.remarks.isEmpty, "\(export.remarks)")
+        #expect(export.warnings.isEmpty, "\(export.warnings)")
         let checker = try SpecificationChecker.follow(try parse(export.text))
         #expect(checker.names["Replicate", default: 0] >= 5 && checker.names["InitState"] == 2)
     }
@@ -169,8 +169,8 @@ private func follow(_ traced: TracedCluster, named name: String) throws -> (Spec
     @Test("a joint change keeps the outgoing voters until it ends, and is reported as unsupported")
     func joint() throws {
         let export = TLAExport(TracedCluster.jointChange().history())
-        #expect(!export.remarks.isEmpty)
-        #expect(export.remarks.allSatisfy { $0.contains("joint") }, "\(export.remarks)")
+        #expect(!export.warnings.isEmpty)
+        #expect(export.warnings.allSatisfy { $0.contains("joint") }, "\(export.warnings)")
         let events = try parse(export.text).compactMap { $0["event"] }
         #expect(events.contains { $0["conf"]?.elements?.last?.elements?.isEmpty == false })
         #expect(events.count { $0["name"]?.string == "ChangeConf" } == 2)
@@ -187,13 +187,13 @@ private func follow(_ traced: TracedCluster, named name: String) throws -> (Spec
 
     @Test(
         "every scenario satisfies the specification, except joint consensus", .needsOptimizer,
-        arguments: KnownScenario.all.map(\.name))
+        arguments: BuiltInScenario.all.map(\.name))
     func scenarios(name: String) throws {
         let export = TLAExport(try TracedCluster.history(of: name))
         if name == "joint-consensus" {
-            #expect(!export.remarks.isEmpty && export.remarks.allSatisfy { $0.contains("joint") })
+            #expect(!export.warnings.isEmpty && export.warnings.allSatisfy { $0.contains("joint") })
         } else {
-            #expect(export.remarks.isEmpty, "\(export.remarks)")
+            #expect(export.warnings.isEmpty, "\(export.warnings)")
             _ = try SpecificationChecker.follow(try parse(export.text))
         }
     }
@@ -203,7 +203,7 @@ private func follow(_ traced: TracedCluster, named name: String) throws -> (Spec
         let records = try TracedCluster.disturbance()
         let ignored = records.count { if case .voteIgnored = $0.event { true } else { false } }
         let export = TLAExport(TracedCluster.history(of: records))
-        #expect(ignored > 0 && export.remarks.isEmpty, "\(export.remarks)")
+        #expect(ignored > 0 && export.warnings.isEmpty, "\(export.warnings)")
         let lines = try parse(export.text)
         #expect(lines.contains { $0["event"]?["msg"]?["reject"]?.bool == true })
         _ = try SpecificationChecker.follow(lines)
@@ -219,7 +219,7 @@ private func follow(_ traced: TracedCluster, named name: String) throws -> (Spec
         var message = TraceMessage()
         (message.type, message.from, message.to, message.term, message.reject) = (.preVoteResp, 2, 1, 9, true)
         records[try #require(indices.first)].event = .raftMessageReceived(RaftMessageReceived(message: message))
-        let remarks = TLAExport(TracedCluster.history(of: records)).remarks
+        let remarks = TLAExport(TracedCluster.history(of: records)).warnings
         #expect(remarks.count == 1 && remarks[0].hasPrefix("member 1 learned term 9 from a message"), "\(remarks)")
     }
 
@@ -247,11 +247,11 @@ private func follow(_ traced: TracedCluster, named name: String) throws -> (Spec
             traced.cluster.start(victim)
             traced.write(4, at: traced.elect())
             traced.cluster.run(for: 1000)
-            #expect(traced.cluster.broken == nil)
+            #expect(traced.cluster.firstViolation == nil)
             let history = traced.history()
             #expect(history.problems.count == 0, "ETCD_TEST_FIRST_SEED=\(seed): \(history.problems.list)")
             let export = TLAExport(history)
-            guard export.remarks.isEmpty else { continue }
+            guard export.warnings.isEmpty else { continue }
             do {
                 _ = try SpecificationChecker.follow(try parse(export.text))
                 followed += 1

@@ -51,7 +51,7 @@ struct TracedCluster {
 
     /// The trace of one of the simulator's scenarios.
     static func records(of name: String) throws -> [TraceRecord] {
-        try records(script: KnownScenario.named(name)!.script(seed: 1))
+        try records(script: BuiltInScenario.named(name)!.script(seed: 1))
     }
 
     private static func records(script: String) throws -> [TraceRecord] {
@@ -127,11 +127,11 @@ struct TracedCluster {
         let traced = TracedCluster(seed: 4)
         let leader = traced.elect()
         traced.write(2, at: leader)
-        traced.cluster.change(at: leader, .addNode, 4)
+        traced.cluster.changeMembership(at: leader, .addNode, 4)
         traced.cluster.run(for: 600)
         traced.write(2, at: leader)
         let other = traced.cluster.members.keys.sorted().first { $0 != leader && $0 != 4 }!
-        traced.cluster.change(at: leader, .removeNode, other)
+        traced.cluster.changeMembership(at: leader, .removeNode, other)
         traced.cluster.run(for: 300)
         traced.write(2, at: leader)
         return traced

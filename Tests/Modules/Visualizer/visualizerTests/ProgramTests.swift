@@ -23,7 +23,7 @@ struct ProgramTests {
         let result = try visualizer("demo", "--list")
         #expect(result.status == 0)
         let names = result.text.split(separator: "\n").map { $0.prefix { $0 != " " } }
-        #expect(names.map(String.init) == KnownScenario.all.map(\.name))
+        #expect(names.map(String.init) == BuiltInScenario.all.map(\.name))
     }
 
     @Test("every format begins correctly, and the same seed gives the same bytes")
@@ -52,7 +52,7 @@ struct ProgramTests {
 
     @Test("only joint consensus cannot be expressed in the specification: code 3 and an explanation")
     func specification() throws {
-        for name in KnownScenario.all.map(\.name) {
+        for name in BuiltInScenario.all.map(\.name) {
             let result = try visualizer("demo", name, "--format", "tla")
             let isJoint = name == "joint-consensus"
             #expect(result.status == (isJoint ? 3 : 0) && result.output.isEmpty == isJoint, "\(name): \(result.errors)")

@@ -140,7 +140,7 @@ extension Decoder {
         var reader = WebSocketReader(limit: 10_000)
         var buffer = ByteBuffer()
         var found: [WebSocketEvent] = []
-        do throws(WebSocketEnd) {
+        do throws(WebSocketCloseReason) {
             for piece in [input.prefix(cut), input.dropFirst(cut)] {
                 buffer.append(piece)
                 while let event = try reader.next(from: &buffer) {
@@ -151,7 +151,7 @@ extension Decoder {
                 }
             }
         } catch {
-            precondition(WebSocketEnd.isSendable(error.code), "a close frame would have a reserved code")
+            precondition(WebSocketCloseReason.isSendable(error.code), "a close frame would have a reserved code")
             found.append(.close(payload: ByteSlice(utf8: "\(error.code) \(error.reason)")))
         }
         return found

@@ -198,7 +198,7 @@ struct NetServer {
 struct Settings {
     var addresses: [String] = []
     var files = TLSFiles()
-    var rules = TLSRules()
+    var rules = TLSPolicy()
     var limits = HTTPLimits()
     var grpc = GRPCServer.Options()
     var selfSigned: String?

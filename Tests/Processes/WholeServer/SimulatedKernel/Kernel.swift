@@ -183,12 +183,12 @@ package final class Kernel {
                 earliest = min(earliest, wakesAt)
             }
             if let chosen { return chosen }
-            events.take(until: earliest)?()
+            events.popNext(until: earliest)?()
             if now == .max { shutDown(printing: "violation: all threads wait forever", code: 1) }
         }
     }
 
     private func advance(to time: Int) {
-        while let event = events.take(until: time) { event() }
+        while let event = events.popNext(until: time) { event() }
     }
 }

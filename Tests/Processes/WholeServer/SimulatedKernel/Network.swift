@@ -195,15 +195,15 @@ package final class Connection: Descriptor {
         let delay = pause + kernel.random.roll(network.latency) + kernel.random.roll(extra)
         if case .data(let bytes) = packet { queuedBytes += bytes.count }
         queue.append((kernel.now + delay, packet, false))
-        if queue.count == 1 { kernel.events.plan(deliver, after: delay) }
+        if queue.count == 1 { kernel.events.schedule(deliver, after: delay) }
     }
 
     private func deliver() {
         guard let remote else { return }
         while let (time, packet, isReserved) = queue.first {
-            if time > kernel.now { return kernel.events.plan(deliver, after: time - kernel.now) }
+            if time > kernel.now { return kernel.events.schedule(deliver, after: time - kernel.now) }
             let fault = network.fault?(local.machine, remote.machine)
-            if fault?.isCut == true { return kernel.events.plan(deliver, after: 200_000) }
+            if fault?.isCut == true { return kernel.events.schedule(deliver, after: 200_000) }
             if !isReserved, let rate = fault?.bytesPerSecond, case .data(let bytes) = packet {
                 let count = min(bytes.count, 4096)
                 let arrival = network.reserve([local.machine, remote.machine], for: count, at: rate)

@@ -126,7 +126,7 @@ extension Kernel {
 
     /// Ends the process as a power failure of its machine does.
     package func cutPower(of process: Process) {
-        process.machine.disk = process.machine.disk.afterCrash(random.pick(Survival.powerFailures), random: &random)
+        process.machine.disk = process.machine.disk.afterCrash(random.pick(CrashMode.powerFailures), random: &random)
         for socket in process.sockets { socket.vanish() }
         kill(process)
     }

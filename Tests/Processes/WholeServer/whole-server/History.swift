@@ -43,7 +43,7 @@ final class History {
     var logs: [MemberID: SyncedLog] = [:]
     /// The alarms for which the operator has given a reason.
     var expectedAlarms: Set<AlarmType> = []
-    /// The old API compacts the history by rules of its own (V2Space.swift).
+    /// The old API compacts the history by rules of its own (V2Compactor.swift).
     var compactsForV2 = false
     var compactsByTime = false
     /// The revisions whose clients have received their response from the proxy.

@@ -3,7 +3,7 @@
 // Each function returns when its fault has ended, except that a member which has stopped is started again later, and
 // that long jobs continue into the next fault.
 //
-// READ NEXT  Points.swift
+// READ NEXT  Failpoints.swift
 
 import Bytes
 import Disk

@@ -1,6 +1,6 @@
 // Operator.swift: starts the cluster and its clients, and injects one fault after another.
 //
-// A fault either happens at a random time, or waits for a member to reach a certain point (Points.swift). Often the
+// A fault either happens at a random time, or waits for a member to reach a certain point (Failpoints.swift). Often the
 // next fault begins before the cluster has recovered. When all faults have ended, every client must be able to finish.
 //
 // READ NEXT  InjectedFaults.swift
@@ -133,7 +133,7 @@ final class Operator {
     // A run has only some kinds of faults. If every run had all of them, each rare pair would be rarer still.
     private lazy var allowedFaults = someOf(faults.map(\.name))
     private lazy var points = someOf(
-        Point.all.filter {
+        Failpoint.all.filter {
             servers.count > 1 || ![.leaderWrite, .followerWrite, .snapshot, .membershipChange].contains($0.cause)
         })
 

@@ -1,6 +1,6 @@
 // OtherCalls.swift: leases, locks, elections, maintenance and users.
 //
-// READ NEXT  Reports.swift
+// READ NEXT  StatusChecks.swift
 
 import Bytes
 import EtcdAPI

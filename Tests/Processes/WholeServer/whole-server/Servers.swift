@@ -48,12 +48,12 @@ final class Server {
     var excusedExits: [Int32] = []
     /// A failed write can end at any byte of a record. The next start may be unable to tell that from damage.
     var hadWriteErrors = false
-    /// Waits for a certain step (Points.swift).
+    /// Waits for a certain step (Failpoints.swift).
     var trap: ((Step) -> Void)?
     /// The last entry that it believes to be on its disk.
     var durable = LogIndex.zero
     var log = SyncedLog()
-    private var raftBeforeTurn: DurabilityRules.Before!
+    private var raftBeforeTurn: DurabilityRules.PreviousState!
     /// In bytes; 0 is the default.
     var quota = 0
     private var checkedIndex: LogIndex?
@@ -114,7 +114,7 @@ final class Server {
 
     private func serve(_ flags: [String]) {
         var warnings: [String] = []
-        guard case .start(let settings) = FlagReading.read(arguments: flags, environment: [], warnings: &warnings)
+        guard case .start(let settings) = FlagParser.read(arguments: flags, environment: [], warnings: &warnings)
         else { fail("\(name) rejects its flags") }
         do {
             let server = try EtcdServer.start(settings, log: ServerLog(), with: .withV2API)
@@ -123,7 +123,7 @@ final class Server {
                     .recoveryKeepsWhatWasSynced,
                     "\(name) has entry \(server.member.lastEntry), but \(durable) was durable")
             }
-            (running, id, raftBeforeTurn) = (server, server.member.id, DurabilityRules.Before(server.member.raft))
+            (running, id, raftBeforeTurn) = (server, server.member.id, DurabilityRules.PreviousState(server.member.raft))
             run.history.logs[id] = log
             let signal = server.run()
             let isAlone = kernel.poll(upTo: 10 * millisecond, every: millisecond) { process.threadCount == 1 }
@@ -174,7 +174,7 @@ final class Server {
             try run.history.raft.observe(member.raft)
         } catch { fail("\(error)") }
         run.history.checkDurability(
-            of: member.raft, since: exchange(&raftBeforeTurn, with: DurabilityRules.Before(member.raft))!)
+            of: member.raft, since: exchange(&raftBeforeTurn, with: DurabilityRules.PreviousState(member.raft))!)
         if let broken = member.violatedInvariant { fail("\(name) has \(broken)") }
         let nextCheck = checkedIndex.map { $0 + run.entriesBetweenChecks } ?? .zero
         if !member.isBusyWithJob, case let applied = member.applied, applied >= nextCheck {

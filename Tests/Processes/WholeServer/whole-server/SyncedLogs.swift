@@ -48,7 +48,7 @@ final class SyncedLog {
 
     private func keep(_ record: Record) throws {
         switch record.type {
-        case .state: synced.keep(try HardState(decoding: record.data))
+        case .state: synced.recordDurable(try HardState(decoding: record.data))
         case .entry:
             let entry = try Entry(decoding: record.data)
             synced.last = Raft.Position(index: entry.index, term: entry.term)
@@ -64,7 +64,7 @@ final class SyncedLog {
 }
 
 extension History {
-    func checkDurability(of raft: Raft, since before: DurabilityRules.Before) {
+    func checkDurability(of raft: Raft, since before: DurabilityRules.PreviousState) {
         let rules = DurabilityRules { [self] in logs[$0]?.synced }
         do throws(RuleViolation) {
             try rules.check(raft, since: before)

@@ -8,8 +8,8 @@
 // HTTP, gRPC, the gateway, peers, storage threads, startup, shutdown, and our client. A run has four parts:
 //
 //     start the members --> clients work while the operator injects faults --> all faults end --> last checks
-//     Servers.swift         Clients.swift, Watchers.swift, RawClients.swift    Operator.swift     Leftovers.swift
-//                                                                                                 Inspection.swift
+//     Servers.swift         Clients.swift, Watchers.swift, RawClients.swift    Operator.swift     FinalChecks.swift
+//                                                                                                 StrictChecker.swift
 //
 // Standard error has the faults of the run, and the logs of all members. Standard output has the violation, or else
 // how often each kind of event happened. Tests/Processes/WholeServer/test_whole_server.py runs many seeds.
@@ -170,7 +170,7 @@ struct WholeServer {
     }
 
     private static func runOnlyMembers(_ seed: UInt64) -> Never {
-        let violation = Chaos(seed: seed, changesVersions: seed % 4 == 1).run()
+        let violation = RandomRun(seed: seed, changesVersions: seed % 4 == 1).run()
         StandardStream.output.write(violation.map { "violation: \($0)\n" } ?? "no violation\n")
         endProgram(code: violation == nil ? 0 : 1)
     }

@@ -69,7 +69,7 @@ class ClusterPage(Browser):
     def run(self, lines, gap=700, rest=1000, **setup):
         """Enters a line every `gap` ms into a cluster that n1 leads.
 
-        Returns what Film.swift reports, without the replay.
+        Returns what Animation.swift reports, without the replay.
         """
         actions = [[0, "timeout n1"]] + [[700 + gap * number, line] for number, line in enumerate(lines)]
         wanted = {"setup": {"members": 3, "seed": 1, "style": "etcd", **setup}, "actions": actions}

@@ -12,7 +12,7 @@
 //     CanvasDOT.swift   one node for each box or text, two for the ends of an arrow; y is negated, because it points
 //                       up in DOT
 //        v
-//     Graphviz -> SVG -> SVGPage.swift, which adds descriptions for screen readers
+//     Graphviz -> SVG -> CanvasSVG.swift, which adds descriptions for screen readers
 //
 // FONTS do not change the layout. Each text is a node of its own. If a font is wider than expected, the text
 // overflows, but no box grows and nothing moves.
@@ -31,7 +31,7 @@ package struct Point: Hashable, Sendable {
 }
 
 /// A piece of text in one style.
-struct Run: Hashable, Sendable {
+struct TextRun: Hashable, Sendable {
     var text: String
     /// Nil: the colour of the surrounding text.
     var color: Color?
@@ -48,18 +48,18 @@ struct Run: Hashable, Sendable {
 }
 
 /// Lines of text, each made of runs.
-package struct Words: Hashable, Sendable {
-    var lines: [[Run]]
+package struct RichText: Hashable, Sendable {
+    var lines: [[TextRun]]
     /// The size in points of runs that do not set their own.
     var size = 9.0
     /// The colour of runs that do not set their own.
     var color = Palette.text
 
     var plain: String { lines.map { $0.map(\.text).joined() }.joined(separator: "\n") }
-    /// The estimated width in points (see `Lettering`).
+    /// The estimated width in points (see `Typography`).
     var width: Double {
         lines.map { line in
-            line.reduce(0) { $0 + Lettering.width($1.text, size: $1.size ?? size, isBold: $1.isBold) }
+            line.reduce(0) { $0 + Typography.width($1.text, size: $1.size ?? size, isBold: $1.isBold) }
         }.max() ?? 0
     }
     /// The estimated height in points.
@@ -69,11 +69,11 @@ package struct Words: Hashable, Sendable {
     var isEmpty: Bool { lines.allSatisfy { $0.allSatisfy(\.text.isEmpty) } }
 }
 
-extension Words: ExpressibleByStringLiteral {
+extension RichText: ExpressibleByStringLiteral {
     /// Plain text. `\n` starts a new line.
     package init(_ text: String, size: Double = 9, color: Color = Palette.text, isBold: Bool = false) {
         let lines = text.split(separator: "\n", omittingEmptySubsequences: false)
-        self.init(lines: lines.map { [Run(String($0), isBold: isBold)] }, size: size, color: color)
+        self.init(lines: lines.map { [TextRun(String($0), isBold: isBold)] }, size: size, color: color)
     }
     /// Plain text in the default size and colour.
     package init(stringLiteral text: String) { self.init(text) }
@@ -113,21 +113,21 @@ package struct Canvas: Sendable {
     /// Explains how to read the diagram. Drawn below the title.
     package let subtitle: String
     /// Describes the diagram in a few sentences for people who cannot see it. Becomes the `<desc>` of the SVG.
-    package var about: String
+    package var altText: String
 
     /// Whether arrows are drawn above all layers, instead of below them.
     var hasArrowsOnTop = false
 
     /// The layers, from bottom to top.
-    enum Layer: Int, CaseIterable, Sendable { case ground, bar, mark, words }
+    enum Layer: Int, CaseIterable, Sendable { case background, bar, mark, text }
 
     struct Node: Sendable {
         var center: Point
         var width: Double
         var height: Double
         var shape = "box"
-        var look: BoxLook?
-        var words: Words?
+        var style: BoxStyle?
+        var label: RichText?
         var alignment = Alignment.center
         var tooltip = ""
         var classes = ""
@@ -136,7 +136,7 @@ package struct Canvas: Sendable {
     struct Edge: Sendable {
         var from: Int
         var to: Int
-        var look: ArrowLook
+        var style: ArrowStyle
         var tooltip: String
         var classes: String
     }
@@ -149,13 +149,13 @@ package struct Canvas: Sendable {
     package init(title: String, subtitle: String, about: String) {
         self.title = title
         self.subtitle = subtitle
-        self.about = about
-        text(Words(title, size: 16, color: Palette.headline, isBold: true), at: Point(0, 10), classes: "title")
-        text(Words(subtitle, size: 10, color: Palette.quiet), at: Point(0, 31), classes: "subtitle")
+        self.altText = about
+        text(RichText(title, size: 16, color: Palette.headline, isBold: true), at: Point(0, 10), classes: "title")
+        text(RichText(subtitle, size: 10, color: Palette.muted), at: Point(0, 31), classes: "subtitle")
     }
 
     /// An empty canvas on which the caller draws the title.
-    init(title: String, about: String) { (self.title, subtitle, self.about) = (title, "", about) }
+    init(title: String, about: String) { (self.title, subtitle, self.altText) = (title, "", about) }
 
     /// Where the space below the headline begins.
     package static let top = 50.0
@@ -168,19 +168,19 @@ package struct Canvas: Sendable {
 
     /// Draws a box. With `isGround`, it goes below everything except arrows; use that for frames and backgrounds.
     package mutating func box(
-        at center: Point, width: Double, height: Double, _ look: BoxLook, words: Words? = nil, isGround: Bool = false,
+        at center: Point, width: Double, height: Double, _ look: BoxStyle, words: RichText? = nil, isGround: Bool = false,
         tooltip: String = "", classes: String = ""
     ) {
         _ = add(
             Node(
-                center: center, width: max(width, 0.5), height: max(height, 0.5), look: look, words: words,
-                tooltip: tooltip, classes: classes), isGround ? .ground : .bar)
+                center: center, width: max(width, 0.5), height: max(height, 0.5), style: look, label: words,
+                tooltip: tooltip, classes: classes), isGround ? .background : .bar)
     }
 
     /// Draws a text. `point` is its vertical centre, and horizontally the edge or centre given by the alignment.
     /// `slack` is space for a font that is wider than expected.
     package mutating func text(
-        _ words: Words, at point: Point, _ alignment: Alignment = .left, slack: Double = 0, classes: String = ""
+        _ words: RichText, at point: Point, _ alignment: Alignment = .left, slack: Double = 0, classes: String = ""
     ) {
         guard !words.isEmpty else { return }
         let width = words.width + 4 + slack
@@ -188,7 +188,7 @@ package struct Canvas: Sendable {
         _ = add(
             Node(
                 center: Point(point.x + shift, point.y), width: width, height: words.height, shape: "plaintext",
-                words: words, alignment: alignment, classes: classes), .words)
+                label: words, alignment: alignment, classes: classes), .text)
     }
 
     /// Draws a mark. Returns the number of its node, to which arrows can be attached.
@@ -199,36 +199,36 @@ package struct Canvas: Sendable {
         let (size, shape, fill): (Double, String, Color) =
             switch mark {
             case .dot: (6, "circle", color)
-            case .ring: (6, "circle", Palette.paper)
+            case .ring: (6, "circle", Palette.white)
             case .diamond: (13, "diamond", color)
             case .star: (16, "star", Palette.star)
             case .square: (9, "square", color)
-            case .cross, .question: (13, "circle", Palette.paper)
+            case .cross, .question: (13, "circle", Palette.white)
             }
         let sign = mark == .cross ? "×" : mark == .question ? "?" : nil
         let node = Node(
             center: point, width: size * scale, height: size * scale, shape: shape,
-            look: BoxLook(fill: fill, line: color, lineWidth: 1.3),
-            words: sign.map { Words($0, size: 9 * max(0.8, scale), color: color, isBold: true) }, tooltip: tooltip,
+            style: BoxStyle(fill: fill, line: color, lineWidth: 1.3),
+            label: sign.map { RichText($0, size: 9 * max(0.8, scale), color: color, isBold: true) }, tooltip: tooltip,
             classes: classes)
         return add(node, .mark)
     }
 
     /// Adds an invisible point to which arrows can be attached, and returns the number of its node.
-    package mutating func pin(at point: Point) -> Int {
-        add(Node(center: point, width: 0.7, height: 0.7, shape: "point"), .ground)
+    package mutating func addAnchor(at point: Point) -> Int {
+        add(Node(center: point, width: 0.7, height: 0.7, shape: "point"), .background)
     }
 
     /// Draws an arrow between two nodes.
     package mutating func arrow(
-        from: Int, to: Int, _ look: ArrowLook, tooltip: String = "", classes: String = ""
+        from: Int, to: Int, _ look: ArrowStyle, tooltip: String = "", classes: String = ""
     ) {
-        edges.append(Edge(from: from, to: to, look: look, tooltip: tooltip, classes: classes))
+        edges.append(Edge(from: from, to: to, style: look, tooltip: tooltip, classes: classes))
     }
 
-    /// Draws an arrow between two positions, or a plain line if `look.head` is `.none`.
-    mutating func arrow(from: Point, to: Point, _ look: ArrowLook, classes: String = "") {
-        let start = pin(at: from)
-        arrow(from: start, to: pin(at: to), look, classes: classes)
+    /// Draws an arrow between two positions, or a plain line if `style.head` is `.none`.
+    mutating func arrow(from: Point, to: Point, _ look: ArrowStyle, classes: String = "") {
+        let start = addAnchor(at: from)
+        arrow(from: start, to: addAnchor(at: to), look, classes: classes)
     }
 }

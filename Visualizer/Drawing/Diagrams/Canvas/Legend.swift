@@ -12,7 +12,7 @@ import TraceModel
 struct Footnotes: Sendable {
     private var counts: [(what: String, count: Int)] = []
     private var hints: [String] = []
-    private let problems: Problems
+    private let problems: TraceProblems
     /// How many problems are listed. The others are only counted.
     private static let limit = 6
     private static let delay = "members write their events with a short delay"
@@ -48,7 +48,7 @@ struct Footnotes: Sendable {
     mutating func hint(_ text: String) { if !hints.contains(text) { hints.append(text) } }
 
     var lines: [(text: String, isProblem: Bool)] {
-        let list = counts.map { Lettering.counted($0.count, $0.what) }.joined(separator: ", ")
+        let list = counts.map { Typography.pluralized($0.count, $0.what) }.joined(separator: ", ")
         let notes = hints + (list.isEmpty ? [] : ["Not drawn here: \(list)."])
         var found = Array(problems.list.prefix(Self.limit))
         if problems.count > Self.limit { found.append("and \(problems.count - Self.limit) more problems") }
@@ -71,10 +71,10 @@ extension Diagram {
         if !footnotes.lines.isEmpty { self.text.line() }
         var y = bottom
         for line in footnotes.lines {
-            self.text.paragraph(line.text, line.isProblem ? .failure : .quiet, indent: 2)
+            self.text.paragraph(line.text, line.isProblem ? .failure : .muted, indent: 2)
             for piece in TextPage.wrapped(line.text, width: 150) {
                 let color = line.isProblem ? Palette.failure : Palette.faint
-                let words = Words(piece, size: 8.5, color: color, isBold: line.isProblem)
+                let words = RichText(piece, size: 8.5, color: color, isBold: line.isProblem)
                 self.canvas.text(words, at: Point(0, y + 6), classes: "remark")
                 y += 12
             }
@@ -84,10 +84,10 @@ extension Diagram {
 
 /// One symbol with its explanation.
 package enum LegendItem: Sendable {
-    case bar(BoxLook, String)
-    case arrow(ArrowLook, String)
+    case bar(BoxStyle, String)
+    case arrow(ArrowStyle, String)
     case mark(Mark, Color, String)
-    case box(BoxLook, Words, String)
+    case box(BoxStyle, RichText, String)
 
     fileprivate var label: String {
         switch self {
@@ -104,7 +104,7 @@ extension Canvas {
             var sign = 24.0
             if case .box = item { sign = 46 }
             if case .arrow = item { sign = 34 }
-            let needed = sign + 8 + Lettering.width(item.label, size: 8.5) + 20
+            let needed = sign + 8 + Typography.width(item.label, size: 8.5) + 20
             if x > corner.x, x + needed > corner.x + width {
                 x = corner.x
                 y += 20
@@ -119,7 +119,7 @@ extension Canvas {
             case .box(let look, let words, _):
                 box(at: Point(x + sign / 2, y), width: 44, height: 28, look, words: words)
             }
-            text(Words(item.label, size: 8.5, color: Palette.quiet), at: Point(x + sign + 6, y), classes: "legend")
+            text(RichText(item.label, size: 8.5, color: Palette.muted), at: Point(x + sign + 6, y), classes: "legend")
             x += needed
         }
         return y + 14

@@ -18,7 +18,7 @@
 //
 // The replay (Page.css) and the stage (Ring.css) have the same colour for each term, and the same signs for entries.
 //
-// READ NEXT  Lettering.swift
+// READ NEXT  Typography.swift
 
 import Identifiers
 import Trace
@@ -28,11 +28,11 @@ import TraceModel
 package struct Color: Hashable, Sendable {
     package let hex: String
     /// The colour of the same meaning in a terminal.
-    let ink: TextInk
+    let terminalColor: TextColor
 
-    package init(_ hex: String, _ ink: TextInk = .plain) {
+    package init(_ hex: String, _ ink: TextColor = .plain) {
         self.hex = hex
-        self.ink = ink
+        self.terminalColor = ink
     }
 }
 
@@ -42,7 +42,7 @@ package enum Stroke: String, Hashable, Sendable {
     case dotted
 }
 
-package struct BoxLook: Hashable, Sendable {
+package struct BoxStyle: Hashable, Sendable {
     /// The colour of the inside. Nil: not filled.
     var fill: Color?
     /// The colour of the outline. Nil: no outline.
@@ -54,33 +54,33 @@ package struct BoxLook: Hashable, Sendable {
     /// The width in points of a bar with this look. Boxes set their own width.
     var barWidth = 9.0
     /// The character for a bar with this look in a terminal, and its colour.
-    var sign: Character = "│"
-    var ink = TextInk.entry
+    var glyph: Character = "│"
+    var terminalColor = TextColor.entry
     /// Whether it shows something that was not recorded, but follows from what others recorded. It is paler, with a
     /// dashed outline.
     private(set) var isInferred = false
 
-    func drawn(isInferred: Bool) -> BoxLook {
+    func drawn(isInferred: Bool) -> BoxStyle {
         var look = self
         look.isInferred = isInferred
         return look
     }
 }
 
-extension BoxLook {
-    fileprivate func colored(_ fill: Color, _ term: Term) -> BoxLook {
+extension BoxStyle {
+    fileprivate func colored(_ fill: Color, _ term: Term) -> BoxStyle {
         var look = self
         look.fill = fill
-        look.line = Palette.line(ofTerm: term.rawValue)
+        look.line = Palette.outline(ofTerm: term.rawValue)
         return look
     }
 
-    package static func rounded(fill: Color, line: Color?, stroke: Stroke = .solid) -> BoxLook {
-        BoxLook(fill: fill, line: line, stroke: stroke, isRounded: true)
+    package static func rounded(fill: Color, line: Color?, stroke: Stroke = .solid) -> BoxStyle {
+        BoxStyle(fill: fill, line: line, stroke: stroke, isRounded: true)
     }
 
-    package static func square(fill: Color, line: Color?, stroke: Stroke = .solid) -> BoxLook {
-        BoxLook(fill: fill, line: line, stroke: stroke)
+    package static func square(fill: Color, line: Color?, stroke: Stroke = .solid) -> BoxStyle {
+        BoxStyle(fill: fill, line: line, stroke: stroke)
     }
 }
 
@@ -93,7 +93,7 @@ package enum ArrowHead: String, Hashable, Sendable {
     case none
 }
 
-package struct ArrowLook: Hashable, Sendable {
+package struct ArrowStyle: Hashable, Sendable {
     /// Also used for the arrow's label.
     var color: Color
     /// In points.
@@ -109,15 +109,15 @@ package struct ArrowLook: Hashable, Sendable {
     }
 
     /// The look of the response to such a message: dashed, thinner, with an open head.
-    package var reply: ArrowLook {
-        if stroke == .dotted { return ArrowLook(color: color, width: 1, stroke: .dotted, head: .vee) }
-        return ArrowLook(color: color, width: min(width, 1.3), stroke: .dashed, head: .vee)
+    package var reply: ArrowStyle {
+        if stroke == .dotted { return ArrowStyle(color: color, width: 1, stroke: .dotted, head: .vee) }
+        return ArrowStyle(color: color, width: min(width, 1.3), stroke: .dashed, head: .vee)
     }
     /// The look of such a message if the traces do not show whether it arrived.
-    package var open: ArrowLook { ArrowLook(color: Palette.quiet, width: 1.1, stroke: .dotted, head: .none) }
+    package var unconfirmed: ArrowStyle { ArrowStyle(color: Palette.muted, width: 1.1, stroke: .dotted, head: .none) }
     /// The look of such a message if it was lost.
-    package var lost: ArrowLook {
-        ArrowLook(color: Palette.failure, width: min(width, 1.5), stroke: stroke, head: .none)
+    package var lost: ArrowStyle {
+        ArrowStyle(color: Palette.failure, width: min(width, 1.5), stroke: stroke, head: .none)
     }
 }
 
@@ -128,143 +128,143 @@ package enum Palette {
     package static let headline = Color("#111111")
     package static let text = Color("#222222")
     /// Secondary text.
-    package static let quiet = Color("#555555", .quiet)
+    package static let muted = Color("#555555", .muted)
     /// Text that only helps with orientation: column numbers, counts of folded events.
-    package static let faint = Color("#777777", .quiet)
+    package static let faint = Color("#777777", .muted)
     /// Decorative lines.
-    package static let rule = Color("#BBBBBB")
+    package static let gridLine = Color("#BBBBBB")
     /// The background of table headers.
-    package static let shade = Color("#F4F4F4")
-    package static let paper = Color("#FFFFFF")
+    package static let headerBackground = Color("#F4F4F4")
+    package static let white = Color("#FFFFFF")
 
     // Meanings.
 
     /// Leadership, success, a quorum.
     package static let success = Color("#009E73", .success)
     /// The same for text.
-    package static let successInk = Color("#005F45", .success)
+    package static let successText = Color("#005F45", .success)
     /// Elections and votes.
     package static let vote = Color("#B87A00", .vote)
     /// The same for text.
-    package static let voteInk = Color("#8A5B00", .vote)
+    package static let voteText = Color("#8A5B00", .vote)
     /// Disk activity, and candidates.
     package static let disk = Color("#F6C65B")
     /// Log entries, and what is committed.
     package static let entry = Color("#0072B2", .entry)
     /// The same for backgrounds.
-    package static let entryGround = Color("#CFE3F3")
-    package static let heartbeat = Color("#7A7A7A", .quiet)
+    package static let entryBackground = Color("#CFE3F3")
+    package static let heartbeat = Color("#7A7A7A", .muted)
     package static let read = Color("#8B3F78", .read)
     /// The same for text.
-    package static let readInk = Color("#5E1F50", .read)
+    package static let readText = Color("#5E1F50", .read)
     /// The same for backgrounds.
-    package static let readGround = Color("#F3E3EE")
+    package static let readBackground = Color("#F3E3EE")
     /// Lost messages, rejections, deletions.
     package static let failure = Color("#D55E00", .failure)
     /// The same for text.
-    package static let failureInk = Color("#A34700", .failure)
+    package static let failureText = Color("#A34700", .failure)
     /// The same for backgrounds. The last two digits make it transparent, so that arrows stay visible.
-    package static let failureGround = Color("#D55E0014")
+    package static let failureBackground = Color("#D55E0014")
     package static let star = Color("#F0E442")
 
     // Bars of lanes.
 
-    package static let leader = BoxLook(fill: success, line: successInk, barWidth: 20, sign: "█", ink: .success)
-    package static let candidate = BoxLook(fill: disk, line: vote, barWidth: 15, sign: "▓", ink: .vote)
+    package static let leader = BoxStyle(fill: success, line: successText, barWidth: 20, glyph: "█", terminalColor: .success)
+    package static let candidate = BoxStyle(fill: disk, line: vote, barWidth: 15, glyph: "▓", terminalColor: .vote)
     /// A member that asks whether it would win an election.
-    package static let preCandidate = BoxLook(
-        fill: Color("#FFF4D6"), line: Color("#E69F00"), stroke: .dashed, barWidth: 13, sign: "░", ink: .vote)
-    package static let follower = BoxLook(fill: Color("#DCE9F5"), line: Color("#7FA8CC"))
-    package static let learner = BoxLook(fill: readGround, line: read, stroke: .dashed, sign: "┊", ink: .read)
+    package static let preCandidate = BoxStyle(
+        fill: Color("#FFF4D6"), line: Color("#E69F00"), stroke: .dashed, barWidth: 13, glyph: "░", terminalColor: .vote)
+    package static let follower = BoxStyle(fill: Color("#DCE9F5"), line: Color("#7FA8CC"))
+    package static let learner = BoxStyle(fill: readBackground, line: read, stroke: .dashed, glyph: "┊", terminalColor: .read)
     /// A member that is not running.
-    package static let down = BoxLook(
-        fill: paper, line: Color("#8A8A8A"), stroke: .dotted, barWidth: 5, sign: ":", ink: .quiet)
+    package static let down = BoxStyle(
+        fill: white, line: Color("#8A8A8A"), stroke: .dotted, barWidth: 5, glyph: ":", terminalColor: .muted)
     /// A process that is suspended.
-    package static let paused = BoxLook(fill: shade, line: faint, stroke: .dotted, sign: "=", ink: .quiet)
+    package static let paused = BoxStyle(fill: headerBackground, line: faint, stroke: .dotted, glyph: "=", terminalColor: .muted)
     /// A client, or a part of a member that is idle.
-    package static let idle = BoxLook(fill: Color("#F0F0F0"), line: Color("#C9C9C9"), barWidth: 7, ink: .quiet)
+    package static let idle = BoxStyle(fill: Color("#F0F0F0"), line: Color("#C9C9C9"), barWidth: 7, terminalColor: .muted)
     /// A part of a member that is working.
-    package static let busy = BoxLook(fill: entryGround, line: entry, barWidth: 16, sign: "┃")
+    package static let busy = BoxStyle(fill: entryBackground, line: entry, barWidth: 16, glyph: "┃")
     /// A disk that is writing or syncing.
-    package static let syncing = BoxLook(fill: disk, line: vote, barWidth: 16, sign: "▒", ink: .vote)
+    package static let syncing = BoxStyle(fill: disk, line: vote, barWidth: 16, glyph: "▒", terminalColor: .vote)
     /// The state machine applying entries.
-    package static let applying = BoxLook(
-        fill: Color("#BFE6D8"), line: successInk, barWidth: 16, sign: "┃", ink: .success)
+    package static let applying = BoxStyle(
+        fill: Color("#BFE6D8"), line: successText, barWidth: 16, glyph: "┃", terminalColor: .success)
     /// A read that is waiting.
-    package static let waiting = BoxLook(
-        fill: readGround, line: read, stroke: .dashed, barWidth: 14, sign: "╎", ink: .read)
+    package static let waiting = BoxStyle(
+        fill: readBackground, line: read, stroke: .dashed, barWidth: 14, glyph: "╎", terminalColor: .read)
     /// A read that is being served.
-    package static let reading = BoxLook(fill: read, line: readInk, barWidth: 14, sign: "┃", ink: .read)
+    package static let reading = BoxStyle(fill: read, line: readText, barWidth: 14, glyph: "┃", terminalColor: .read)
 
     // Boxes.
 
-    package static let blank = BoxLook(fill: paper)
+    package static let blank = BoxStyle(fill: white)
     /// The header of a lane.
-    package static let head = BoxLook(fill: shade, line: Color("#999999"), isRounded: true)
+    package static let laneHeader = BoxStyle(fill: headerBackground, line: Color("#999999"), isRounded: true)
     /// The background of what went wrong, and of what went right.
-    package static let harm = BoxLook(fill: failureGround, line: failure, isRounded: true)
-    package static let rescue = BoxLook(fill: Color("#009E7314"), line: success, isRounded: true)
+    package static let badOutcome = BoxStyle(fill: failureBackground, line: failure, isRounded: true)
+    package static let goodOutcome = BoxStyle(fill: Color("#009E7314"), line: success, isRounded: true)
     /// The background of the step at which two futures part.
-    package static let fork = BoxLook(fill: Color("#F0E44230"), line: vote, isRounded: true)
+    package static let divergence = BoxStyle(fill: Color("#F0E44230"), line: vote, isRounded: true)
 
     // Arrows.
 
-    package static let append = ArrowLook(color: entry, width: 2)
+    package static let append = ArrowStyle(color: entry, width: 2)
     /// A request for a vote.
-    package static let campaign = ArrowLook(color: vote, width: 1.8)
+    package static let voteRequest = ArrowStyle(color: vote, width: 1.8)
     /// A heartbeat.
-    package static let beat = ArrowLook(color: heartbeat, width: 1.1, stroke: .dotted)
+    package static let heartbeatArrow = ArrowStyle(color: heartbeat, width: 1.1, stroke: .dotted)
     /// A read, or a request for a read index.
-    package static let readRequest = ArrowLook(color: read, width: 1.8)
-    package static let snapshot = ArrowLook(color: successInk, width: 2.6)
+    package static let readRequest = ArrowStyle(color: read, width: 1.8)
+    package static let snapshot = ArrowStyle(color: successText, width: 2.6)
     /// A response that rejects a request.
-    package static let rejection = ArrowLook(color: failure, width: 1.5, stroke: .dashed, head: .vee)
+    package static let rejection = ArrowStyle(color: failure, width: 1.5, stroke: .dashed, head: .vee)
 
     // Pictures of steps, whose colours are reserved for terms and faults.
 
-    static let message = ArrowLook(color: text, width: 1.3)
+    static let message = ArrowStyle(color: text, width: 1.3)
     /// A message that arrived too late to matter.
-    static let late = Color("#858B94", .quiet)
-    static let longestWait = BoxLook(fill: Color("#FFF8D6"))
-    static let following = Color("#E4E8EE")
-    static let fsync = BoxLook(fill: paper, line: text, lineWidth: 0.7)
+    static let lateMessage = Color("#858B94", .muted)
+    static let longestWait = BoxStyle(fill: Color("#FFF8D6"))
+    static let followerBackground = Color("#E4E8EE")
+    static let fsync = BoxStyle(fill: white, line: text, lineWidth: 0.7)
     /// Something that a member did, as opposed to its state.
-    static let action = BoxLook.rounded(fill: paper, line: quiet)
-    static let refusal = ArrowLook(color: fault, width: 1.3)
-    static let cross = ArrowLook(color: fault, width: 1.8, head: .none)
-    static let marked = BoxLook(fill: Color("#FFF3B0"))
+    static let action = BoxStyle.rounded(fill: white, line: muted)
+    static let refusal = ArrowStyle(color: fault, width: 1.3)
+    static let cross = ArrowStyle(color: fault, width: 1.8, head: .none)
+    static let highlighted = BoxStyle(fill: Color("#FFF3B0"))
     /// The value that a key has now, and one that a compaction has removed.
-    static let current = BoxLook.rounded(fill: Color("#CFEDE4"), line: success)
-    static let removed = BoxLook.rounded(fill: paper, line: rule, stroke: .dashed)
-    static let lane = ArrowLook(color: rule, width: 1, head: .none)
-    static let divider = ArrowLook(color: Color("#E6E6E6"), width: 0.6, head: .none)
+    static let currentValue = BoxStyle.rounded(fill: Color("#CFEDE4"), line: success)
+    static let compactedValue = BoxStyle.rounded(fill: white, line: gridLine, stroke: .dashed)
+    static let lane = ArrowStyle(color: gridLine, width: 1, head: .none)
+    static let divider = ArrowStyle(color: Color("#E6E6E6"), width: 0.6, head: .none)
     /// The red of the stage. Next to the colours of terms, `failure` would look like one of them.
     static let fault = Color("#C4332B", .failure)
-    static let faulty = BoxLook.rounded(fill: Color("#FDECEA"), line: fault)
-    static let wall = BoxLook(fill: fault)
+    static let faulty = BoxStyle.rounded(fill: Color("#FDECEA"), line: fault)
+    static let partitionLine = BoxStyle(fill: fault)
 
     // The timeline.
 
     /// A lease that is alive, or a lock that is held.
-    static let held = BoxLook(fill: Color("#CFEDE4"))
-    static let value = BoxLook(fill: Color("#E9EDF2"))
+    static let held = BoxStyle(fill: Color("#CFEDE4"))
+    static let value = BoxStyle(fill: Color("#E9EDF2"))
     static let rate = Color("#6CC3A8")
-    static let outage = BoxLook(fill: Color("#C4332B24"))
-    static let fold = BoxLook(fill: Color("#00000012"))
+    static let outage = BoxStyle(fill: Color("#C4332B24"))
+    static let axisBreak = BoxStyle(fill: Color("#00000012"))
 
     // Terms.
 
     /// An entry of a log. It is white and dashed until it is on disk.
-    package static func entry(ofTerm term: UInt64, isCommitted: Bool, isDurable: Bool) -> BoxLook {
-        BoxLook(
-            fill: isDurable ? ground(ofTerm: term) : paper, line: line(ofTerm: term),
+    package static func entry(ofTerm term: UInt64, isCommitted: Bool, isDurable: Bool) -> BoxStyle {
+        BoxStyle(
+            fill: isDurable ? background(ofTerm: term) : white, line: outline(ofTerm: term),
             stroke: isDurable ? .solid : .dashed, lineWidth: isCommitted ? 2 : 0.8)
     }
 
     /// The background of entries of a term. There are four tints, used in turn; the term is always printed as well.
-    package static func ground(ofTerm term: UInt64) -> Color { grounds[hue(ofTerm: term)] }
+    package static func background(ofTerm term: UInt64) -> Color { grounds[hue(ofTerm: term)] }
     /// The matching outline.
-    package static func line(ofTerm term: UInt64) -> Color { lines[hue(ofTerm: term)] }
+    package static func outline(ofTerm term: UInt64) -> Color { lines[hue(ofTerm: term)] }
 
     /// Four pairs of colours for things that only have to look different, used in turn.
     package static func tint(_ number: UInt64) -> (ground: Color, line: Color) {
@@ -285,10 +285,10 @@ extension Replica {
     private var isLearner: Bool { configuration.learners.contains(member) }
 
     /// The look of the member's bar.
-    var look: BoxLook {
+    var barStyle: BoxStyle {
         switch role {
-        case .leader: Palette.leader.colored(Palette.line(ofTerm: term.rawValue), term)
-        case .candidate: Palette.candidate.colored(Palette.ground(ofTerm: term.rawValue), term)
+        case .leader: Palette.leader.colored(Palette.outline(ofTerm: term.rawValue), term)
+        case .candidate: Palette.candidate.colored(Palette.background(ofTerm: term.rawValue), term)
         case .preCandidate: Palette.preCandidate
         case .follower: isLearner ? Palette.learner : Palette.follower
         }
@@ -298,14 +298,14 @@ extension Replica {
     var roleName: String { role == .preCandidate ? "pre-candidate" : isLearner ? "learner" : "\(role)" }
 }
 
-extension TextInk {
+extension TextColor {
     /// The colour of the same meaning on a canvas.
-    package var color: Color {
+    package var canvasColor: Color {
         switch self {
         case .plain, .bold: Palette.text
-        case .quiet: Palette.faint
-        case .success: Palette.successInk
-        case .vote: Palette.voteInk
+        case .muted: Palette.faint
+        case .success: Palette.successText
+        case .vote: Palette.voteText
         case .entry: Palette.entry
         case .read: Palette.read
         case .failure: Palette.failure

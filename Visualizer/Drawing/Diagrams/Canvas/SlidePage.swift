@@ -18,7 +18,7 @@ struct SlidePage {
         canvas = Canvas(title: answer, about: (summary + sentences).joined(separator: " "))
         let large = min(17, size + 5)
         let lines = StepDiagram.lines(ofAnswer: answer) {
-            Lettering.width($0, size: large, isBold: true) <= Self.width - 36
+            Typography.width($0, size: large, isBold: true) <= Self.width - 36
         }
         paragraph(lines.joined(separator: "\n"), size: large, Palette.headline, isBold: true)
         paragraph(summary.joined(separator: " "), size: size, Palette.text)
@@ -26,7 +26,7 @@ struct SlidePage {
 
     mutating func paragraph(_ text: String, size: Double, _ color: Color, isBold: Bool = false, x: Double = 4) {
         if text.isEmpty { return }
-        let words = Words(wrapping: text, width: Self.width - 30 - x, size: size, color, isBold: isBold)
+        let words = RichText(wrapping: text, width: Self.width - 30 - x, size: size, color, isBold: isBold)
         canvas.write(words, at: Point(x, bottom + 1 + words.height / 2))
         bottom += words.height + 3
     }
@@ -42,7 +42,7 @@ struct SlidePage {
     /// A step's number in a circle.
     mutating func badge(_ number: Int, at point: Point, _ color: Color = Palette.text) {
         canvas.mark(.dot, at: point, color, scale: 1.6)
-        canvas.write(Words("\(number)", size: 8, color: Palette.paper, isBold: true), at: point, .center)
+        canvas.write(RichText("\(number)", size: 8, color: Palette.white, isBold: true), at: point, .center)
     }
 
     /// A step's number, time and sentence.
@@ -52,13 +52,13 @@ struct SlidePage {
         let middle = bottom + 1 + size * 0.6
         let indent = time.isEmpty ? 20 : 24 + size * 4.4
         badge(number, at: Point(10, middle), color)
-        canvas.write(Words(time, size: size, color: Palette.quiet), at: Point(indent - 6, middle), .right)
+        canvas.write(RichText(time, size: size, color: Palette.muted), at: Point(indent - 6, middle), .right)
         paragraph(sentence, size: size, Palette.text, x: indent)
     }
 
     /// Pads the drawing to the size of a slide.
     mutating func fillSlide() {
-        _ = canvas.pin(at: Point(0.35, 0.35))
-        _ = canvas.pin(at: Point(Self.width - 0.35, max(Self.height, bottom) - 0.35))
+        _ = canvas.addAnchor(at: Point(0.35, 0.35))
+        _ = canvas.addAnchor(at: Point(Self.width - 0.35, max(Self.height, bottom) - 0.35))
     }
 }

@@ -15,12 +15,12 @@
 // READ NEXT  CanvasDOT.swift
 
 /// The meaning of a colour. The raw values are SGR codes.
-package enum TextInk: Int, Hashable, Sendable {
+package enum TextColor: Int, Hashable, Sendable {
     /// The default colour of the terminal.
     case plain = 0
     case bold = 1
     /// Secondary text.
-    case quiet = 2
+    case muted = 2
     /// Leadership, success.
     case success = 32
     /// Elections, votes, disks.
@@ -31,11 +31,11 @@ package enum TextInk: Int, Hashable, Sendable {
     case failure = 31
 
     /// The CSS class in a replay.
-    package var name: String {
+    package var cssClass: String {
         switch self {
         case .plain: "plain"
         case .bold: "bold"
-        case .quiet: "quiet"
+        case .muted: "quiet"
         case .success: "success"
         case .vote: "vote"
         case .entry: "entry"
@@ -47,10 +47,10 @@ package enum TextInk: Int, Hashable, Sendable {
 
 package struct TextSpan: Hashable, Sendable {
     var text: String
-    var ink: TextInk
-    package init(_ text: String, _ ink: TextInk = .plain) {
+    var color: TextColor
+    package init(_ text: String, _ ink: TextColor = .plain) {
         self.text = text
-        self.ink = ink
+        self.color = ink
     }
 }
 
@@ -66,16 +66,16 @@ package struct TextPage: Hashable, Sendable {
     package init(_ title: String, _ subtitle: String, width: Int) {
         self.init(width: width)
         for piece in Self.wrapped(title, width: self.width) { line(piece, .bold) }
-        for piece in Self.wrapped(subtitle, width: self.width) { line(piece, .quiet) }
+        for piece in Self.wrapped(subtitle, width: self.width) { line(piece, .muted) }
         line()
     }
 
     package mutating func line(_ spans: [TextSpan] = []) { lines.append(spans) }
-    mutating func line(_ text: String, _ ink: TextInk = .plain) { lines.append([TextSpan(text, ink)]) }
+    mutating func line(_ text: String, _ ink: TextColor = .plain) { lines.append([TextSpan(text, ink)]) }
 
     /// Adds a text that may need several lines. The first line begins with `start`, which may be as long as the
     /// indentation of the others.
-    package mutating func paragraph(_ text: String, _ ink: TextInk = .plain, indent: Int = 0, start: String = "") {
+    package mutating func paragraph(_ text: String, _ ink: TextColor = .plain, indent: Int = 0, start: String = "") {
         for (number, piece) in Self.wrapped(text, width: width - indent).enumerated() {
             line((number == 0 ? start : String(repeating: " ", count: indent)) + piece, ink)
         }
@@ -91,7 +91,7 @@ package struct TextPage: Hashable, Sendable {
     package var colored: String {
         lines.map { line in
             line.map { span in
-                span.ink == .plain ? span.text : "\u{1B}[\(span.ink.rawValue)m\(span.text)\u{1B}[0m"
+                span.color == .plain ? span.text : "\u{1B}[\(span.color.rawValue)m\(span.text)\u{1B}[0m"
             }.joined() + "\n"
         }.joined()
     }
@@ -99,7 +99,7 @@ package struct TextPage: Hashable, Sendable {
     // MARK: Columns
 
     /// How many columns a text takes.
-    package static func columns(_ text: some StringProtocol) -> Int {
+    package static func displayWidth(_ text: some StringProtocol) -> Int {
         text.unicodeScalars.reduce(0) { $0 + columns($1) }
     }
 
@@ -116,11 +116,11 @@ package struct TextPage: Hashable, Sendable {
     /// Makes a text exactly `width` columns wide. Longer texts are cut and end in `…`; shorter ones are padded with
     /// spaces.
     package static func fitted(_ text: String, _ width: Int) -> String {
-        let taken = columns(text)
+        let taken = displayWidth(text)
         if taken <= width { return text + String(repeating: " ", count: width - taken) }
         var (kept, used) = ("", 0)
         for character in text {
-            let more = columns(String(character))
+            let more = displayWidth(String(character))
             if used + more > width - 1 { break }
             kept.append(character)
             used += more
@@ -132,18 +132,18 @@ package struct TextPage: Hashable, Sendable {
     package static func wrapped(_ text: String, width: Int) -> [String] {
         var (lines, line): ([String], String) = ([], "")
         for word in text.split(separator: " ", omittingEmptySubsequences: true) {
-            if !line.isEmpty, columns(line) + 1 + columns(word) > width {
+            if !line.isEmpty, displayWidth(line) + 1 + displayWidth(word) > width {
                 lines.append(line)
                 line = ""
             }
             line += (line.isEmpty ? "" : " ") + word
-            while columns(line) > width, width > 1 {
+            while displayWidth(line) > width, width > 1 {
                 // At least one character, even if it is wider than the line.
                 var (end, used) = (line.startIndex, 0)
                 repeat {
-                    used += columns(String(line[end]))
+                    used += displayWidth(String(line[end]))
                     end = line.index(after: end)
-                } while end < line.endIndex && used + columns(String(line[end])) <= width
+                } while end < line.endIndex && used + displayWidth(String(line[end])) <= width
                 lines.append(String(line[..<end]))
                 line = String(line[end...])
             }

@@ -4,7 +4,7 @@
 // suggest a cause or an order that the traces don't show. Keep it that way: if a diagram needs to say more, add a kind
 // of step (EpisodeStep.swift) or draw it in a lane.
 //
-// READ NEXT  ChangeCaptions.swift
+// READ NEXT  FaultCaptions.swift
 
 import Identifiers
 import Trace
@@ -12,19 +12,19 @@ import TraceModel
 
 struct Caption {
     /// A word or two for the figure. It's empty if the step's arrows or the member's lane say it all.
-    let mark: String
+    let shortLabel: String
     let sentence: String
     /// A rule or a definition. A diagram only includes it the first time.
-    let lesson: String
+    let explanation: String
 
     init(_ mark: String, _ sentence: String, lesson: String = "") {
-        self.mark = mark
+        self.shortLabel = mark
         self.sentence = sentence
-        self.lesson = lesson
+        self.explanation = lesson
     }
 }
 
-extension PlainWords {
+extension CaptionFormatter {
     func caption(of step: EpisodeStep) -> Caption {
         let name = names[step.member]
         let fsyncTime = history.hasTimes ? step.fsync?.nanoseconds.map(Self.duration) : nil
@@ -34,7 +34,7 @@ extension PlainWords {
         switch step.kind {
         case .change(let change):
             return Caption(
-                mark(of: change), sentence(about: change), lesson: lesson(about: change))
+                shortLabel(of: change), sentence(about: change), lesson: explanation(about: change))
 
         // A client's request.
         case .request: return Caption("", "The client's request reached \(name).")
@@ -53,7 +53,7 @@ extension PlainWords {
         case .append(let index, let term):
             return Caption(
                 "entry \(index)",
-                say(
+                wording(
                     "\(name) added it to its log (the list of all writes) as entry \(index).",
                     or: "The leader \(name) appended it to its log at index \(index), in term \(term)."))
         case .resend(let index, let follower): return Caption("", "\(name) sent entry \(index) to \(names[follower]).")
@@ -63,35 +63,35 @@ extension PlainWords {
             return Caption("saving", "\(name) began saving it to disk, \(end).", lesson: fsyncLesson)
         case .commit(let index, let count) where count.isMajority:
             return Caption(
-                say("committed", or: "commit"),
-                say(
+                wording("committed", or: "commit"),
+                wording(
                     "\(name) knew of \(share(count)) copies, a majority, so it committed it (made it final).",
                     or:
                         "\(name) committed index \(index): a majority has it on disk (\(list(count.members))), and it's from \(name)'s own term (§5.3, §5.4.2)."
-                ), lesson: count.members.count == count.voters ? "" : say("It didn't wait for more.", or: ""))
+                ), lesson: count.members.count == count.voters ? "" : wording("It didn't wait for more.", or: ""))
         case .commit(let index, let count):
             return Caption(
-                say("committed", or: "commit"),
+                wording("committed", or: "commit"),
                 "\(name) committed entry \(index). Copies on disk in the traces: \(share(count)).")
         case .lateCommit(let index, let term, let count) where count.isMajority:
             return Caption(
-                say("committed", or: "commit"),
+                wording("committed", or: "commit"),
                 "\(list(count.members)) had entry \(index) on disk (\(share(count))), and \(name) committed it along with one of its own term, \(term)\(section("5.4.2"))."
             )
         case .lateCommit(let index, let term, _):
             return Caption(
-                say("committed", or: "commit"),
+                wording("committed", or: "commit"),
                 "As leader of term \(term), \(name) committed entry \(index)\(section("5.4.2"))."
             )
         case .commitLearned(let index):
             return Caption(
                 "",
-                "\(name) learned from \(say("a later message", or: "leaderCommit")) that entry \(index) is committed.")
+                "\(name) learned from \(wording("a later message", or: "leaderCommit")) that entry \(index) is committed.")
         case .apply(let index, let revision):
             let effect = revision.map { "creating revision \($0)" } ?? "with no key change on record"
             return Caption(
-                say("applied", or: "apply"),
-                "\(name) applied entry \(index) to its \(say("key-value store", or: "state machine")), \(effect).")
+                wording("applied", or: "apply"),
+                "\(name) applied entry \(index) to its \(wording("key-value store", or: "state machine")), \(effect).")
         case .superseded(let index):
             return Caption(
                 "moved on", "\(name) moved on without this entry \(index), and applied a newer leader's entry.")
@@ -101,13 +101,13 @@ extension PlainWords {
         case .readIndexRequest(let leader):
             return Caption(
                 "",
-                say(
+                wording(
                     "\(name) might be behind, so it asked \(names[leader]) how far the log (the list of all writes) is final.",
                     or: "\(name) might be behind, so it asked its leader \(names[leader]) for a read index."))
         case .leadershipCheck(let index):
             return Caption(
-                say("", or: "read index \(index)"),
-                say(
+                wording("", or: "read index \(index)"),
+                wording(
                     "The others might have elected a new leader, so \(name) asked them.",
                     or:
                         "\(name) noted its commit index, \(index), as the read index, and sent heartbeats in case it had been deposed (§8)."
@@ -120,8 +120,8 @@ extension PlainWords {
             return Caption("went ahead", "\(name) went ahead. Confirmations in the traces: \(share(count)).")
         case .readIndex(let index, let applied) where applied >= index:
             return Caption(
-                say("up to date", or: "ready"),
-                say(
+                wording("up to date", or: "ready"),
+                wording(
                     "By now \(name) had every write up to that point: entry \(index), called the read index.",
                     or:
                         "At \(name), lastApplied (\(applied)) had reached the read index (\(index)), so it did not have to wait."
@@ -144,15 +144,15 @@ extension PlainWords {
         case .timeout(let silence?):
             return Caption(
                 "timeout",
-                say(
+                wording(
                     "\(name) no longer heard from \(names[silence.leader]), so its election timer ran out.",
                     or:
                         "\(name)'s election timer ran out, \(Self.duration(silence.nanoseconds)) after \(names[silence.leader])'s last message."
                 ),
                 lesson: silence.isShortened
-                    ? "This server waits less when a connection closes." : say("", or: timerLesson))
+                    ? "This server waits less when a connection closes." : wording("", or: timerLesson))
         case .preVote:
-            return Caption(say("pre-vote", or: ""), "\(name) asked whether it could win.", lesson: preVoteLesson)
+            return Caption(wording("pre-vote", or: ""), "\(name) asked whether it could win.", lesson: preVoteLesson)
         case .preVoteFailed:
             return Caption(
                 "pre-vote fails", "\(name) asked whether it could win, and got no majority.", lesson: preVoteLesson)
@@ -165,7 +165,7 @@ extension PlainWords {
         case .vote(let candidate, _):
             return Caption(
                 "votes for \(names[candidate])", "\(name) voted for \(names[candidate]).",
-                lesson: say(
+                lesson: wording(
                     "A member votes once per term.",
                     or: "A member votes once per term, for a log at least as up to date as its own (§5.4.1)."))
         case .refusal(let candidate, let refusal):
@@ -179,8 +179,8 @@ extension PlainWords {
             )
         case .firstCommit(let index, _):
             return Caption(
-                say("first commit", or: "commit"),
-                say(
+                wording("first commit", or: "commit"),
+                wording(
                     "\(name) committed (made final) its first entry. Writes had to wait for that.",
                     or:
                         "\(name) committed index \(index), an entry of its own term, and with it all earlier ones (§5.4.2)."
@@ -195,16 +195,16 @@ extension PlainWords {
         case .appendRejected(let append, let found):
             let own = found.map { "it has term \($0) there" } ?? "it has no such entry"
             return Caption(
-                "no match", "\(name) rejected AppendEntries with \(Self.previous(append)): \(own).",
+                "no match", "\(name) rejected AppendEntries with \(Self.previousEntry(append)): \(own).",
                 lesson: "The leader lowers nextIndex and retries.")
         case .appendAccepted(let append) where append.index == .zero:
             return Caption("", "\(name) received \(names[append.from])'s log, starting with entry 1.")
         case .appendAccepted(let append):
             return Caption(
                 "last match",
-                say(
+                wording(
                     "Both logs agreed up to entry \(append.index), so \(name) accepted what \(names[append.from]) sent after that.",
-                    or: "\(name) accepted AppendEntries with \(Self.previous(append)), which matches its log (§5.3)."))
+                    or: "\(name) accepted AppendEntries with \(Self.previousEntry(append)), which matches its log (§5.3)."))
         case .truncate(let first, let last):
             let entries = first < last ? "entries \(first) to \(last)" : "entry \(first)"
             return Caption(
@@ -223,53 +223,53 @@ extension PlainWords {
         var taught: Set<String> = [""]
         return steps.map { step in
             let caption = caption(of: step)
-            return taught.insert(caption.lesson).inserted ? "\(caption.sentence) \(caption.lesson)" : caption.sentence
+            return taught.insert(caption.explanation).inserted ? "\(caption.sentence) \(caption.explanation)" : caption.sentence
         }
     }
 
     private var fsyncLesson: String {
-        say(
+        wording(
             "Saving is an fsync of the write-ahead log (WAL).",
             or: "A copy counts only after an fsync of the write-ahead log (WAL).")
     }
 
     private var timerLesson: String {
-        say("Timers are random, which breaks ties.", or: "Random timeouts break ties (§5.2).")
+        wording("Timers are random, which breaks ties.", or: "Random timeouts break ties (§5.2).")
     }
 
     private var preVoteLesson: String { "This pre-vote doesn't change the term." }
 
     private var campaignLesson: String {
-        say(
+        wording(
             "It voted for itself. Each election is a new term.",
             or: "A candidate votes for itself, and sends its last log index and term (§5.2).")
     }
 
     private var voteLesson: String { "It can't tell the others until that fsync is done." }
 
-    private func section(_ number: String) -> String { say("", or: " (§\(number))") }
+    private func section(_ number: String) -> String { wording("", or: " (§\(number))") }
 
-    private func share(_ count: EpisodeStep.Count) -> String {
+    private func share(_ count: EpisodeStep.QuorumCount) -> String {
         "\(count.members.count)" + (count.voters.map { " of \($0)" } ?? "")
     }
 
-    private func sentence(about refusal: Refusal, of candidate: MemberID, by voter: MemberID) -> String {
+    private func sentence(about refusal: VoteRejection, of candidate: MemberID, by voter: MemberID) -> String {
         let start = "\(names[voter]) refused \(names[candidate])"
         return switch refusal {
         case .votedFor(let other, _): "\(start), because it had voted for \(other == voter ? "itself" : names[other])."
-        case .follows, .hearsLeader, .waitsOnceMore: "\(start), because it had not given up on its leader."
-        case .oldLog: "\(start), because its own log was newer."
+        case .follows, .hearsLeader, .timerRestarted: "\(start), because it had not given up on its leader."
+        case .staleLog: "\(start), because its own log was newer."
         case .leads: "\(start), because it was the leader."
         case .unexplained: "\(start)."
         }
     }
 
-    private func reason(_ motive: Motive?) -> String {
+    private func reason(_ motive: StepDownReason?) -> String {
         switch motive {
-        case .askedByClient: ", as a client had asked"
+        case .clientRequest: ", as a client had asked"
         case .stopping: ", before it stopped"
         case .overdueDisk: ", because its disk did not finish a write"
-        case .lostMajority: ", because it no longer heard from a majority" + say("", or: " (CheckQuorum)")
+        case .lostQuorum: ", because it no longer heard from a majority" + wording("", or: " (CheckQuorum)")
         case .laterTerm(let term, let sender):
             ", because a message from \(names[sender]) showed that term \(term) had started"
         case nil: ""
@@ -277,7 +277,7 @@ extension PlainWords {
     }
 
     private func caption(of change: MemberChange?, to new: TraceConfiguration) -> Caption {
-        let voters = Lettering.counted(new.voters.count, "voter")
+        let voters = Typography.pluralized(new.voters.count, "voter")
         return switch change {
         case .removal(let member):
             Caption("removes \(names[member])", "\(names[member]) was removed.", lesson: "That left \(voters).")
@@ -303,23 +303,23 @@ extension PlainWords {
 
     /// What a message says, or its name in the Raft paper or etcd.
     func label(of message: TraceMessage, in step: EpisodeStep) -> String {
-        if case .apply = step.kind { return say("committed", or: "leaderCommit \(message.commit)") }
+        if case .apply = step.kind { return wording("committed", or: "leaderCommit \(message.commit)") }
         if case .lastContact = step.kind { return message.type == .heartbeat ? "last heartbeat" : "last message" }
         if case .stepDown = step.kind { return "term \(message.term)" }
         return switch message.type {
-        case .prop: say("write", or: "Propose")
-        case .app: say("save this", or: "AppendEntries")
-        case .appResp: message.reject ? "rejected" : say("I have it", or: "success")
-        case .heartbeat: say("am I leader?", or: "Heartbeat")
-        case .heartbeatResp: say("yes", or: "ack")
-        case .readIndex: say("how far?", or: "ReadIndex")
-        case .readIndexResp: say("up to \(message.index)", or: "index \(message.index)")
-        case .preVote: say("could I win?", or: "PreVote")
+        case .prop: wording("write", or: "Propose")
+        case .app: wording("save this", or: "AppendEntries")
+        case .appResp: message.reject ? "rejected" : wording("I have it", or: "success")
+        case .heartbeat: wording("am I leader?", or: "Heartbeat")
+        case .heartbeatResp: wording("yes", or: "ack")
+        case .readIndex: wording("how far?", or: "ReadIndex")
+        case .readIndexResp: wording("up to \(message.index)", or: "index \(message.index)")
+        case .preVote: wording("could I win?", or: "PreVote")
         case .preVoteResp: message.reject ? "no" : "yes"
-        case .vote: say("vote for me?", or: "RequestVote")
-        case .voteResp: message.reject ? say("no", or: "rejected") : say("yes", or: "granted")
-        case .timeoutNow: say("take over", or: "TimeoutNow")
-        case .snap: say("snapshot", or: "InstallSnapshot")
+        case .vote: wording("vote for me?", or: "RequestVote")
+        case .voteResp: message.reject ? wording("no", or: "rejected") : wording("yes", or: "granted")
+        case .timeoutNow: wording("take over", or: "TimeoutNow")
+        case .snap: wording("snapshot", or: "InstallSnapshot")
         case .transferLeader, .other: "message"
         }
     }
@@ -353,7 +353,7 @@ extension TraceMessage {
     var isReply: Bool { [.appResp, .heartbeatResp, .readIndexResp, .preVoteResp, .voteResp].contains(type) }
 
     /// Replies are dashed, and rejections are red.
-    var look: ArrowLook {
+    var arrowStyle: ArrowStyle {
         let look = reject ? Palette.refusal : Palette.message
         return isReply ? look.reply : look
     }

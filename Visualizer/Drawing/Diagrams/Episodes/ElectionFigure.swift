@@ -3,7 +3,7 @@
 // The headline has the captions of at most two disturbances, followed by who led in the end. Any other faults are
 // visible in the lanes.
 //
-// READ NEXT  Ladder.swift
+// READ NEXT  SequenceLayout.swift
 
 import Identifiers
 import Trace
@@ -11,7 +11,7 @@ import TraceModel
 
 extension EpisodeFigure {
     static func ofElection(_ request: DiagramRequest) throws(DiagramError) -> EpisodeFigure {
-        let words = ElectionWords(request, request.history.phases(until: request.history.span.upperBound))
+        let words = ElectionFormatter(request, request.history.phases(until: request.history.span.upperBound))
         let episodes = request.history.elections
         if episodes.isEmpty {
             return EpisodeFigure(
@@ -28,15 +28,15 @@ extension EpisodeFigure {
         return try details(of: isOne ? [chosen] : episodes, Excerpt(request), words)
     }
 
-    private init(_ episode: ElectionEpisode, _ list: StepList, _ words: ElectionWords) {
+    private init(_ episode: ElectionEpisode, _ list: StepList, _ words: ElectionFormatter) {
         self.init(list, words.plain, answer: words.headline(of: episode))
         summary = words.summary(of: episode)
         claims = episode.claims
-        hub = episode.winner
+        broadcaster = episode.winner
     }
 
     /// The selected steps of several episodes, and the votes that each candidate counted.
-    private static func details(of episodes: [ElectionEpisode], _ excerpt: Excerpt, _ words: ElectionWords)
+    private static func details(of episodes: [ElectionEpisode], _ excerpt: Excerpt, _ words: ElectionFormatter)
         throws(DiagramError) -> EpisodeFigure
     {
         try excerpt.requireEntries(for: .election)
@@ -56,16 +56,16 @@ extension EpisodeFigure {
         }
         var figure = EpisodeFigure(episodes[main], StepList(shown, lists[0].phases), words)
         figure.members = figure.members.filter(excerpt.members.contains)
-        if episodes.count == 1, shown.count == lists[0].steps.count { figure.list = lists[0] }
+        if episodes.count == 1, shown.count == lists[0].steps.count { figure.stepList = lists[0] }
         if main != involved.last { figure.summary.append("The diagram continues with later episodes.") }
 
         let stages = episodes.flatMap(\.stages).filter { $0.events.contains(where: events.contains) }
-        let tallies = excerpt.history.tallies(in: stages).filter(\.isWhole)
+        let tallies = excerpt.history.tallies(in: stages).filter(\.isComplete)
         figure.claims += tallies.flatMap(\.claims)
         figure.notes = words.notes(about: tallies)
         if shown.count < selected.count {
             figure.notes.append(
-                "Omitted: \(Lettering.counted(selected.count - shown.count, "earlier step")); see --all.")
+                "Omitted: \(Typography.pluralized(selected.count - shown.count, "earlier step")); see --all.")
         }
         figure.notes.append("Heartbeats and repeated pre-votes are in the `timeline` diagram, with --all.")
         return figure
@@ -86,15 +86,15 @@ extension EpisodeFigure {
 }
 
 /// The sentences above an election's figure. The timeline uses the same headlines as its captions.
-struct ElectionWords {
-    let plain: PlainWords
+struct ElectionFormatter {
+    let plain: CaptionFormatter
     let phases: [Interval<Phase>]
     let changes: [EpisodeStep]
     private var names: MemberNames { plain.names }
     private var history: CausalHistory { plain.history }
 
     init(_ request: DiagramRequest, _ phases: [Interval<Phase>]) {
-        plain = PlainWords(request)
+        plain = CaptionFormatter(request)
         changes = request.history.changeSteps(in: phases)
         self.phases = phases
     }
@@ -110,7 +110,7 @@ struct ElectionWords {
     private func outcome(of episode: ElectionEpisode, wonAt victory: Int, after cause: EpisodeStep?) -> String {
         let winner = history.member(at: victory)
         let name = names[winner]
-        if episode.lacksVotes { return "\(name) became leader, but the traces show no majority for it." }
+        if episode.wonWithoutQuorum { return "\(name) became leader, but the traces show no majority for it." }
         guard let cause else {
             if splitVote(in: episode).count > 1 { return "After a split vote, the members elected \(name) as leader." }
             return episode.voters == [winner]
@@ -136,35 +136,35 @@ struct ElectionWords {
     }
 
     func summary(of episode: ElectionEpisode) -> [String] {
-        if let warning = plain.warning { return [warning] }
+        if let warning = plain.violationWarning { return [warning] }
         var sentences: [String] = []
         if let voters = episode.voters, voters.count > 1 {
             sentences.append(
                 "Elections and writes need a majority: \(voters.count / 2 + 1) of the \(voters.count) voters.")
         }
-        if let rival = episode.rival {
+        if let rival = episode.staleLeader {
             sentences.append("\(names[rival.member]) still thought it was leader, but could not commit new writes.")
         }
         if episode.failedTerms > 1 {
             sentences.append("In \(episode.failedTerms) terms, no candidate got enough votes.")
         }
-        if episode.stages.contains(where: episode.hasFailed) { sentences.append("A handover failed.") }
+        if episode.stages.contains(where: episode.isFailedTransfer) { sentences.append("A handover failed.") }
         return sentences + failedTerm(of: episode) + outage(during: episode)
     }
 
     /// The tallies of the first term, if it's the only one that had no winner.
-    private func splitVote(in episode: ElectionEpisode) -> [Tally] {
+    private func splitVote(in episode: ElectionEpisode) -> [VoteTally] {
         guard episode.failedTerms == 1, episode.election != nil else { return [] }
         let all = history.tallies(in: episode.stages)
         let first = all.filter { $0.term == all[0].term }
-        return first.allSatisfy { $0.isWhole && $0.isWon == false } ? first : []
+        return first.allSatisfy { $0.isComplete && $0.isWon == false } ? first : []
     }
 
     private func failedTerm(of episode: ElectionEpisode) -> [String] {
         let first = splitVote(in: episode)
         guard !first.isEmpty else { return [] }
-        let counts = first.map { "\(names[$0.candidate]) got \(Lettering.counted($0.supporters.count, "vote"))" }
-        return ["Nobody won term \(first[0].term): \(PlainWords.list(counts))."]
+        let counts = first.map { "\(names[$0.candidate]) got \(Typography.pluralized($0.supporters.count, "vote"))" }
+        return ["Nobody won term \(first[0].term): \(CaptionFormatter.list(counts))."]
     }
 
     /// After an election, the step of the first commit says more precisely when writes went on.
@@ -174,17 +174,17 @@ struct ElectionWords {
         if last.end == phases.last?.end { return ["Writes are unavailable when the traces end."] }
         let isExact = history.membersWithoutSymptoms.isEmpty && !history.members.contains(where: history.isInferred)
         return [
-            "Writes were unavailable for \(isExact ? "about " : "at least ")\(PlainWords.duration(outages.reduce(0) { $0 + $1.length }))."
+            "Writes were unavailable for \(isExact ? "about " : "at least ")\(CaptionFormatter.duration(outages.reduce(0) { $0 + $1.length }))."
         ]
     }
 
-    func notes(about tallies: [Tally]) -> [String] {
-        let lacksReply = tallies.contains { $0.replies.count < $0.halves[0].count }
+    func notes(about tallies: [VoteTally]) -> [String] {
+        let lacksReply = tallies.contains { $0.replies.count < $0.voterSets[0].count }
         return tallies.map(sentence) + (lacksReply ? ["–: the candidate counted no reply."] : [])
     }
 
-    private func sentence(about tally: Tally) -> String {
-        let halves = tally.halves.map { half in
+    private func sentence(about tally: VoteTally) -> String {
+        let halves = tally.voterSets.map { half in
             let votes = half.map { "\(names[$0]) \(tally.replies[$0].map { $0 ? "yes" : "no" } ?? "–")" }
             return votes.sorted().joined(separator: ", ")
         }

@@ -3,8 +3,8 @@
 // A figure is the episode's list of steps (StepList.swift) under a headline. Every form renders that same list:
 //
 //                        default            --lecture              --details
-//     svg, png, pdf      Ladder.swift       SpaceTimeSlide.swift   Ladder.swift, with every step
-//     text, Mermaid      Ladder.swift       Ladder.swift           Ladder.swift, with every step
+//     svg, png, pdf      SequenceLayout.swift       SpaceTimeSlide.swift   SequenceLayout.swift, with every step
+//     text, Mermaid      SequenceLayout.swift       SequenceLayout.swift           SequenceLayout.swift, with every step
 //
 // The first two levels have to fit a screen and a slide. If they don't, we omit whole steps and say how many.
 // A space-time diagram also drops minor refusals and the recoveries at its end.
@@ -22,15 +22,15 @@ struct EpisodeFigure {
         var result: String
     }
 
-    let words: PlainWords
-    var list: StepList
-    var answer: String
+    let formatter: CaptionFormatter
+    var stepList: StepList
+    var headline: String
     var summary: [String] = []
     var notes: [String] = []
     /// The members that get a lane, in order.
     var members: [MemberID]
     /// The member that broadcasts.
-    var hub: MemberID?
+    var broadcaster: MemberID?
     var client: Client?
     var waterfall = Waterfall()
     var claims: [Claim] = []
@@ -39,48 +39,48 @@ struct EpisodeFigure {
     /// No slide has room for more steps than this.
     private static let stepLimit = 16
 
-    init(_ list: StepList, _ words: PlainWords, answer: String) {
-        self.list = list
-        self.words = words
-        self.answer = answer
+    init(_ list: StepList, _ words: CaptionFormatter, answer: String) {
+        self.stepList = list
+        self.formatter = words
+        self.headline = answer
         members = words.names.members.filter { member in
             list.includes(member) || list.steps.contains { $0.member == member }
         }
     }
 
     func diagram(_ request: DiagramRequest, width: Int) -> Diagram {
-        if request.level == .details { return Ladder(self).diagram.diagram(request, width: width) }
+        if request.level == .details { return SequenceLayout(self).diagram.diagram(request, width: width) }
 
         var figure = self
-        if request.level == .plain { figure.list.steps.removeAll { $0.importance == .detail } }
-        figure.shorten(upTo: .decisive) { $0.list.steps.count <= Self.stepLimit }
+        if request.level == .plain { figure.stepList.steps.removeAll { $0.importance == .detail } }
+        figure.shorten(upTo: .decisive) { $0.stepList.steps.count <= Self.stepLimit }
         let slide = request.level == .lecture ? SpaceTimeSlide(fitting: figure, request) : nil
 
         // We'd rather omit a minor step than use a small font, and use a small font than omit any other.
         if slide == nil {
-            figure.shorten(upTo: .minor) { Ladder($0).diagram.fitsSlide(request, size: 9) }
-            figure.shorten(upTo: .decisive) { Ladder($0).diagram.fitsSlide(request, size: 8) }
+            figure.shorten(upTo: .minor) { SequenceLayout($0).diagram.fitsSlide(request, size: 9) }
+            figure.shorten(upTo: .decisive) { SequenceLayout($0).diagram.fitsSlide(request, size: 8) }
         }
-        figure.shorten(upTo: .decisive) { Ladder($0).diagram.fitsScreen(request) }
-        var diagram = Ladder(figure).diagram.diagram(request, width: width)
+        figure.shorten(upTo: .decisive) { SequenceLayout($0).diagram.fitsScreen(request) }
+        var diagram = SequenceLayout(figure).diagram.diagram(request, width: width)
         if let slide { diagram.canvas = slide.canvas }
         return diagram
     }
 
     mutating func shorten(upTo importance: EpisodeStep.Importance, until fits: (EpisodeFigure) -> Bool) {
-        while !fits(self), list.omitStep(upTo: importance) { omitted += 1 }
+        while !fits(self), stepList.omitStep(upTo: importance) { omitted += 1 }
     }
 
     var allNotes: [String] {
-        let hasEstimate = list.steps.contains { $0.change?.isObserved == true }
+        let hasEstimate = stepList.steps.contains { $0.change?.isObserved == true }
         return notes + (hasEstimate ? ["The start of a stall or silence is an estimate."] : [])
-            + (omitted > 0 ? ["Omitted: \(Lettering.counted(omitted, "step"))."] : [])
+            + (omitted > 0 ? ["Omitted: \(Typography.pluralized(omitted, "step"))."] : [])
     }
 
     var waitSentence: [String] {
-        guard let wait = list.longestWait, client != nil else { return [] }
+        guard let wait = stepList.longestWait, client != nil else { return [] }
         return [
-            "Longest wait: \(wait.legs.count > 1 ? "a total of " : "")\(words.phrase(waiting: wait.nanoseconds, for: wait.reason))."
+            "Longest wait: \(wait.legs.count > 1 ? "a total of " : "")\(formatter.phrase(waiting: wait.nanoseconds, for: wait.reason))."
         ]
     }
 
@@ -88,7 +88,7 @@ struct EpisodeFigure {
 
     /// Reorders members so that those who can reach each other are neighbors, and a partition can be drawn as a wall.
     func groupedBySide(_ order: [MemberID]) -> [MemberID] {
-        let phases = [list.phases.phase(at: list.opening)] + list.steps.compactMap { $0.change?.after.value }
+        let phases = [stepList.phases.phase(at: stepList.initialMoment)] + stepList.steps.compactMap { $0.change?.after.value }
         let partitions = phases.compactMap { $0.sides(among: order) }.filter { $0.count > 1 }
         let sides = { (member: MemberID) in partitions.map { $0.firstIndex { $0.contains(member) } ?? 0 } }
         return order.sorted { sides($0).lexicographicallyPrecedes(sides($1)) }
@@ -97,7 +97,7 @@ struct EpisodeFigure {
 
 extension Phase {
     /// The positions in `order` after which no link crosses to a later member.
-    func walls(in order: [MemberID]) -> [Int] {
+    func partitionBoundaries(in order: [MemberID]) -> [Int] {
         let present = order.indices.filter { members[order[$0]].map { $0.isUp || !$0.unreachable.isEmpty } == true }
         return present.dropLast().filter { wall in
             present.filter { $0 <= wall }.allSatisfy { one in
@@ -117,7 +117,7 @@ extension EpisodeStep {
     }
 
     /// Whether it's good news or bad news, if either.
-    var ink: TextInk {
+    var textColor: TextColor {
         switch kind {
         case .commit, .lateCommit, .firstCommit, .leadershipConfirmed, .won: .success
         case .gaveUp, .noReply, .reply(.failure), .superseded, .truncate, .preVoteFailed, .refusal, .appendRejected:

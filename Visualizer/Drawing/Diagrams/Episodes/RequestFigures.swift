@@ -11,7 +11,7 @@ import TraceModel
 extension EpisodeFigure {
     /// The figure of the write or read that the user chose.
     static func ofRequest(_ kind: DiagramKind, _ request: DiagramRequest) throws(DiagramError) -> EpisodeFigure {
-        let words = PlainWords(request)
+        let words = CaptionFormatter(request)
         let history = request.history
         let (arrival, typed) = request.chosenRequest(kind)
         var figure: EpisodeFigure
@@ -26,23 +26,23 @@ extension EpisodeFigure {
         } else {
             throw DiagramError("no \(kind.rawValue) in these traces matches the filter")
         }
-        if let typed, arrival.flatMap(history.typedRequest) == nil {
+        if let typed, arrival.flatMap(history.promptRequest) == nil {
             figure.summary.append(
-                "Another client sent this \(kind.rawValue), after your `\(PlainWords.command(typed))`.")
+                "Another client sent this \(kind.rawValue), after your `\(CaptionFormatter.command(typed))`.")
         }
         return figure
     }
 
-    private init(unrecorded typed: TypedRequest, _ words: PlainWords) {
-        let command = PlainWords.command(typed)
+    private init(unrecorded typed: PromptRequest, _ words: CaptionFormatter) {
+        let command = CaptionFormatter.command(typed)
         self.init(
             words.history.stepList(ofUnrecorded: typed), words,
             answer: "`\(command)` \(typed.reply.verb). No member recorded its arrival.")
         client = Client(command: command, result: "")
 
         // A prompt knows the message of its own errors, but not of etcdctl's.
-        let tried = list.steps[0].member
-        if let obstacle = list.phases.phase(at: list.origin).obstacle(of: tried) {
+        let tried = stepList.steps[0].member
+        if let obstacle = stepList.phases.phase(at: stepList.origin).obstacle(of: tried) {
             summary = ["The client tried only \(words.names[tried]).", words.sentence(about: obstacle, of: tried)]
         } else if case .failure(_?) = typed.reply {
             summary = ["The prompt sends a request only when it has found a leader."]
@@ -53,54 +53,54 @@ extension EpisodeFigure {
 
     /// What a write and a read have in common.
     private init(
-        _ list: StepList, _ request: ClientRequest, _ involved: Participants, _ client: Client, _ words: PlainWords
+        _ list: StepList, _ request: ClientRequest, _ involved: Participants, _ client: Client, _ words: CaptionFormatter
     ) {
         self.init(list, words, answer: "`\(client.command)` \(request.reply.verb)\(words.time(of: request, list)).")
         self.client = client
         if request.reply.isFailure { self.client?.result = "error" }
-        hub = involved.leader
-        let rank = { (member: MemberID) in [involved.asked, involved.leader].firstIndex(of: member) ?? 2 }
+        broadcaster = involved.leader
+        let rank = { (member: MemberID) in [involved.contacted, involved.leader].firstIndex(of: member) ?? 2 }
         members.sort { rank($0) < rank($1) }
 
         if request.mayLackReply(in: words.history) {
-            answer = "`\(client.command)` has no reply on record."
-            self.list.longestWait = nil
+            headline = "`\(client.command)` has no reply on record."
+            self.stepList.longestWait = nil
         }
 
-        let name = words.names[involved.asked]
+        let name = words.names[involved.contacted]
         if let stall = request.stallBeforeArrival(in: list.phases) {
             summary.append(
-                "\(name) was stalled for about \(PlainWords.duration(stall)) just before it noticed the request, so the client may have waited that much longer than shown."
+                "\(name) was stalled for about \(CaptionFormatter.duration(stall)) just before it noticed the request, so the client may have waited that much longer than shown."
             )
-            if list.longestWait?.nanoseconds ?? 0 < stall { self.list.longestWait = nil }
+            if list.longestWait?.nanoseconds ?? 0 < stall { self.stepList.longestWait = nil }
         }
-        if let warning = words.warning { summary.append(warning) }
+        if let warning = words.violationWarning { summary.append(warning) }
         if words.level == .details { notes.append("This is request \(request.number) on \(name).") }
     }
 
     // MARK: Writes
 
-    private init(_ write: WriteEpisode, _ words: PlainWords) {
+    private init(_ write: WriteEpisode, _ words: CaptionFormatter) {
         let decision = write.decision
         let client = Client(
             command: words.command(write), result: decision?.branch.succeeded == false ? "FAILURE" : "OK")
         self.init(write.stepList, write.client, write.members, client, words)
         claims = write.claims
-        answer += effect(of: write)
+        headline += effect(of: write)
         summary += explanation(of: write)
 
         if let decision, !decision.comparisons.isEmpty {
             let result =
                 decision.branch.succeeded ? "SUCCESS: its comparisons held" : "FAILURE: a comparison did not hold"
             if write.client.reply == .success {
-                answer =
-                    "The transaction on `\(RequestWords.key(write.path.request.key, limit: 48))` returned \(result)."
+                headline =
+                    "The transaction on `\(RequestFormatter.key(write.path.request.key, limit: 48))` returned \(result)."
             }
 
             // Evaluation stops at the first comparison that fails, so the last ones tell the most.
             let comparisons = decision.comparisons.suffix(words.level == .details ? 20 : 1)
-            summary += comparisons.map { "It checked \(RequestWords.comparison($0))." }
-            summary.append("It ran the branch \(RequestWords.branch(decision.branch)).")
+            summary += comparisons.map { "It checked \(RequestFormatter.comparison($0))." }
+            summary.append("It ran the branch \(RequestFormatter.branch(decision.branch)).")
         }
         if words.level == .details { addDetails(of: write) }
     }
@@ -110,7 +110,7 @@ extension EpisodeFigure {
         return switch write.effect {
         case .applied: " It took effect anyway."
         case .discarded: write.truncation == nil ? " It will never take effect." : " It was discarded."
-        case .undecided where words.history.mayContinue: " The loaded traces show no effect."
+        case .undecided where formatter.history.mayContinue: " The loaded traces show no effect."
         case .undecided: " It has not taken effect so far."
         case .notProposed, .refused: ""
         }
@@ -125,82 +125,82 @@ extension EpisodeFigure {
             if write.client.reply != .success {
                 return ["A client that gets no OK can't know whether its write will take effect."]
             }
-            return words.level == .lecture && words.warning == nil
+            return formatter.level == .lecture && formatter.violationWarning == nil
                 ? ["A write is acknowledged once a majority has it on disk and it has been applied."] : []
         }
         if write.client.reply == .success, write.lateCommit == nil { return [] }
-        if write.led.index == .zero { return write.effect == .applied ? [] : ["The traces show no log entry for it."] }
+        if write.leaderPath.index == .zero { return write.effect == .applied ? [] : ["The traces show no log entry for it."] }
         let share = "\(write.holders.count) of \(write.members.voters.count)"
         return [
-            "As leader of term \(write.led.term), \(words.names[write.members.leader]) only heard of a copy on \(share) disks, and needed \(write.members.majority)."
+            "As leader of term \(write.leaderPath.term), \(formatter.names[write.members.leader]) only heard of a copy on \(share) disks, and needed \(write.members.majority)."
         ]
     }
 
     private mutating func addDetails(of write: WriteEpisode) {
-        waterfall = Waterfall(write.path, in: words.history, words.names)
-        if let step = write.databaseStep, list.steps.allSatisfy({ $0.instant < step.instant }) {
-            list.steps.append(step)
+        waterfall = Waterfall(write.path, in: formatter.history, formatter.names)
+        if let step = write.databaseStep, stepList.steps.allSatisfy({ $0.instant < step.instant }) {
+            stepList.steps.append(step)
         }
 
         let changes = write.changes
         guard !changes.isEmpty else { return }
         var records = changes.prefix(8).map {
-            "\($0.main).\($0.sub) \(RequestWords.key($0.key)) (\($0.change == .put ? "version \($0.version)" : "tombstone"))"
+            "\($0.main).\($0.sub) \(RequestFormatter.key($0.key)) (\($0.change == .put ? "version \($0.version)" : "tombstone"))"
         }
         if changes.count > records.count { records.append("\(changes.count - records.count) more") }
-        let watchers = Lettering.counted(write.path.watched.count, "watcher")
-        notes.append("The store added \(PlainWords.list(records)) in memory, and notified \(watchers).")
+        let watchers = Typography.pluralized(write.path.watched.count, "watcher")
+        notes.append("The store added \(CaptionFormatter.list(records)) in memory, and notified \(watchers).")
     }
 
     // MARK: Reads
 
-    private init(_ read: ReadEpisode, _ words: PlainWords) {
+    private init(_ read: ReadEpisode, _ words: CaptionFormatter) {
         let command = words.command(read.path.request, arrival: read.client.arrival)
         self.init(read.stepList, read.client, read.members, Client(command: command, result: "result"), words)
         claims = read.claims
         if words.level == .details { waterfall = Waterfall(read.path, in: words.history) }
 
         guard read.client.reply == .success else {
-            if read.path.queued != nil, !list.steps.contains(where: { $0.event != nil && $0.event == read.path.known })
+            if read.path.queued != nil, !stepList.steps.contains(where: { $0.event != nil && $0.event == read.path.indexKnown })
             {
                 summary.append(
-                    "\(words.names[read.members.asked]) had not confirmed that its data was up to date, so it returned none."
+                    "\(words.names[read.members.contacted]) had not confirmed that its data was up to date, so it returned none."
                 )
             }
             return
         }
         if let range = read.range { describeResult(range, of: read, command: "`\(command)`") }
-        if words.warning == nil { summary += freshness(of: read) }
+        if words.violationWarning == nil { summary += freshness(of: read) }
     }
 
     private mutating func describeResult(_ range: RangeEvaluated, of read: ReadEpisode, command: String) {
-        let time = words.time(of: read.client, list)
-        let found = Lettering.counted(range.found, "key")
+        let time = formatter.time(of: read.client, stepList)
+        let found = Typography.pluralized(range.found, "key")
         if range.found == 0, range.returned == 0 {
-            let key = range.rangeEnd.isEmpty ? "`\(RequestWords.key(range.key, limit: 48))`" : "such a key"
-            answer =
+            let key = range.rangeEnd.isEmpty ? "`\(RequestFormatter.key(range.key, limit: 48))`" : "such a key"
+            headline =
                 "\(command) found\(time) that \(key) \(read.path.request.revision == .zero ? "does" : "did") not exist."
             client?.result = "not found"
         } else if range.returned == 0 {
-            answer = "\(command) counted \(found)\(time), and returned only that count."
+            headline = "\(command) counted \(found)\(time), and returned only that count."
             client?.result = found
         } else {
             let keys =
                 range.returned < range.found
-                ? "\(range.returned) of \(found)" : Lettering.counted(range.returned, "key")
-            let value = read.value.map { PlainWords.value($0) }
-            answer = "\(command) returned \(value.map { "`\($0)`" } ?? keys)\(time)."
+                ? "\(range.returned) of \(found)" : Typography.pluralized(range.returned, "key")
+            let value = read.value.map { CaptionFormatter.value($0) }
+            headline = "\(command) returned \(value.map { "`\($0)`" } ?? keys)\(time)."
             client?.result = value.map { "\"\($0)\"" } ?? keys
         }
     }
 
     private func freshness(of read: ReadEpisode) -> [String] {
-        let name = words.names[read.members.asked]
+        let name = formatter.names[read.members.contacted]
         let request = read.path.request
         if let missed = read.missed {
-            let write = "`\(PlainWords.command(missed.change))` (revision \(missed.change.main))"
+            let write = "`\(CaptionFormatter.command(missed.change))` (revision \(missed.change.main))"
             return [
-                "The result was stale. It missed \(write), which \(words.names[missed.member]) had already acknowledged.",
+                "The result was stale. It missed \(write), which \(formatter.names[missed.member]) had already acknowledged.",
                 request.serializable ? "That's allowed for a serializable read." : "That violates linearizability.",
             ]
         }
@@ -209,14 +209,14 @@ extension EpisodeFigure {
             return ["For a serializable read, \(name) asked no other member, so the result may be stale."]
                 + (read.wasUpToDate ? ["This time it was not: no member had a newer write."] : [])
         }
-        if read.members.voters == [read.members.asked] {
+        if read.members.voters == [read.members.contacted] {
             return ["\(name) is the only voting member, so no other can have newer data."]
         }
         guard read.isConfirmed else {
             return ["The traces do not show that a majority confirmed the leader. Without that, a result can be stale."]
         }
         return [
-            words.say(
+            formatter.wording(
                 "The result is up to date (linearizable).",
                 or: "ReadIndex makes the read linearizable: it sees every write committed before it began.")
         ]
@@ -233,7 +233,7 @@ extension ClientReply {
     }
 }
 
-extension PlainWords {
+extension CaptionFormatter {
     /// ` in 2 ms`, or nothing if we don't know how long the client waited.
     fileprivate func time(of request: ClientRequest, _ list: StepList) -> String {
         if request.stallBeforeArrival(in: list.phases) != nil { return "" }

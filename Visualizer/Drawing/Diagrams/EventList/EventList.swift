@@ -40,27 +40,27 @@ package struct EventList {
     }
 
     struct Line {
-        /// When it happened, as `CausalHistory.Shown` counts.
+        /// When it happened, as `CausalHistory.DisplayedEvent` counts.
         var moment: Int64
         /// The lane of the event. Nil if the line counts folded events.
         var lane: Int?
-        var sign: EventSign
-        var words: String
-        var ink: TextInk
+        var glyph: EventGlyph
+        var text: String
+        var color: TextColor
         /// The state of each lane.
-        var looks: [BoxLook?]
+        var laneStyles: [BoxStyle?]
         /// The lane that a message came from. For a lost message, the lane that it was sent to.
-        var other: Int?
-        var fate = Fate.received
-        var look: ArrowLook?
+        var peerLane: Int?
+        var fate = DeliveryStatus.received
+        var arrowStyle: ArrowStyle?
         /// Counts a few folded events that came after this one.
-        var aside = ""
+        var collapsedNote = ""
     }
 
     private var excerpt: Excerpt
     private let narrator: Narrator
     private(set) var lines: [Line] = []
-    private var looks: [BoxLook?]
+    private var looks: [BoxStyle?]
     private var folded: [String: Int] = [:]
     private var claims: [Claim] = []
     /// The moments of the first event and of the current one.
@@ -76,7 +76,7 @@ package struct EventList {
 
     init(_ request: DiagramRequest) throws(DiagramError) {
         excerpt = try Excerpt(request)
-        if request.history.detailed.lowerBound > .min {
+        if request.history.detailedRange.lowerBound > .min {
             excerpt.footnotes.hint("The traces are long, so this is an excerpt. Give a time range to see more.")
         }
         narrator = Narrator(request)
@@ -84,13 +84,13 @@ package struct EventList {
     }
 
     private mutating func walk() {
-        var chronicle = Chronicle(history)
+        var chronicle = HistoryCursor(history)
         start = chronicle.remainingEvents.first.map(history.moment) ?? 0
         while let occurrence = chronicle.next() {
             now = history.moment(of: occurrence.event)
             let member = occurrence.record.member
             let isInRange =
-                excerpt.range.contains(occurrence.position) && history.detailed.contains(now)
+                excerpt.range.contains(occurrence.position) && history.detailedRange.contains(now)
                 && excerpt.filter.time?.contains(now &- start) != false
             guard let lane = excerpt.lanes[member] else {
                 if isInRange { excerpt.footnotes.omit("unselected event") }
@@ -105,36 +105,36 @@ package struct EventList {
         isCoarse = now &- start > 10_000_000_000 || lines.allSatisfy { ($0.moment &- start) % 1_000_000 == 0 }
     }
 
-    private static func look(of member: MemberID, in chronicle: Chronicle) -> BoxLook? {
+    private static func look(of member: MemberID, in chronicle: HistoryCursor) -> BoxStyle? {
         switch chronicle.replicas[member]?.activity {
         case .down: Palette.down
         case .paused: Palette.paused
-        default: chronicle.knowsRole(of: member) ? chronicle.replicas[member]?.look : nil
+        default: chronicle.knowsRole(of: member) ? chronicle.replicas[member]?.barStyle : nil
         }
     }
 
-    private mutating func add(_ occurrence: Occurrence, of chronicle: Chronicle, in lane: Int) {
+    private mutating func add(_ occurrence: AnnotatedEvent, of chronicle: HistoryCursor, in lane: Int) {
         if excerpt.selection?.isAbout(occurrence.event) == false { return fold("unselected event") }
         var message: SentMessage?
-        switch chronicle.circumstance(of: occurrence) {
-        case .departure(let sent) where sent.fate == .merged:
-            return fold((showsMinor ? "repeated " : "") + MessageWords.noun(sent.content.type))
+        switch chronicle.context(of: occurrence) {
+        case .departure(let sent) where sent.delivery == .merged:
+            return fold((showsMinor ? "repeated " : "") + MessageFormatter.noun(sent.content.type))
         case .departure: return
         case .transmission where !excerpt.filter.showsAll: return
         case .message(let sent) where !sent.content.isMajor && !showsMinor:
-            return fold(MessageWords.noun(sent.content.type))
+            return fold(MessageFormatter.noun(sent.content.type))
         case .message(let sent): message = sent
         default: break
         }
         let narration = narrator.narration(of: occurrence, in: chronicle)
         guard narration.isMajor || showsMinor else { return fold("minor event") }
         var line = Line(
-            moment: now, lane: lane, sign: narration.sign, words: narration.words, ink: narration.ink, looks: looks)
+            moment: now, lane: lane, glyph: narration.glyph, text: narration.text, color: narration.color, laneStyles: looks)
         if let message {
-            line.other = excerpt.lanes[message.receipt == nil ? message.content.to : message.content.from]
-            line.fate = message.fate
-            line.look = MessageWords.look(message.content)
-            claims.append(.message(message.fate, at: message.sending))
+            line.peerLane = excerpt.lanes[message.receiveEvent == nil ? message.content.to : message.content.from]
+            line.fate = message.delivery
+            line.arrowStyle = MessageFormatter.arrowStyle(message.content)
+            claims.append(.message(message.delivery, at: message.sendEvent))
         }
         foldHere()
         lines.append(line)
@@ -144,16 +144,16 @@ package struct EventList {
 
     private mutating func foldHere() {
         guard !folded.isEmpty else { return }
-        let parts = folded.keys.sorted().map { Lettering.counted(folded[$0]!, $0) }.joined(separator: ", ")
+        let parts = folded.keys.sorted().map { Typography.pluralized(folded[$0]!, $0) }.joined(separator: ", ")
         let count = folded.values.reduce(0, +)
         folded = [:]
         let aside = "  (+ \(parts))"
         if count <= Self.fewFolded, let last = lines.last, last.lane != nil,
-            last.words.count + aside.count <= Self.lineLimit
+            last.text.count + aside.count <= Self.lineLimit
         {
-            lines[lines.count - 1].aside = aside
+            lines[lines.count - 1].collapsedNote = aside
         } else {
-            lines.append(Line(moment: now, lane: nil, sign: .other, words: "(\(parts))", ink: .quiet, looks: looks))
+            lines.append(Line(moment: now, lane: nil, glyph: .other, text: "(\(parts))", color: .muted, laneStyles: looks))
         }
     }
 
@@ -167,63 +167,63 @@ package struct EventList {
     func text(_ title: String, _ width: Int) -> TextPage {
         var page = TextPage(
             title,
-            "\(meaning); a message is shown where it arrives. █ leader  ▓ candidate  "
+            "\(legendText); a message is shown where it arrives. █ leader  ▓ candidate  "
                 + "░ pre-candidate  │ follower  ┊ learner  : down  = paused", width: width)
-        let pitch = max(4, min(8, (names.members.map { TextPage.columns(names[$0]) }.max() ?? 2) + 2))
+        let pitch = max(4, min(8, (names.members.map { TextPage.displayWidth(names[$0]) }.max() ?? 2) + 2))
         let start = 8 + pitch * members.count
         var head = history.hasTimes ? "    ms  " : "  step  "
         for member in members { head += TextPage.fitted(names[member], pitch - 1) + " " }
         page.line(head, .bold)
         for line in lines {
             let space = max(20, width - start)
-            var pieces = TextPage.wrapped(line.words, width: space).map { [TextSpan($0, line.ink)] }
-            if TextPage.columns(pieces.last![0].text + line.aside) > space {
-                pieces += TextPage.wrapped(line.aside, width: space).map { [TextSpan($0, .quiet)] }
+            var pieces = TextPage.wrapped(line.text, width: space).map { [TextSpan($0, line.color)] }
+            if TextPage.displayWidth(pieces.last![0].text + line.collapsedNote) > space {
+                pieces += TextPage.wrapped(line.collapsedNote, width: space).map { [TextSpan($0, .muted)] }
             } else {
-                pieces[pieces.count - 1].append(TextSpan(line.aside, .quiet))
+                pieces[pieces.count - 1].append(TextSpan(line.collapsedNote, .muted))
             }
             for (number, piece) in pieces.enumerated() {
-                let time = TextSpan(number == 0 ? timeColumn(line) : "        ", .quiet)
+                let time = TextSpan(number == 0 ? timeColumn(line) : "        ", .muted)
                 page.line([time] + columns(line, pitch, isFirst: number == 0) + piece)
             }
         }
         return page
     }
 
-    var meaning: String {
+    var legendText: String {
         history.hasTimes ? "ms = milliseconds since the first event" : "step = length of the longest causal chain"
     }
 
     /// The moment of a line, in at most six characters for traces of up to 16 minutes.
-    func number(_ line: Line) -> String {
+    func timeLabel(_ line: Line) -> String {
         guard history.hasTimes else { return "\(line.moment)" }
         let microseconds = (line.moment &- start) / 1000
         if isCoarse { return "\(microseconds / 1000)" }
-        return Lettering.decimal(
+        return Typography.decimal(
             Double(microseconds) / 1000, microseconds < 100_000 ? 3 : microseconds < 1_000_000 ? 2 : 1)
     }
 
     private func timeColumn(_ line: Line) -> String {
-        let text = line.lane == nil ? ".." : number(line)
+        let text = line.lane == nil ? ".." : timeLabel(line)
         return String(repeating: " ", count: max(0, 6 - text.count)) + text + "  "
     }
 
     private func columns(_ line: Line, _ pitch: Int, isFirst: Bool) -> [TextSpan] {
         var spans: [TextSpan] = []
         for lane in members.indices {
-            let look = line.looks[lane]
-            var sign = look?.sign ?? " "
-            var ink = look?.ink ?? .plain
+            let look = line.laneStyles[lane]
+            var sign = look?.glyph ?? " "
+            var ink = look?.terminalColor ?? .plain
             if isFirst, line.lane == lane {
-                sign = line.sign.rawValue
-                ink = line.ink
+                sign = line.glyph.rawValue
+                ink = line.color
             }
             spans.append(TextSpan(String(sign), ink))
             var filler: Character = " "
-            if isFirst, let own = line.lane, let other = line.other, lane >= min(own, other), lane < max(own, other) {
+            if isFirst, let own = line.lane, let other = line.peerLane, lane >= min(own, other), lane < max(own, other) {
                 filler = line.fate == .received ? "─" : "╌"
             }
-            spans.append(TextSpan(String(repeating: filler, count: pitch - 1), filler == " " ? .plain : line.ink))
+            spans.append(TextSpan(String(repeating: filler, count: pitch - 1), filler == " " ? .plain : line.color))
         }
         return spans
     }

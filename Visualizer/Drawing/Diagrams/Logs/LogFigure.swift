@@ -40,7 +40,7 @@ struct LogFigure {
         let cells: [Cell]
         let commit: LogIndex
         /// The number of columns to the left of the commit marker. Nil if the commit index isn't among the columns.
-        let marker: Int?
+        let commitColumn: Int?
     }
 
     struct Panel {
@@ -50,27 +50,27 @@ struct LogFigure {
         var hasPointers = false
     }
 
-    let words: PlainWords
-    let logs: LogStates
+    let formatter: CaptionFormatter
+    let logs: LogHistory
     let phases: [Interval<Phase>]
-    var answer = ""
+    var headline = ""
     var summary: [String] = []
     /// Nil stands for a run of entries that aren't shown.
     private(set) var columns: [LogIndex?] = []
     var panels: [Panel] = []
-    var list: StepList
+    var stepList: StepList
     var notes: [String] = []
-    var history: CausalHistory { words.history }
+    var history: CausalHistory { formatter.history }
 
     init(_ request: DiagramRequest, _ phases: [Interval<Phase>]) {
-        words = PlainWords(request)
-        logs = LogStates(request.history)
-        list = StepList([], phases)
+        formatter = CaptionFormatter(request)
+        logs = LogHistory(request.history)
+        stepList = StepList([], phases)
         self.phases = phases
     }
 
     /// Makes these ascending indexes the columns, and marks every gap up to `last`.
-    mutating func show(_ indexes: [LogIndex], last: LogIndex) {
+    mutating func setColumns(_ indexes: [LogIndex], last: LogIndex) {
         columns = zip([.zero] + indexes, indexes).flatMap { previous, index -> [LogIndex?] in
             index == previous.after ? [index] : [nil, index]
         }
@@ -94,17 +94,17 @@ struct LogFigure {
 
         // A list of lost links would be too long for a label.
         if role.isEmpty, phase.isInMinority(log.member) || phase.lostLinks(of: log.member).isEmpty {
-            role = words.names.fault(of: log.member, in: phase) ?? ""
+            role = formatter.names.fault(of: log.member, in: phase) ?? ""
         }
-        return Row(members: [log.member], role: role, cells: cells, commit: log.commit, marker: marker)
+        return Row(members: [log.member], role: role, cells: cells, commit: log.commit, commitColumn: marker)
     }
 
     private func cell(at index: LogIndex, in log: Replica, comparedWith leader: Replica) -> Cell {
-        if index < log.first { return log.isWhole ? .snapshot : .unknown }
+        if index < log.first { return log.isLogStartKnown ? .snapshot : .unknown }
         guard let term = log.term(at: index) else {
             // A killed member may have stored entries that it had no time to record.
             let wasAcknowledged = log.activity == .down && index <= history.lastEntry(acknowledgedBy: log.member)
-            if wasAcknowledged || !log.isWhole && log.entries.isEmpty { return .unknown }
+            if wasAcknowledged || !log.isLogStartKnown && log.entries.isEmpty { return .unknown }
             return index <= leader.last ? .missing : .empty
         }
         let isOtherCommit = index <= log.commit && index >= leader.first && leader.term(at: index) ?? term != term
@@ -116,17 +116,17 @@ struct LogFigure {
     }
 
     /// Empty if the traces don't show it.
-    func command(_ content: LogStates.Content) -> String {
+    func command(_ content: LogHistory.Content) -> String {
         switch content {
-        case .request(let request, let arrival): words.command(request, arrival: arrival)
-        case .changes(let changes, false) where changes.count == 1: PlainWords.command(changes[0])
-        case .changes(let changes, true) where changes.count == 1: "txn (\(PlainWords.command(changes[0])))"
+        case .request(let request, let arrival): formatter.command(request, arrival: arrival)
+        case .changes(let changes, false) where changes.count == 1: CaptionFormatter.command(changes[0])
+        case .changes(let changes, true) where changes.count == 1: "txn (\(CaptionFormatter.command(changes[0])))"
         case .changes(_, isTransaction: true): "txn"
         case .changes(let changes, _): changes.isEmpty ? "write" : "delete \(changes.count) keys"
-        case .lease(let typed): typed?.words.prefix(2).joined(separator: " ") ?? "lease"
+        case .lease(let typed): typed?.arguments.prefix(2).joined(separator: " ") ?? "lease"
         case .expiry: "lease expiry"
         case .compaction: "compact"
-        case .election(let leader): words.say("\(words.names[leader]) elected", or: "no-op")
+        case .election(let leader): formatter.wording("\(formatter.names[leader]) elected", or: "no-op")
         case .members: "members"
         case .other: "internal"
         case .notRecorded: ""

@@ -10,14 +10,14 @@ import TraceModel
 
 extension LogFigure {
     /// With `--details`, a panel's heading is a whole sentence.
-    fileprivate var isLong: Bool { words.level == .details }
+    fileprivate var isLong: Bool { formatter.level == .details }
 
     func diagram(_ request: DiagramRequest, width: Int) -> Diagram {
         let text = text(request, width: isLong ? width : min(width, 80))
         if isLong || request.isFigureOnly {
             let page = LogSlide(self, request, size: 9.5).page
             if request.isFigureOnly { return Diagram(canvas: page.canvas, text: text) }
-            return Diagram(page.canvas, text, Footnotes(history, words.names), below: page.bottom, stating: claims)
+            return Diagram(page.canvas, text, Footnotes(history, formatter.names), below: page.bottom, stating: claims)
         }
         let size = stride(from: 13, to: 8, by: -0.5).first {
             LogSlide(self, request, size: $0).page.bottom <= SlidePage.height
@@ -28,7 +28,7 @@ extension LogFigure {
     }
 
     fileprivate var captions: [(time: String, sentence: String)] {
-        zip(list.steps, words.sentences(of: list.steps)).map { (words.clock($0.moment - list.origin), $1) }
+        zip(stepList.steps, formatter.sentences(of: stepList.steps)).map { (formatter.timestamp($0.moment - stepList.origin), $1) }
     }
 
     fileprivate func allNotes(_ request: DiagramRequest, conflictSign: String) -> [String] {
@@ -36,7 +36,7 @@ extension LogFigure {
         let signs = [
             (
                 true,
-                words.say(
+                formatter.wording(
                     "Thick line: the member knows that entries up to here are committed (final). Term: which election's leader wrote it.",
                     or: "Thick line: commit index.")
             ),
@@ -51,10 +51,10 @@ extension LogFigure {
     // MARK: Text
 
     private func text(_ request: DiagramRequest, width: Int) -> TextPage {
-        let heading = request.heading(answer, summary)
+        let heading = request.heading(headline, summary)
         var page = TextPage(answer: heading.answer, summary: heading.summary, width: width)
         let labels = panels.flatMap(\.rows).flatMap(labels)
-        let margin = min(page.width / 4, 1 + (labels.map { TextPage.columns($0) }.max() ?? 0))
+        let margin = min(page.width / 4, 1 + (labels.map { TextPage.displayWidth($0) }.max() ?? 0))
         let gaps = columns.count { $0 == nil }
         let pitch = min(18, (page.width - margin - 1 - 2 * gaps) / max(1, columns.count - gaps))
         let widths = columns.map { $0 == nil ? 1 : max(1, pitch - 1) }
@@ -75,12 +75,12 @@ extension LogFigure {
                 caption.sentence, indent: indent, start: TextPage.fitted("\(index + 1)  \(caption.time)", indent))
         }
         if !captions.isEmpty { page.line() }
-        page.paragraph((allNotes(request, conflictSign: "!") + request.level.hints).joined(separator: " "), .quiet)
+        page.paragraph((allNotes(request, conflictSign: "!") + request.level.hints).joined(separator: " "), .muted)
         return page
     }
 
     private func labels(of row: Row) -> [String] {
-        [words.names.list(row.members) + (row.role.isEmpty ? "" : ", " + row.role), "  commit \(row.commit)"]
+        [formatter.names.list(row.members) + (row.role.isEmpty ? "" : ", " + row.role), "  commit \(row.commit)"]
     }
 
     private func lines(of row: Row, margin: Int, widths: [Int]) -> [[TextSpan]] {
@@ -90,12 +90,12 @@ extension LogFigure {
         }
         return (0..<max(2, texts.map(\.count).max() ?? 0)).map { line in
             var spans = [
-                TextSpan(TextPage.fitted(labels.dropFirst(line).first ?? "", margin), line == 0 ? .plain : .quiet)
+                TextSpan(TextPage.fitted(labels.dropFirst(line).first ?? "", margin), line == 0 ? .plain : .muted)
             ]
             for column in 0...row.cells.count {
                 let hasBorder = row.cells.prefix(column + 1).suffix(column == row.cells.count ? 1 : 2).contains(
                     where: \.isBoxed)
-                spans.append(column == row.marker ? TextSpan("┃", .bold) : TextSpan(hasBorder ? "│" : " ", .quiet))
+                spans.append(column == row.commitColumn ? TextSpan("┃", .bold) : TextSpan(hasBorder ? "│" : " ", .muted))
                 guard column < row.cells.count else { break }
                 spans.append(
                     TextSpan(
@@ -114,8 +114,8 @@ extension LogFigure.Entry {
 extension LogFigure.Cell {
     fileprivate var isBoxed: Bool { ![.empty, .more, .missing].contains(self) }
 
-    fileprivate var ink: TextInk {
-        guard case .entry(let entry) = self else { return .quiet }
+    fileprivate var ink: TextColor {
+        guard case .entry(let entry) = self else { return .muted }
         return entry.conflicts ? .failure : .plain
     }
 
@@ -129,7 +129,7 @@ extension LogFigure.Cell {
         case .unknown: return ["?"]
         case .entry(let entry):
             let term = "term \(entry.term)\(entry.signs)"
-            var command = StepDiagram.lines(entry.command) { TextPage.columns($0) <= width }
+            var command = StepDiagram.lines(entry.command) { TextPage.displayWidth($0) <= width }
             if command.count > commandLines {
                 command.removeSubrange(commandLines...)
                 command[commandLines - 1] = command[commandLines - 1].prefix(width - 1) + "…"
@@ -156,7 +156,7 @@ private struct LogSlide {
         self.figure = figure
         self.size = size
         self.isFlat = isFlat
-        let heading = request.heading(figure.answer, figure.summary)
+        let heading = request.heading(figure.headline, figure.summary)
         let about = figure.isLong ? figure.panels.map(\.heading) : figure.captions.map(\.sentence)
         page = SlidePage(answer: heading.answer, summary: heading.summary, about: about, size: min(size, 10.5))
 
@@ -175,19 +175,19 @@ private struct LogSlide {
         for (index, caption) in figure.captions.enumerated() {
             page.caption(
                 index + 1, at: caption.time, caption.sentence, size: max(8, min(size - 1.5, 11)),
-                figure.list.steps[index].color)
+                figure.stepList.steps[index].color)
         }
         page.bottom += 2
         page.paragraph(
             (["Solid color: committed."] + figure.allNotes(request, conflictSign: "Red outline")).joined(
-                separator: " "), size: 8, Palette.quiet)
+                separator: " "), size: 8, Palette.muted)
     }
 
     private mutating func drawIndexes() {
         let y = page.bottom + size * 0.6
-        page.canvas.write(Words("log index", size: size - 1, color: Palette.quiet), at: Point(edges[0] - 6, y), .right)
+        page.canvas.write(RichText("log index", size: size - 1, color: Palette.muted), at: Point(edges[0] - 6, y), .right)
         for case (let column, let index?) in figure.columns.enumerated() {
-            let label = Words("\(index)", size: size - 1, color: Palette.quiet, isBold: true)
+            let label = RichText("\(index)", size: size - 1, color: Palette.muted, isBold: true)
             page.canvas.write(label, at: Point((edges[column] + edges[column + 1]) / 2, y), .center)
         }
         page.bottom += size * 1.3
@@ -204,7 +204,7 @@ private struct LogSlide {
             // The indexes at the top would scroll out of sight.
             if page.bottom - lastIndexes > SlidePage.height { drawIndexes() }
         } else {
-            page.canvas.write(Words(panel.heading, size: size, isBold: true), at: Point(4, page.bottom + rowHeight / 2))
+            page.canvas.write(RichText(panel.heading, size: size, isBold: true), at: Point(4, page.bottom + rowHeight / 2))
         }
         for row in panel.rows { draw(row) }
         if panel.hasPointers { drawPointers() }
@@ -216,12 +216,12 @@ private struct LogSlide {
     /// Puts the number of each step below the cell that it's about.
     private mutating func drawPointers() {
         var depths: [Int: Double] = [:]
-        for (index, step) in figure.list.steps.enumerated() {
+        for (index, step) in figure.stepList.steps.enumerated() {
             guard let column = figure.column(of: step) else { continue }
             let point = Point(edges[column] + 9, page.bottom + 4 + depths[column, default: 0])
             page.badge(index + 1, at: point, step.color)
             page.canvas.write(
-                Words(figure.words.caption(of: step).mark, color: step.color), at: Point(point.x + 8, point.y))
+                RichText(figure.formatter.caption(of: step).shortLabel, color: step.color), at: Point(point.x + 8, point.y))
             depths[column, default: 0] += 12
         }
         page.bottom += depths.values.max() ?? 0
@@ -229,19 +229,19 @@ private struct LogSlide {
 
     private mutating func draw(_ row: LogFigure.Row) {
         let y = page.bottom + rowHeight / 2
-        let names = figure.words.names.short.list(row.members)
+        let names = figure.formatter.names.withoutDomains.list(row.members)
         write(names, row.role, at: Point(edges[0] - 34, y), width: 62, Palette.text, isFirstBold: true)
         for (column, cell) in row.cells.enumerated() {
             draw(
                 cell, at: Point((edges[column] + edges[column + 1]) / 2, y),
                 width: edges[column + 1] - edges[column] - 4)
         }
-        if let marker = row.marker {
+        if let marker = row.commitColumn {
             page.canvas.box(
-                at: Point(edges[marker], y), width: 2.6, height: rowHeight + 2.5, BoxLook(fill: Palette.headline))
+                at: Point(edges[marker], y), width: 2.6, height: rowHeight + 2.5, BoxStyle(fill: Palette.headline))
         }
-        let commit = Lettering.fitted("commit \(row.commit)", width: 50, size: 8)
-        page.canvas.write(Words(commit, size: 8, color: Palette.quiet), at: Point(edges[edges.count - 1] + 5, y))
+        let commit = Typography.fitted("commit \(row.commit)", width: 50, size: 8)
+        page.canvas.write(RichText(commit, size: 8, color: Palette.muted), at: Point(edges[edges.count - 1] + 5, y))
         page.bottom += rowHeight + size * 0.4
     }
 
@@ -249,14 +249,14 @@ private struct LogSlide {
         switch cell {
         case .empty: break
         case .missing:
-            page.canvas.box(at: center, width: width, height: rowHeight, BoxLook(line: Palette.rule, stroke: .dotted))
+            page.canvas.box(at: center, width: width, height: rowHeight, BoxStyle(line: Palette.gridLine, stroke: .dotted))
             write("missing", "", at: center, width: width - 4, Palette.faint)
-        case .more: page.canvas.write(Words("···", size: size, color: Palette.faint, isBold: true), at: center, .center)
+        case .more: page.canvas.write(RichText("···", size: size, color: Palette.faint, isBold: true), at: center, .center)
         case .snapshot, .unknown:
             page.canvas.box(
                 at: center, width: width, height: rowHeight,
-                BoxLook(fill: Palette.shade, line: Palette.rule, lineWidth: 0.8))
-            write(cell == .snapshot ? "in snapshot" : "?", "", at: center, width: width - 4, Palette.quiet)
+                BoxStyle(fill: Palette.headerBackground, line: Palette.gridLine, lineWidth: 0.8))
+            write(cell == .snapshot ? "in snapshot" : "?", "", at: center, width: width - 4, Palette.muted)
         case .entry(let entry):
             let isSolid = entry.isCommitted && entry.isDurable
             var look = Palette.entry(ofTerm: entry.term.rawValue, isCommitted: false, isDurable: entry.isDurable)
@@ -268,7 +268,7 @@ private struct LogSlide {
             page.canvas.box(at: center, width: width, height: rowHeight, look)
             write(
                 "term \(entry.term)\(entry.isDurable ? "" : "*")", entry.command, at: center, width: width - 4,
-                isSolid ? Palette.paper : Palette.text)
+                isSolid ? Palette.white : Palette.text)
         }
     }
 
@@ -284,10 +284,10 @@ private struct LogSlide {
                 7,
                 min(
                     natural,
-                    (natural * width / max(1, Lettering.width(text, size: natural, isBold: isBold))).rounded(.down)))
+                    (natural * width / max(1, Typography.width(text, size: natural, isBold: isBold))).rounded(.down)))
             let y = center.y + (Double(line) - Double(texts.count - 1) / 2) * size * 1.08
-            let words = Words(
-                Lettering.fitted(text, width: width, size: font, isBold: isBold), size: font, color: color,
+            let words = RichText(
+                Typography.fitted(text, width: width, size: font, isBold: isBold), size: font, color: color,
                 isBold: isBold)
             page.canvas.write(words, at: Point(center.x, y), .center)
         }

@@ -10,7 +10,7 @@ import Trace
 import TraceModel
 
 extension LogFigure {
-    private var columnLimit: UInt64 { words.level == .details ? 8 : 5 }
+    private var columnLimit: UInt64 { formatter.level == .details ? 8 : 5 }
 
     static func ofReplication(_ request: DiagramRequest) throws(DiagramError) -> LogFigure {
         let run = RunSummary(request.history)
@@ -20,24 +20,24 @@ extension LogFigure {
             figure.show(repair)
         } else if !members.isEmpty {
             figure.showNothingMissed(by: members, at: request.episode?.start ?? .max)
-        } else if let spread = figure.logs.lastSpread(request.filter) {
+        } else if let spread = figure.logs.lastReplication(request.filter) {
             figure.show(spread, request.filter)
         }
         if request.level == .details { try figure.showEveryChange(Excerpt(request)) }
         if figure.panels.isEmpty { throw DiagramError("these traces contain no log entry") }
 
-        if let warning = figure.words.warning {
+        if let warning = figure.formatter.violationWarning {
             figure.summary = [warning]
         } else if request.level == .plain {
             figure.summary.insert("Each member keeps a log, a numbered list of all writes.", at: 0)
         }
 
         // A leader with many appends in flight gets them all rejected. Two are enough to make the point.
-        if request.level == .plain { figure.list.steps.removeAll { $0.importance == .detail } }
-        let surplus = figure.list.steps.count { $0.importance == .detail } - 2
+        if request.level == .plain { figure.stepList.steps.removeAll { $0.importance == .detail } }
+        let surplus = figure.stepList.steps.count { $0.importance == .detail } - 2
         if surplus > 0 {
-            for _ in 0..<surplus { _ = figure.list.omitStep(upTo: .detail) }
-            figure.notes.append("Omitted: \(Lettering.counted(surplus, "rejection")).")
+            for _ in 0..<surplus { _ = figure.stepList.omitStep(upTo: .detail) }
+            figure.notes.append("Omitted: \(Typography.pluralized(surplus, "rejection")).")
         }
         return figure
     }
@@ -51,13 +51,13 @@ extension LogFigure {
         let all =
             high - low < columnLimit
             ? Array(low...high) : Array(low..<(low + columnLimit - tail)) + Array((high - tail + 1)...high)
-        show(all.map { LogIndex(rawValue: $0) }, last: longest)
+        setColumns(all.map { LogIndex(rawValue: $0) }, last: longest)
     }
 
     /// The leader's log comes first, and that of `subject` last. In a large cluster, equal logs share a row.
-    private func rows(at moment: LogStates.Moment, leader: Replica, subject: MemberID? = nil) -> [Row] {
+    private func rows(at moment: LogHistory.ClusterLogs, leader: Replica, subject: MemberID? = nil) -> [Row] {
         let known = history.voters(of: leader) + leader.configuration.learners
-        let others = words.names.members.filter { $0 != leader.member && $0 != subject && known.contains($0) }
+        let others = formatter.names.members.filter { $0 != leader.member && $0 != subject && known.contains($0) }
         var rows: [Row] = []
         for member in [leader.member] + others + (subject.map { [$0] } ?? []) {
             guard let log = moment.state[member] else { continue }
@@ -78,11 +78,11 @@ extension LogFigure {
         let member = repair.log.member
         let after = repair.after
         let last = max(repair.log.last, repair.leader.last)
-        list = repair.stepList
+        stepList = repair.stepList
 
         // The entry before the first difference is the one at which the two logs match.
         showEntries(
-            from: LogIndex(rawValue: repair.first.rawValue &- 1), to: last, of: after?.state[member]?.last ?? last)
+            from: LogIndex(rawValue: repair.firstMismatch.rawValue &- 1), to: last, of: after?.state[member]?.last ?? last)
         panels = [
             Panel(
                 heading: after == nil ? "Logs" : "Before",
@@ -92,33 +92,33 @@ extension LogFigure {
             panels.append(Panel(heading: "After", rows: [row(of: log, at: after.time, comparedWith: log)]))
         }
 
-        let obstacle = repair.obstacle.map { [words.sentence(about: $0, of: member)] } ?? []
-        let subject = obstacle.isEmpty ? words.names[member] : "It"
-        answer = (obstacle + [difference(in: repair, subject: subject)] + outcome(of: repair)).joined(separator: " ")
+        let obstacle = repair.obstacle.map { [formatter.sentence(about: $0, of: member)] } ?? []
+        let subject = obstacle.isEmpty ? formatter.names[member] : "It"
+        headline = (obstacle + [difference(in: repair, subject: subject)] + outcome(of: repair)).joined(separator: " ")
         summary = origin(ofConflictIn: repair)
         if let later = repair.laterObstacle {
-            summary.append("Before any repair, " + words.sentence(about: later, of: member))
+            summary.append("Before any repair, " + formatter.sentence(about: later, of: member))
         }
         if !repair.hasConflict, repair.lastMissed < repair.leader.last {
-            notes.append("The entries after \(repair.lastMissed) were written once \(words.names[member]) was back.")
+            notes.append("The entries after \(repair.lastMissed) were written once \(formatter.names[member]) was back.")
         }
     }
 
     private func difference(in repair: RepairEpisode, subject: String) -> String {
         guard repair.hasConflict else {
-            let count = Lettering.counted(repair.missedCount, repair.missedOnlyWrites ? "write" : "log entry")
+            let count = Typography.pluralized(repair.missedCount, repair.missedOnlyWrites ? "write" : "log entry")
             let isLowerBound = history.mayContinue && repair.end == nil
             return
                 "\(subject) \(repair.isWaitingForDisk ? "could not store" : "missed") \(isLowerBound ? "at least " : "")\(count)."
         }
-        let content = logs.content(at: repair.first, in: repair.log)
-        let count = Int(clamping: repair.log.last.rawValue &- repair.first.rawValue &+ 1)
-        let kept = content.isWrite && count == 1 ? "`\(command(content))`" : Lettering.counted(count, "log entry")
+        let content = logs.content(at: repair.firstMismatch, in: repair.log)
+        let count = Int(clamping: repair.log.last.rawValue &- repair.firstMismatch.rawValue &+ 1)
+        let kept = content.isWrite && count == 1 ? "`\(command(content))`" : Typography.pluralized(count, "log entry")
         if repair.hasBegun {
-            return "\(subject) had to discard \(kept) to match \(words.names[repair.leader.member])'s log."
+            return "\(subject) had to discard \(kept) to match \(formatter.names[repair.leader.member])'s log."
         }
         let other = repair.leader.role == .leader ? "the new leader" : "the newer log of"
-        return "\(subject) kept \(kept), which \(other) \(words.names[repair.leader.member]) lacks."
+        return "\(subject) kept \(kept), which \(other) \(formatter.names[repair.leader.member]) lacks."
     }
 
     private func outcome(of repair: RepairEpisode) -> [String] {
@@ -127,18 +127,18 @@ extension LogFigure {
         }
 
         // The time counts from the member's return, so it needs a step for that.
-        let start = list.steps.first?.change
+        let start = stepList.steps.first?.change
         let isTimed = start?.isRecovery == true || start?.kind == .started
-        let time = isTimed ? words.time(" in ", history.moment(of: end.event) - list.origin) : ""
+        let time = isTimed ? formatter.time(" in ", history.moment(of: end.event) - stepList.origin) : ""
         return repair.hasConflict ? [] : ["Afterward it caught up\(time)."]
     }
 
     /// Why the logs differed: who wrote the conflicting entry, and what kept it from spreading.
     private func origin(ofConflictIn repair: RepairEpisode) -> [String] {
         guard let (creator, term, phase) = repair.originOfConflict else { return [] }
-        let isRun = repair.first < repair.log.last && repair.log.term(at: repair.log.last) == term
-        let entries = isRun ? "entries \(repair.first) to \(repair.log.last)" : "entry \(repair.first)"
-        return ["\(words.names[creator]) added \(entries) as leader of term \(term)."]
+        let isRun = repair.firstMismatch < repair.log.last && repair.log.term(at: repair.log.last) == term
+        let entries = isRun ? "entries \(repair.firstMismatch) to \(repair.log.last)" : "entry \(repair.firstMismatch)"
+        return ["\(formatter.names[creator]) added \(entries) as leader of term \(term)."]
             + (phase.map { obstacles(of: creator, term, in: $0, repair) } ?? [])
             + (repair.hasBegun ? ["Entries that conflict were never committed, so no client got an OK for them."] : [])
     }
@@ -151,9 +151,9 @@ extension LogFigure {
         let own = phase.obstacle(of: creator)
         if creator == repair.log.member, own != nil, own == repair.obstacle { return [] }
 
-        let suspects = own == nil ? words.names.members.filter(history.voters(of: repair.leader).contains) : [creator]
+        let suspects = own == nil ? formatter.names.members.filter(history.voters(of: repair.leader).contains) : [creator]
         let sentences = suspects.compactMap { member in
-            phase.obstacle(of: member).map { words.sentence(about: $0, of: member) }
+            phase.obstacle(of: member).map { formatter.sentence(about: $0, of: member) }
         }
         return sentences.isEmpty ? [] : ["At that time,"] + sentences
     }
@@ -167,20 +167,20 @@ extension LogFigure {
                 ?? moment.state.values.max(by: { ($0.last, $0.member) < ($1.last, $1.member) }),
             leader.last > .zero
         else { return }
-        answer = "The traces show no catch-up by \(words.list(members))\(time == .max ? "" : " at this point")."
+        headline = "The traces show no catch-up by \(formatter.list(members))\(time == .max ? "" : " at this point")."
         showEntries(from: leader.last, to: leader.last, of: moment.state.values.map(\.last).max() ?? .zero)
         panels = [Panel(heading: "Logs", rows: rows(at: moment, leader: leader))]
     }
 
-    private mutating func show(_ spread: LogStates.Spread, _ filter: Filter) {
+    private mutating func show(_ spread: LogHistory.EntryReplication, _ filter: Filter) {
         let content = logs.content(at: spread.index, in: spread.leader)
         let subject = content.isWrite ? "`\(command(content))`" : "Entry \(spread.index)"
-        answer =
-            "\(subject) was copied to \(PlainWords.share(spread.holders.count, of: history.voters(of: spread.leader).count))."
+        headline =
+            "\(subject) was copied to \(CaptionFormatter.memberFraction(spread.holders.count, of: history.voters(of: spread.leader).count))."
         if filter.keys.isEmpty, content.isHidden(by: filter) {
             summary.append("This write came from `load`. Your own writes are not among the recent entries.")
         }
-        list = logs.stepList(of: spread, phases)
+        stepList = logs.stepList(of: spread, phases)
         showEntries(from: spread.index, to: spread.index, of: spread.settled.state.values.map(\.last).max() ?? .zero)
         panels = [
             Panel(heading: "Before", rows: rows(at: spread.appended, leader: spread.leader)),
@@ -202,16 +202,16 @@ extension LogFigure {
         var indexes = columns.compactMap(\.self)
         if indexes.isEmpty || DiagramKind.replication.needsDetails(for: excerpt.filter) {
             indexes = selectedIndexes(excerpt, upTo: last)
-            answer = "The logs of \(words.list(excerpt.members))."
+            headline = "The logs of \(formatter.list(excerpt.members))."
             summary = []
         }
-        show(indexes, last: last)
+        setColumns(indexes, last: last)
 
         let selected = excerpt.events
         let changes = logs.moments(about: indexes).filter {
             selected.contains($0.moment.event) && excerpt.members.contains(history.member(at: $0.moment.event))
         }
-        list.steps = []
+        stepList.steps = []
         panels = changes.suffix(excerpt.stepLimit).flatMap {
             panels(at: $0.moment, after: $0.attempts, among: excerpt.members)
         }
@@ -225,7 +225,7 @@ extension LogFigure {
                 rows: final.map { row(of: $0, at: end, comparedWith: leader ?? $0) }))
         notes = ["--indexes shows other entries."]
         let omitted = changes.count - excerpt.stepLimit
-        if omitted > 0 { notes.append("Omitted: \(Lettering.counted(omitted, "earlier step")).") }
+        if omitted > 0 { notes.append("Omitted: \(Typography.pluralized(omitted, "earlier step")).") }
     }
 
     /// The last of the indexes that a filter selects.
@@ -236,32 +236,32 @@ extension LogFigure {
         return (min(low, high)...high).map { LogIndex(rawValue: $0) }
     }
 
-    private func panels(at moment: LogStates.Moment, after attempts: [TraceMessage], among members: [MemberID])
+    private func panels(at moment: LogHistory.ClusterLogs, after attempts: [TraceMessage], among members: [MemberID])
         -> [Panel]
     {
         guard let log = moment.state[history.member(at: moment.event)] else { return [] }
-        let name = words.names[log.member]
+        let name = formatter.names[log.member]
         let appends = attempts.filter { $0.type == .app }.map { append in
             let verb = append == attempts.last ? "accepts" : "rejects"
             return Panel(
-                heading: "\(name) \(verb) \(PlainWords.previous(append)) from \(words.names[append.from]).", rows: [])
+                heading: "\(name) \(verb) \(CaptionFormatter.previousEntry(append)) from \(formatter.names[append.from]).", rows: [])
         }
 
         // A new leader decides which of the others' entries will survive, so we show them all.
-        let event = EventWords(names: words.names).sentence(at: moment.event, in: history)
+        let event = EventFormatter(names: formatter.names).sentence(at: moment.event, in: history)
         let shown =
-            event.sign == .leadership ? members.compactMap { moment.state[$0] } : logs.isFault(moment) ? [] : [log]
+            event.glyph == .leadership ? members.compactMap { moment.state[$0] } : logs.isFault(moment) ? [] : [log]
         let rows = shown.map {
             row(of: $0, at: history.moment(of: moment.event), comparedWith: moment.state.values.leader ?? $0)
         }
-        return appends + [Panel(heading: "\(name) \(event.words).", rows: rows)]
+        return appends + [Panel(heading: "\(name) \(event.text).", rows: rows)]
     }
 
     private func standing(of log: Replica, leader: Replica?) -> String {
         let role = log.activity == .running ? log.roleName : log.activity.rawValue
         let progress = log.member == leader?.member ? nil : leader?.progress[log.member]
         let view = progress.map { "; the leader tracks matchIndex \($0.match), nextIndex \($0.next)" } ?? ""
-        return "\(words.names[log.member]) is \(role) in term \(log.term), with commit \(log.commit), "
+        return "\(formatter.names[log.member]) is \(role) in term \(log.term), with commit \(log.commit), "
             + "durable \(log.durable), applied \(log.applied)\(view)."
     }
 }

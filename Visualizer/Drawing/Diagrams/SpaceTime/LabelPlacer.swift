@@ -32,7 +32,7 @@ struct LabelPlacer {
     var lines: [(from: Point, to: Point)] = []
 
     /// Returns the center that the label got, or nil if there's no room at any of them.
-    mutating func place(_ label: Words, at centers: [Point]) -> Point? {
+    mutating func place(_ label: RichText, at centers: [Point]) -> Point? {
         for center in centers {
             let area = Area(center: center, width: label.width * 1.04 + 2, height: label.height - 1)
             guard extent.contains(area.x.lowerBound), extent.contains(area.x.upperBound),

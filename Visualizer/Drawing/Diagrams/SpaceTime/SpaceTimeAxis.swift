@@ -22,7 +22,7 @@ struct SpaceTimeAxis {
         let points: Double
     }
 
-    static let shortestFold: Int64 = 50_000_000
+    static let shortestBreak: Int64 = 50_000_000
     private static let foldFactor = 4.0
     /// The minimum distances may take up this much of the axis. Beyond that, they all shrink.
     private static let shareOfDistances = 0.8
@@ -37,8 +37,8 @@ struct SpaceTimeAxis {
         distances = Dictionary(grouping: wanted) { $0.to }
 
         let gaps = zip(instants.prefix(1) + instants, instants).map { min($1.moment, end) - min($0.moment, end) }
-        let shortTime = Double(max(1, gaps.filter { $0 < Self.shortestFold }.reduce(0, +)))
-        let weights = gaps.map { $0 < Self.shortestFold ? Double($0) / shortTime : Self.foldFactor }
+        let shortTime = Double(max(1, gaps.filter { $0 < Self.shortestBreak }.reduce(0, +)))
+        let weights = gaps.map { $0 < Self.shortestBreak ? Double($0) / shortTime : Self.foldFactor }
 
         let width = extent.upperBound - extent.lowerBound
         let needed = layout(weights, scale: 0, squeeze: 1).values.max() ?? 0
@@ -71,8 +71,8 @@ struct SpaceTimeAxis {
     var end: Int64 { instants.last?.moment ?? 0 }
 
     /// The positions of the folded waits.
-    var folds: [Double] {
-        zip(instants, instants.dropFirst()).filter { $1.moment - $0.moment >= Self.shortestFold }.map {
+    var breaks: [Double] {
+        zip(instants, instants.dropFirst()).filter { $1.moment - $0.moment >= Self.shortestBreak }.map {
             (x($0) + x($1)) / 2
         }
     }
@@ -106,7 +106,7 @@ extension SpaceTimeAxis {
 
     /// `lanes` is the extent of the lanes, which begin before the first step and end after the last.
     init(_ figure: EpisodeFigure, across lanes: ClosedRange<Double>) {
-        let list = figure.list
+        let list = figure.stepList
         let isElection = figure.client == nil
 
         // Next to a request's long wait, quick things have to look short.
@@ -123,7 +123,7 @@ extension SpaceTimeAxis {
                         points: isElection || isCompact ? Room.unlabeledFsync : Room.labeledFsync))
             }
             guard let before = previous.updateValue(step, forKey: step.member) else { continue }
-            let hasLongLabel = before.change != nil || isElection && before.ink != .plain
+            let hasLongLabel = before.change != nil || isElection && before.textColor != .plain
             distances.append(
                 Distance(from: before.instant, to: step.instant, points: hasLongLabel ? Room.state : Room.dot))
         }

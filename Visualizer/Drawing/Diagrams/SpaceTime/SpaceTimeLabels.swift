@@ -27,14 +27,14 @@ extension SpaceTimeLanes {
     private mutating func labelMark(of step: EpisodeStep) {
         guard step.isAtClient || members.contains(step.member) else { return }
         var point = position(of: step)
-        var label = Words(words.caption(of: step).mark, size: Self.fontSize, color: step.color, isBold: true)
+        var label = RichText(formatter.caption(of: step).shortLabel, size: Self.fontSize, color: step.color, isBold: true)
         if let fsync = step.fsync {
             // If the bar is too short for its label, that goes beside it.
             let extent = extent(of: fsync, in: step)
-            let choices = [words.label(of: fsync)] + (step.isOnlyFsync ? [] : ["fsync"])
+            let choices = [formatter.label(of: fsync)] + (step.isOnlyFsync ? [] : ["fsync"])
             let isInside = choices.contains { write($0, inBar: extent, y: point.y) }
             if step.isOnlyFsync {
-                label = isInside ? "" : Words(choices[0], size: Self.fontSize)
+                label = isInside ? "" : RichText(choices[0], size: Self.fontSize)
                 point.x = (extent.lowerBound + extent.upperBound) / 2
             }
         }
@@ -48,15 +48,15 @@ extension SpaceTimeLanes {
             heights.map { Point(point.x + shift, point.y + $0) }
         }
         if step.isAtClient { centers = [Point(point.x + side + 4, top)] + centers.filter { $0.y > top } }
-        if let center = between.place(label, at: centers) { page.canvas.write(label, at: center, .center) }
+        if let center = betweenLanes.place(label, at: centers) { page.canvas.write(label, at: center, .center) }
     }
 
     /// Returns whether there was room.
     private mutating func write(_ text: String, inBar extent: ClosedRange<Double>, y: Double) -> Bool {
-        let label = Words(text, size: Self.fontSize)
+        let label = RichText(text, size: Self.fontSize)
         let middle = (extent.lowerBound + extent.upperBound) / 2
         let slack = (extent.upperBound - extent.lowerBound - label.width) / 2 - 2
-        var placer = LabelPlacer(extent: extent, areas: marks, lines: between.lines)
+        var placer = LabelPlacer(extent: extent, areas: marks, lines: betweenLanes.lines)
         guard let center = placer.place(label, at: [0, -0.5, 0.5, -1, 1].map { Point(middle + $0 * slack, y) }) else {
             return false
         }
@@ -69,14 +69,14 @@ extension SpaceTimeLanes {
         let run = arrow.end.x - arrow.start.x
         let rise = arrow.end.y - arrow.start.y
         for text in texts where rise != 0 {
-            let label = Words(text, size: Self.fontSize, color: arrow.color)
+            let label = RichText(text, size: Self.fontSize, color: arrow.color)
             let distance = label.width * 0.52 + abs(run / rise) * label.height / 2 + 2.5
             let fractions = [0.5, 0.6, 0.4, 0.7, 0.3, 0.8, 0.2, 0.85, 0.15, 0.9, 0.1]
 
             let centers = (arrow.prefersRight ? [distance, -distance] : [-distance, distance]).flatMap { shift in
                 fractions.map { Point(arrow.start.x + run * $0 + shift, arrow.start.y + rise * $0) }
             }
-            guard let center = between.place(label, at: centers) else { continue }
+            guard let center = betweenLanes.place(label, at: centers) else { continue }
             page.canvas.write(label, at: center, .center)
             return true
         }
@@ -85,11 +85,11 @@ extension SpaceTimeLanes {
 
     /// The label interrupts the double line.
     private mutating func labelWalls() {
-        let label = Words("links cut", size: Self.fontSize, color: Palette.fault, isBold: true)
-        for (extent, y) in walls {
+        let label = RichText("links cut", size: Self.fontSize, color: Palette.fault, isBold: true)
+        for (extent, y) in partitionLines {
             var placer = LabelPlacer(
-                extent: extent, areas: between.areas.filter { $0.y.upperBound - $0.y.lowerBound > 1 },
-                lines: between.lines)
+                extent: extent, areas: betweenLanes.areas.filter { $0.y.upperBound - $0.y.lowerBound > 1 },
+                lines: betweenLanes.lines)
             guard
                 let center = placer.place(
                     label, at: stride(from: extent.upperBound - 36, to: extent.lowerBound, by: -8).map { Point($0, y) })
@@ -100,15 +100,15 @@ extension SpaceTimeLanes {
     }
 
     private mutating func labelLane(of member: MemberID) {
-        for (extent, role) in stretches(of: member, { role(of: member, in: $0) }) {
+        for (extent, role) in visibleIntervals(of: member, { role(of: member, in: $0) }) {
             // A cryptic abbreviation would be worse than the lane's color alone.
             for text in role.labels where text.count > 3 {
-                let label = Words(text, size: 8, color: role.color, isBold: role.color == Palette.paper)
+                let label = RichText(text, size: 8, color: role.color, isBold: role.color == Palette.white)
                 let margin = label.width * 0.52 + 2.5
                 let centers = stride(from: extent.lowerBound + margin, through: extent.upperBound - margin, by: 3).map {
                     Point($0, y(member))
                 }
-                guard let center = inside.place(label, at: centers) else { continue }
+                guard let center = insideLanes.place(label, at: centers) else { continue }
                 page.canvas.write(label, at: center, .center)
                 break
             }
@@ -120,17 +120,17 @@ extension SpaceTimeLanes {
     mutating func drawAxis() {
         let y = (members.last.map(y) ?? top) + Self.laneHeight / 2 + 15
         page.bottom = y + 4
-        guard words.history.hasTimes, !steps.isEmpty else { return }
+        guard formatter.history.hasTimes, !steps.isEmpty else { return }
         page.bottom += 14
         page.canvas.arrow(
-            from: Point(Self.left, y), to: Point(Self.right, y), ArrowLook(color: Palette.faint, width: 0.6))
+            from: Point(Self.left, y), to: Point(Self.right, y), ArrowStyle(color: Palette.faint, width: 0.6))
         page.canvas.write(
-            Words("time, not\nto scale", size: Self.fontSize, color: Palette.quiet, isBold: true), at: Point(4, y + 3))
-        for x in axis.folds {
+            RichText("time, not\nto scale", size: Self.fontSize, color: Palette.muted, isBold: true), at: Point(4, y + 3))
+        for x in axis.breaks {
             for shift in [-1.5, 1.5] {
                 page.canvas.arrow(
                     from: Point(x + shift - 1.5, y + 3), to: Point(x + shift + 1.5, y - 3),
-                    ArrowLook(color: Palette.quiet, width: 0.7, head: .none))
+                    ArrowStyle(color: Palette.muted, width: 0.7, head: .none))
             }
         }
         drawLongestWait(above: y)
@@ -138,29 +138,29 @@ extension SpaceTimeLanes {
         var times: Set<String> = []
         for step in steps.sorted(by: { $0.importance > $1.importance }) {
             let x = axis.x(step.instant)
-            let time = words.clock(step.moment - figure.list.origin)
-            let label = Words(time, size: Self.fontSize, color: Palette.quiet)
+            let time = formatter.timestamp(step.moment - figure.stepList.origin)
+            let label = RichText(time, size: Self.fontSize, color: Palette.muted)
             guard !times.contains(time),
-                let center = between.place(Words(time + "  ", size: Self.fontSize), at: [Point(x, y + 8.5)])
+                let center = betweenLanes.place(RichText(time + "  ", size: Self.fontSize), at: [Point(x, y + 8.5)])
             else { continue }
             times.insert(time)
-            bar(x...(x + 0.6), y + 1.5, height: 3, BoxLook(fill: Palette.faint))
+            bar(x...(x + 0.6), y + 1.5, height: 3, BoxStyle(fill: Palette.faint))
             page.canvas.write(label, at: center, .center)
         }
     }
 
     private mutating func drawLongestWait(above y: Double) {
-        guard let wait = figure.list.longestWait else { return }
+        guard let wait = figure.stepList.longestWait else { return }
         let upper = top - Self.laneHeight / 2 - 2
         for leg in wait.legs {
             let start = axis.x(at: leg.start + 1)
             let end = max(start, axis.x(at: leg.end))
             bar(start...end, (upper + y) / 2, height: y - upper, Palette.longestWait, isGround: true)
 
-            for text in [words.phrase(waiting: leg.length, for: leg.value), PlainWords.duration(leg.length)] {
-                let label = Words(text, size: Self.fontSize, color: Palette.voteInk, isBold: true)
+            for text in [formatter.phrase(waiting: leg.length, for: leg.value), CaptionFormatter.duration(leg.length)] {
+                let label = RichText(text, size: Self.fontSize, color: Palette.voteText, isBold: true)
                 guard wait.legs.count == 1 || label.width < end - start + 10,
-                    let center = between.place(
+                    let center = betweenLanes.place(
                         label,
                         at: [0, 30, -30, 60].map {
                             Point(max((start + end) / 2, Self.left + label.width * 0.52) + $0, y - 8)

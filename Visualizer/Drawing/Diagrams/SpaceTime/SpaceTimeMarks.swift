@@ -27,34 +27,34 @@ extension SpaceTimeLanes {
         let slope = 8.0
         let start = axis.x(first.instant) - slope
         let end = axis.x(last.instant) + (last.isReply ? slope : 0)
-        let color = last.ink == .failure ? Palette.fault : Palette.successInk
-        let fill = (last.ink == .failure ? Palette.faulty : Palette.current).fill
-        between.areas.append(bar(start...max(start, end), top, BoxLook(fill: fill, line: color, lineWidth: 0.7)))
-        page.canvas.write(Words("client", size: 10, isBold: true), at: Point(4, top))
+        let color = last.textColor == .failure ? Palette.fault : Palette.successText
+        let fill = (last.textColor == .failure ? Palette.faulty : Palette.currentValue).fill
+        betweenLanes.areas.append(bar(start...max(start, end), top, BoxStyle(fill: fill, line: color, lineWidth: 0.7)))
+        page.canvas.write(RichText("client", size: 10, isBold: true), at: Point(4, top))
 
-        let command = Lettering.fitted(
+        let command = Typography.fitted(
             client.command, width: max(20, (end - start) * 0.7), size: Self.fontSize, isBold: true)
         page.canvas.write(
-            Words(command, size: Self.fontSize, color: color, isBold: true),
+            RichText(command, size: Self.fontSize, color: color, isBold: true),
             at: Point(start + (first.isAtClient ? 16 : 4), top))
 
         let upper = top + Self.laneHeight / 2
         let lower = y(first.member) - Self.laneHeight / 2
-        let look = ArrowLook(color: color, width: 1.1)
+        let look = ArrowStyle(color: color, width: 1.1)
         if !first.isAtClient {
-            line(from: Point(start, upper), to: Point(start + slope, lower), ArrowLook(color: Palette.text, width: 1.1))
+            line(from: Point(start, upper), to: Point(start + slope, lower), ArrowStyle(color: Palette.text, width: 1.1))
         }
         guard last.isReply else { return }
         line(from: Point(end - slope, lower), to: Point(end, upper), look)
-        let result = Words(client.result, size: Self.fontSize, color: color, isBold: true)
+        let result = RichText(client.result, size: Self.fontSize, color: color, isBold: true)
         let isOutside = end + result.width * 1.04 + 8 < Self.right
         page.canvas.write(result, at: Point(end + (isOutside ? 3 : -3), top), isOutside ? .left : .right)
     }
 
-    private mutating func line(from start: Point, to end: Point, _ look: ArrowLook) {
+    private mutating func line(from start: Point, to end: Point, _ look: ArrowStyle) {
         page.canvas.arrow(from: start, to: end, look, classes: "message")
-        between.lines.append((start, end))
-        inside.lines.append((start, end))
+        betweenLanes.lines.append((start, end))
+        insideLanes.lines.append((start, end))
     }
 
     /// Returns the arrows, grouped by message type, with those that mattered first.
@@ -74,7 +74,7 @@ extension SpaceTimeLanes {
         let content = message.content
         let edge = (y(content.to) > y(content.from) ? 1 : -1) * Self.laneHeight / 2
         let start = Point(axis.x(message.sent), y(content.from) + edge)
-        let name = words.label(of: content, in: step)
+        let name = formatter.label(of: content, in: step)
         let labels = (Self.fields(of: content, in: step).map { ["\(name)\n\($0)"] } ?? []) + [name]
 
         // A request and its reply form a V, with their labels on the outside. But if another message has just arrived
@@ -87,28 +87,28 @@ extension SpaceTimeLanes {
             }
         if let received = message.received {
             let end = Point(axis.x(received), y(content.to) - edge)
-            let color = content.reject ? Palette.fault : message.isLate ? Palette.late : Palette.text
-            line(from: start, to: end, ArrowLook(color: color, width: message.isLate ? 0.7 : 1.1))
+            let color = content.reject ? Palette.fault : message.isLate ? Palette.lateMessage : Palette.text
+            line(from: start, to: end, ArrowStyle(color: color, width: message.isLate ? 0.7 : 1.1))
             return Arrow(start: start, end: end, color: color, prefersRight: prefersRight, labels: labels)
         }
 
         // A message that didn't arrive stops at the partition, or else just short of its receiver.
         let target = y(content.to) - edge * 1.7
-        let walls = figure.list.phases.phase(at: message.sent.moment).walls(in: members).map {
-            y(members[$0]) + pitch / 2
+        let walls = figure.stepList.phases.phase(at: message.sent.moment).partitionBoundaries(in: members).map {
+            y(members[$0]) + laneSpacing / 2
         }
         let wall = walls.filter { ($0 - start.y) * ($0 - target) < 0 }.min { abs($0 - start.y) < abs($1 - start.y) }
-        let lanes = abs(y(content.to) - y(content.from)) / pitch
+        let lanes = abs(y(content.to) - y(content.from)) / laneSpacing
         let end = Point(min(start.x + 2 + 9 * lanes, Self.right - 5), wall ?? target)
         let isLost = message.fate != .notRecorded
-        let color = isLost ? Palette.fault : Palette.late
-        line(from: start, to: end, ArrowLook(color: color, width: 0.6, head: .none))
+        let color = isLost ? Palette.fault : Palette.lateMessage
+        line(from: start, to: end, ArrowStyle(color: color, width: 0.6, head: .none))
         if isLost {
             page.cross(at: end)
         } else {
-            page.canvas.write(Words("?", color: color, isBold: true), at: Point(end.x + 3.5, end.y), .center)
+            page.canvas.write(RichText("?", color: color, isBold: true), at: Point(end.x + 3.5, end.y), .center)
         }
-        between.areas.append(.init(center: end, width: 8, height: 8))
+        betweenLanes.areas.append(.init(center: end, width: 8, height: 8))
         return Arrow(start: start, end: end, color: color, prefersRight: prefersRight, labels: labels)
     }
 
@@ -127,7 +127,7 @@ extension SpaceTimeLanes {
         if let end = fsync.end, !step.isOpenFsync { return start...max(start, axis.x(end)) }
 
         // An unfinished fsync runs off the edge, unless its process dies first.
-        let death = stretches(of: step.member) { $0.members[step.member]?.isUp == false ? true : nil }.first {
+        let death = visibleIntervals(of: step.member) { $0.members[step.member]?.isUp == false ? true : nil }.first {
             $0.extent.lowerBound >= start
         }
         return start...(death?.extent.lowerBound ?? Self.right - 8)
@@ -137,22 +137,22 @@ extension SpaceTimeLanes {
         guard step.isAtClient || members.contains(step.member) else { return }
         let point = position(of: step)
         if let fsync = step.fsync {
-            inside.areas.append(bar(extent(of: fsync, in: step), point.y, height: Self.laneHeight - 3, Palette.fsync))
+            insideLanes.areas.append(bar(extent(of: fsync, in: step), point.y, height: Self.laneHeight - 3, Palette.fsync))
             if step.isOpenFsync, extent(of: fsync, in: step).upperBound == Self.right - 8 {
                 page.canvas.arrow(
                     from: Point(Self.right - 12, point.y), to: Point(Self.right + 1, point.y), Palette.message)
             }
         }
         if let number {
-            page.canvas.mark(.dot, at: point, Palette.paper, scale: 1.9)
+            page.canvas.mark(.dot, at: point, Palette.white, scale: 1.9)
             page.badge(number, at: point, step.color)
-        } else if !step.isOnlyFsync, !words.caption(of: step).mark.isEmpty {
+        } else if !step.isOnlyFsync, !formatter.caption(of: step).shortLabel.isEmpty {
             page.canvas.mark(.ring, at: point, step.color, scale: 0.9)
         } else {
             return
         }
         marks.append(.init(center: point, width: 12, height: 12))
-        inside.areas += marks.suffix(1)
+        insideLanes.areas += marks.suffix(1)
     }
 }
 

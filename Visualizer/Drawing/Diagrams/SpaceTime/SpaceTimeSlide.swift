@@ -36,7 +36,7 @@ struct SpaceTimeSlide {
         var figure = Self.thinned(figure)
 
         // Without a long wait the axis is nearly linear, and nothing needs pointing out.
-        if figure.list.longestWait?.nanoseconds ?? 0 < SpaceTimeAxis.shortestFold { figure.list.longestWait = nil }
+        if figure.stepList.longestWait?.nanoseconds ?? 0 < SpaceTimeAxis.shortestBreak { figure.stepList.longestWait = nil }
 
         let gaps = Double(max(1, figure.members.count - (figure.client == nil ? 1 : 0)))
         var choice = (size: 0.0, captions: 0, pitch: 0.0)
@@ -54,19 +54,19 @@ struct SpaceTimeSlide {
     private init(_ figure: EpisodeFigure, _ request: DiagramRequest, size: Double, captions: Int, pitch: Double) {
         self.figure = figure
         numbered = Self.stepsToCaption(in: figure, limit: captions)
-        let heading = request.heading(figure.answer, figure.summary)
+        let heading = request.heading(figure.headline, figure.summary)
         page = SlidePage(
-            answer: heading.answer, summary: heading.summary, about: figure.words.sentences(of: figure.list.steps),
+            answer: heading.answer, summary: heading.summary, about: figure.formatter.sentences(of: figure.stepList.steps),
             size: size)
         page = SpaceTimeLanes(figure, numbered: numbered, on: page, pitch: pitch).page
         if request.isFigureOnly { return }
 
-        let steps = numbered.map { figure.list.steps[$0] }
-        for (index, sentence) in figure.words.sentences(of: steps).enumerated() {
-            let time = figure.words.clock(steps[index].moment - figure.list.origin)
+        let steps = numbered.map { figure.stepList.steps[$0] }
+        for (index, sentence) in figure.formatter.sentences(of: steps).enumerated() {
+            let time = figure.formatter.timestamp(steps[index].moment - figure.stepList.origin)
             page.caption(index + 1, at: time, sentence, size: size, steps[index].color)
         }
-        page.paragraph((signs + figure.allNotes + request.traceNotes).joined(separator: " "), size: 7.5, Palette.quiet)
+        page.paragraph((signs + figure.allNotes + request.traceNotes).joined(separator: " "), size: 7.5, Palette.muted)
     }
 
     /// An election has three rounds of messages, and more if it fails at first. If that makes too many arrows, we give up
@@ -76,26 +76,26 @@ struct SpaceTimeSlide {
         var figure = whole
 
         // An unimportant failed pre-vote shrinks to one mark.
-        figure.list.steps = whole.list.steps.compactMap { step in
+        figure.stepList.steps = whole.stepList.steps.compactMap { step in
             var step = step
             if case .refusal = step.kind, step.importance < .major { return nil }
             if case .preVoteFailed = step.kind, step.importance < .major { step.outgoing = [] }
             return step
         }
-        if figure.list.steps.count < whole.list.steps.count { figure.notes.append("Not all refusals are drawn.") }
+        if figure.stepList.steps.count < whole.stepList.steps.count { figure.notes.append("Not all refusals are drawn.") }
 
         // The diagram can end before the faults do.
-        while let last = figure.list.steps.last, last.change != nil, last.importance == .minor {
-            figure.list.steps.removeLast()
+        while let last = figure.stepList.steps.last, last.change != nil, last.importance == .minor {
+            figure.stepList.steps.removeLast()
         }
 
-        let arrows = { (figure: EpisodeFigure) in figure.list.steps.flatMap { $0.incoming + $0.outgoing }.count }
+        let arrows = { (figure: EpisodeFigure) in figure.stepList.steps.flatMap { $0.incoming + $0.outgoing }.count }
         func hide(_ types: [TraceMessageType], upTo importance: EpisodeStep.Importance, note: String) {
             let before = arrows(figure)
-            for index in figure.list.steps.indices
-            where before > arrowLimit && figure.list.steps[index].importance <= importance {
-                figure.list.steps[index].outgoing.removeAll { types.contains($0.content.type) }
-                figure.list.steps[index].incoming.removeAll { $0.content.isReply && types.contains($0.content.type) }
+            for index in figure.stepList.steps.indices
+            where before > arrowLimit && figure.stepList.steps[index].importance <= importance {
+                figure.stepList.steps[index].outgoing.removeAll { types.contains($0.content.type) }
+                figure.stepList.steps[index].incoming.removeAll { $0.content.isReply && types.contains($0.content.type) }
             }
             if arrows(figure) < before { figure.notes.append(note) }
         }
@@ -107,9 +107,9 @@ struct SpaceTimeSlide {
 
     /// The most important steps, without those that the figure already explains or that repeat a lesson.
     private static func stepsToCaption(in figure: EpisodeFigure, limit: Int) -> [Int] {
-        let steps = figure.list.steps
+        let steps = figure.stepList.steps
         var taught: Set<String> = []
-        let rank = { (index: Int) in (steps[index].importance, steps[index].ink == .plain ? 0 : 1) }
+        let rank = { (index: Int) in (steps[index].importance, steps[index].textColor == .plain ? 0 : 1) }
         let ranked = steps.indices.sorted { rank($0) > rank($1) }.filter { index in
             switch steps[index].kind {
             case .change: return steps[index].importance == .decisive && steps[index].member != .none
@@ -119,7 +119,7 @@ struct SpaceTimeSlide {
             case .preVoteFailed where steps[index].importance < .major: return false
             case .timeout, .repeatedTimeout, .refusal: return steps[index].importance > .minor
             default:
-                let lesson = figure.words.caption(of: steps[index]).lesson
+                let lesson = figure.formatter.caption(of: steps[index]).explanation
                 return lesson.isEmpty || taught.insert(lesson).inserted
             }
         }
@@ -127,21 +127,21 @@ struct SpaceTimeSlide {
     }
 
     private var signs: [String] {
-        let messages = figure.list.steps.flatMap(\.outgoing)
+        let messages = figure.stepList.steps.flatMap(\.outgoing)
         let signs = [
             (
-                figure.words.sentences(of: numbered.map { figure.list.steps[$0] }).joined().contains("§" as Character),
+                figure.formatter.sentences(of: numbered.map { figure.stepList.steps[$0] }).joined().contains("§" as Character),
                 "§: a section of the Raft paper."
             ),
             (messages.contains { $0.isLate && $0.received != nil }, "Gray arrow: not waited for."),
             (messages.contains { $0.fate == .lost }, "×: it did not arrive."),
             (messages.contains { $0.fate == .notRecorded }, "?: not known to have arrived in time."),
-            (figure.client == nil && figure.list.steps.contains { $0.fsync != nil }, "White bar: the fsync of a vote."),
+            (figure.client == nil && figure.stepList.steps.contains { $0.fsync != nil }, "White bar: the fsync of a vote."),
         ]
         return signs.filter(\.0).map(\.1)
     }
 }
 
 extension EpisodeStep {
-    var color: Color { ink == .failure ? Palette.fault : ink.color }
+    var color: Color { textColor == .failure ? Palette.fault : textColor.canvasColor }
 }

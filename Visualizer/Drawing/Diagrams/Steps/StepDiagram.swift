@@ -8,13 +8,13 @@
 //
 //     1  The client sent ...                                    and one or two sentences
 //
-// Ladder.swift fills in this form for elections, writes and reads, and KeySteps.swift for MVCC. StepText.swift,
+// SequenceLayout.swift fills in this form for elections, writes and reads, and MVCCFigure.swift for MVCC. StepText.swift,
 // StepSlide.swift and StepMermaid.swift lay it out.
 //
 // RULES    The first two levels fit 80 columns and about 40 lines, and a slide of 1280 x 720 pixels. Each message that
 //          arrives is an arrow of its own. A colour is a term, and red is a fault (Palette.swift).
 // SHOWN BY   PlainDiagramsTests, test_true_pictures.py
-// READ NEXT  PlainWords.swift
+// READ NEXT  CaptionFormatter.swift
 
 import Identifiers
 import TraceModel
@@ -23,7 +23,7 @@ struct StepDiagram {
     /// A few words in one column.
     struct Tile: Hashable {
         var text: String
-        var look: BoxLook?
+        var style: BoxStyle?
         var color = Palette.text
         var isBold = false
         /// If it is a bar: how many columns it covers.
@@ -31,17 +31,17 @@ struct StepDiagram {
     }
 
     /// Equal messages between one column, the hub, and some others.
-    struct Messages {
+    struct MessageGroup {
         var label: String
         var hub: Int
         /// What became of the message to or from each other column.
-        var fates: [Int: Fate]
+        var fates: [Int: DeliveryStatus]
         /// Whether the messages go to the hub.
         var isInward = false
-        var look = Palette.message
+        var style = Palette.message
 
         /// The arrows at each height: at most one on each side of the hub, and the longest ones first.
-        var tiers: [[(from: Int, to: Int, fate: Fate)]] {
+        var arrowRows: [[(from: Int, to: Int, fate: DeliveryStatus)]] {
             let others = fates.sorted { (abs($0.key - hub), $0.key) > (abs($1.key - hub), $1.key) }
             let sides = [others.filter { $0.key > hub }, others.filter { $0.key < hub }]
             return (0..<max(sides[0].count, sides[1].count)).map { tier in
@@ -60,16 +60,16 @@ struct StepDiagram {
     struct Row {
         var label = ""
         var tiles: [Int: Tile] = [:]
-        var messages: Messages?
+        var messages: MessageGroup?
         /// A double line runs between each of these columns and the next.
-        var walls: [Int] = []
+        var partitionBoundaries: [Int] = []
         /// The column that stands out.
-        var marked: Int?
+        var highlightedColumn: Int?
         var lanes: [Int: LaneStyle] = [:]
 
         /// The wall at which a lost message ends.
-        func wall(from: Int, to: Int) -> Int? {
-            let between = walls.filter { (min(from, to)..<max(from, to)).contains($0) }
+        func partitionBoundary(from: Int, to: Int) -> Int? {
+            let between = partitionBoundaries.filter { (min(from, to)..<max(from, to)).contains($0) }
             return to > from ? between.first : between.last
         }
     }
@@ -81,10 +81,10 @@ struct StepDiagram {
         var waits: [String] = []
     }
 
-    var answer = ""
+    var headline = ""
     /// What else a reader must know before the figure.
     var summary: [String] = []
-    var heads: [Tile] = []
+    var headers: [Tile] = []
     /// Whether the columns are members, each with a line along which time runs down.
     var hasLanes = true
     /// Whether it has many steps. In a terminal, each sentence is then directly above its rows.
@@ -98,11 +98,11 @@ struct StepDiagram {
     var waterfall = Waterfall()
     var claims: [Claim] = []
 
-    var rows: [Row] { [Row(tiles: headTiles)] + table + steps.flatMap(\.rows) }
+    var rows: [Row] { [Row(tiles: headerTiles)] + table + steps.flatMap(\.rows) }
     var columnCount: Int { 1 + (rows.flatMap { $0.tiles.keys }.max() ?? 0) }
-    var headTiles: [Int: Tile] { Dictionary(uniqueKeysWithValues: heads.enumerated().map { ($0, $1) }) }
+    var headerTiles: [Int: Tile] { Dictionary(uniqueKeysWithValues: headers.enumerated().map { ($0, $1) }) }
 
-    mutating func step(_ sentence: String, _ rows: [Row] = []) { steps.append(Step(sentence: sentence, rows: rows)) }
+    mutating func addStep(_ sentence: String, _ rows: [Row] = []) { steps.append(Step(sentence: sentence, rows: rows)) }
 
     func diagram(_ request: DiagramRequest, width: Int) -> Diagram {
         let whole = request.isFigureOnly ? figure : annotated(for: request)
@@ -114,20 +114,20 @@ struct StepDiagram {
     /// The same without any sentences. The steps keep their numbers, so a teacher can refer to them.
     private var figure: StepDiagram {
         let steps = steps.filter { !$0.rows.isEmpty }.map { Step(sentence: "", rows: $0.rows, waits: $0.waits) }
-        return StepDiagram(heads: heads, hasLanes: hasLanes, isLong: isLong, table: table, steps: steps)
+        return StepDiagram(headers: headers, hasLanes: hasLanes, isLong: isLong, table: table, steps: steps)
     }
 
     private func laidOut(_ request: DiagramRequest, width: Int) -> Diagram {
         if request.isFigureOnly {
-            return Diagram(canvas: Slide(self, size: 12, spacing: 3).page.canvas, text: text(width: width))
+            return Diagram(canvas: StepSlide(self, size: 12, spacing: 3).page.canvas, text: text(width: width))
         }
         guard request.level == .details else {
             return Diagram(
-                canvas: Slide(fitting: self).page.canvas, text: screen(request, width: width), claims: claims)
+                canvas: StepSlide(fitting: self).page.canvas, text: screen(request, width: width), claims: claims)
         }
-        var slide = Slide(self, size: 9.5, spacing: 3).page
+        var slide = StepSlide(self, size: 9.5, spacing: 3).page
         var page = text(width: width)
-        for note in notes { page.paragraph(note, .quiet) }
+        for note in notes { page.paragraph(note, .muted) }
         let bottom = waterfall.add(
             to: &slide.canvas, &page, at: Point(4, slide.bottom + 8), width: SlidePage.width - 10)
         return Diagram(slide.canvas, page, Footnotes(request.history, request.names), below: bottom, stating: claims)
@@ -135,7 +135,7 @@ struct StepDiagram {
 
     private func screen(_ request: DiagramRequest, width: Int) -> TextPage {
         var page = text(width: min(width, 80))
-        page.paragraph((notes + request.level.hints).joined(separator: " "), .quiet)
+        page.paragraph((notes + request.level.hints).joined(separator: " "), .muted)
         return page
     }
 
@@ -144,18 +144,18 @@ struct StepDiagram {
     }
 
     func fitsSlide(_ request: DiagramRequest, size: Double) -> Bool {
-        Slide(annotated(for: request), size: size, spacing: 0).page.bottom <= SlidePage.height
+        StepSlide(annotated(for: request), size: size, spacing: 0).page.bottom <= SlidePage.height
     }
 
     /// With the user's title, and with notes about its signs and its traces.
     private func annotated(for request: DiagramRequest) -> StepDiagram {
         var whole = self
-        let heading = request.heading(answer, summary)
-        whole.answer = heading.answer
+        let heading = request.heading(headline, summary)
+        whole.headline = heading.answer
         whole.summary = heading.summary
         let fates = rows.compactMap(\.messages).flatMap { $0.fates.values }
         let signs: [(Bool, String)] = [
-            (hasLanes && rows.contains { !$0.walls.isEmpty }, "Double line: links cut in one or both directions."),
+            (hasLanes && rows.contains { !$0.partitionBoundaries.isEmpty }, "Double line: links cut in one or both directions."),
             (rows.contains { $0.lanes.values.contains(.inactive) }, "Dotted lane: not running."),
             (fates.contains(.lost) || fates.contains(.neverSent), "×: it did not arrive."),
             (fates.contains(.notRecorded), "?: not known to have arrived in time."),
@@ -203,21 +203,21 @@ struct StepDiagram {
 }
 
 extension StepDiagram.Tile {
-    static func quiet(_ text: String) -> Self { Self(text: text, color: Palette.quiet) }
-    static func neutral(_ text: String) -> Self { Self(text: text, look: Palette.head) }
-    static func fault(_ text: String) -> Self { Self(text: text, look: Palette.faulty, color: Palette.fault) }
+    static func muted(_ text: String) -> Self { Self(text: text, color: Palette.muted) }
+    static func neutral(_ text: String) -> Self { Self(text: text, style: Palette.laneHeader) }
+    static func fault(_ text: String) -> Self { Self(text: text, style: Palette.faulty, color: Palette.fault) }
 
     /// A leader.
     static func filled(_ text: String, _ term: Term) -> Self {
-        let color = Palette.line(ofTerm: term.rawValue)
-        return Self(text: text, look: .rounded(fill: color, line: color), color: Palette.paper, isBold: true)
+        let color = Palette.outline(ofTerm: term.rawValue)
+        return Self(text: text, style: .rounded(fill: color, line: color), color: Palette.white, isBold: true)
     }
 
     /// A candidate, a vote, or an entry that is not committed.
     static func outlined(_ text: String, _ term: Term) -> Self {
         var look = Palette.entry(ofTerm: term.rawValue, isCommitted: false, isDurable: true)
         look.isRounded = true
-        return Self(text: text, look: look)
+        return Self(text: text, style: look)
     }
 }
 
@@ -230,7 +230,7 @@ extension DiagramRequest {
 
     /// What the traces lack. With `--details`, the footnotes say more.
     var traceNotes: [String] {
-        let untraced = PlainWords(self).list(history.lanes.filter(\.isInferred).map(\.member))
+        let untraced = CaptionFormatter(self).list(history.lanes.filter(\.isInferred).map(\.member))
         let isBrief = level != .details
         let notes = [
             // A prompt reads only part of long traces, on purpose.

@@ -6,11 +6,11 @@ import TraceModel
 
 extension StepDiagram {
     func text(width: Int) -> TextPage {
-        var page = TextPage(answer: answer, summary: summary, width: width)
+        var page = TextPage(answer: headline, summary: summary, width: width)
         let figure = TextFigure(self, width: page.width)
         // Sentences interrupt the lanes of a long diagram, so each step has the heads.
         let repeatsHeads = isLong && hasLanes
-        for row in table.isEmpty ? [Row(tiles: headTiles)] : table where !repeatsHeads {
+        for row in table.isEmpty ? [Row(tiles: headerTiles)] : table where !repeatsHeads {
             for line in figure.lines(of: row, number: nil, hasLanes: false) { page.line(line) }
         }
         let blocks = (isLong ? [] : steps).enumerated().map { number, step in
@@ -23,10 +23,10 @@ extension StepDiagram {
             for line in block { page.line(line) }
         }
         if !repeatsHeads { page.line() }
-        for (number, step) in steps.enumerated() where isLong || !answer.isEmpty {
+        for (number, step) in steps.enumerated() where isLong || !headline.isEmpty {
             for wait in step.waits where isLong { page.line(figure.band(wait), .vote) }
             page.paragraph(step.sentence, indent: 3, start: TextPage.fitted("\(number + 1)", 3))
-            for row in (repeatsHeads ? [Row(tiles: headTiles)] : []) + step.rows where isLong {
+            for row in (repeatsHeads ? [Row(tiles: headerTiles)] : []) + step.rows where isLong {
                 for line in figure.lines(of: row, number: nil, hasLanes: hasLanes) { page.line(line) }
             }
             if repeatsHeads || number == steps.count - 1 { page.line() }
@@ -41,7 +41,7 @@ extension TextPage {
         self.init(width: width)
         if answer.isEmpty { return }
         let limit = self.width
-        for text in StepDiagram.lines(ofAnswer: answer, fit: { Self.columns($0) <= limit }) { line(text, .bold) }
+        for text in StepDiagram.lines(ofAnswer: answer, fit: { Self.displayWidth($0) <= limit }) { line(text, .bold) }
         if !summary.isEmpty { paragraph(summary.joined(separator: " ")) }
         line()
     }
@@ -57,7 +57,7 @@ private struct TextFigure {
 
     init(_ diagram: StepDiagram, width: Int) {
         let labels = diagram.rows.flatMap { $0.label.split(separator: "\n") }
-        let label = min(width / 4, labels.map { TextPage.columns($0) }.max() ?? 0)
+        let label = min(width / 4, labels.map { TextPage.displayWidth($0) }.max() ?? 0)
         isTable = !diagram.table.isEmpty
         margin = 3 + (label > 0 ? label + 1 : 0)
         count = diagram.columnCount
@@ -69,7 +69,7 @@ private struct TextFigure {
     /// A wait, across the whole figure.
     func band(_ wait: String) -> String {
         let width = margin + count * pitch - 1
-        let side = String(repeating: "░", count: max(0, width - TextPage.columns(wait) - 2) / 2)
+        let side = String(repeating: "░", count: max(0, width - TextPage.displayWidth(wait) - 2) / 2)
         return TextPage.fitted("\(side) \(wait) \(side)", width)
     }
 
@@ -77,8 +77,8 @@ private struct TextFigure {
     private struct Line {
         var spans: [TextSpan]
 
-        mutating func put(_ text: String, at start: Int, _ ink: TextInk = .plain) {
-            let end = start + TextPage.columns(text)
+        mutating func put(_ text: String, at start: Int, _ ink: TextColor = .plain) {
+            let end = start + TextPage.displayWidth(text)
             guard start >= 0, start < end, end <= spans.count else { return }
             for offset in start..<end { spans[offset] = TextSpan(offset == start ? text : "", ink) }
         }
@@ -90,20 +90,20 @@ private struct TextFigure {
             switch row.lanes[column] {
             case .leader: empty.put("┃", at: center(column))
             case .inactive: empty.put("┊", at: center(column), .failure)
-            case nil: empty.put("│", at: center(column), .quiet)
+            case nil: empty.put("│", at: center(column), .muted)
             }
         }
-        for wall in row.walls { empty.put("║", at: margin + (wall + 1) * pitch - 1, .failure) }
-        let labels = StepDiagram.lines(row.label) { TextPage.columns($0) <= margin - 4 }
+        for wall in row.partitionBoundaries { empty.put("║", at: margin + (wall + 1) * pitch - 1, .failure) }
+        let labels = StepDiagram.lines(row.label) { TextPage.displayWidth($0) <= margin - 4 }
         let texts = row.tiles.mapValues { self.lines(of: $0, in: row) }
         var lines = Array(repeating: empty, count: max(1, labels.count, texts.values.map(\.count).max() ?? 0))
         for (column, tile) in row.tiles {
             let left = margin + column * pitch
             for (index, text) in (texts[column] ?? []).enumerated() {
-                let length = TextPage.columns(text)
+                let length = TextPage.displayWidth(text)
                 lines[index].put(
                     text, at: isTable ? left : min(left + (pitch - length) / 2, empty.spans.count - length),
-                    tile.isBold ? .bold : tile.color.ink)
+                    tile.isBold ? .bold : tile.color.terminalColor)
                 guard index == 0, let span = tile.span else { continue }
                 for rest in stride(from: length + 1, to: span * pitch - 1, by: 1) { lines[0].put("─", at: left + rest) }
             }
@@ -115,33 +115,33 @@ private struct TextFigure {
     }
 
     private func lines(of tile: StepDiagram.Tile, in row: StepDiagram.Row) -> [String] {
-        if isTable { return StepDiagram.lines(tile.text) { TextPage.columns($0) < pitch * (tile.span ?? 1) } }
+        if isTable { return StepDiagram.lines(tile.text) { TextPage.displayWidth($0) < pitch * (tile.span ?? 1) } }
 
         // A tile that is alone in its row can use the room up to the next lanes.
         let isAlone = row.tiles.count == 1
         let isInner = row.tiles[0] == nil && row.tiles[count - 1] == nil
-        let room = isAlone && row.walls.isEmpty ? (isInner ? 2 * pitch - 3 : pitch) : pitch - 3
+        let room = isAlone && row.partitionBoundaries.isEmpty ? (isInner ? 2 * pitch - 3 : pitch) : pitch - 3
         let joined = tile.text.split(separator: "\n").joined(separator: ", ")
-        if TextPage.columns(joined) <= room { return [joined] }
+        if TextPage.displayWidth(joined) <= room { return [joined] }
 
         // Touching a neighbor is better than breaking a word.
         return StepDiagram.lines(tile.text) { line in
-            TextPage.columns(line) < pitch + (line.contains(" ") ? 0 : isAlone ? 3 : 1)
+            TextPage.displayWidth(line) < pitch + (line.contains(" ") ? 0 : isAlone ? 3 : 1)
         }
     }
 
     /// A label that fits into none of its arrows gets a line of its own.
-    private func lines(of messages: StepDiagram.Messages, in row: StepDiagram.Row, on empty: Line) -> [Line] {
-        let length = TextPage.columns(messages.label)
-        var lines = messages.tiers.map { _ in empty }
+    private func lines(of messages: StepDiagram.MessageGroup, in row: StepDiagram.Row, on empty: Line) -> [Line] {
+        let length = TextPage.displayWidth(messages.label)
+        var lines = messages.arrowRows.map { _ in empty }
         var hasLabel = false
-        for (tier, arrows) in messages.tiers.enumerated() {
+        for (tier, arrows) in messages.arrowRows.enumerated() {
             for (from, to, fate) in arrows {
-                let wall = fate == .lost ? row.wall(from: from, to: to) : nil
+                let wall = fate == .lost ? row.partitionBoundary(from: from, to: to) : nil
                 let tip = (wall.map { margin + ($0 + 1) * pitch - 1 } ?? center(to)) + (to > from ? -1 : 1)
                 let extent = min(center(from), tip)...max(center(from), tip)
                 let head = to > from ? ">" : "<"
-                for offset in extent { lines[tier].put(messages.look.stroke == .solid ? "─" : "╌", at: offset) }
+                for offset in extent { lines[tier].put(messages.style.stroke == .solid ? "─" : "╌", at: offset) }
                 lines[tier].put("●", at: center(from))
                 lines[tier].put(fate == .notRecorded ? "?" : "×", at: tip, .failure)
                 if fate == .received { lines[tier].put(head, at: tip) }
@@ -150,10 +150,10 @@ private struct TextFigure {
                 hasLabel = true
             }
         }
-        guard !hasLabel, let arrow = messages.tiers.first?.first else { return lines }
+        guard !hasLabel, let arrow = messages.arrowRows.first?.first else { return lines }
         var above = empty
         var start = center(min(arrow.from, arrow.to)) + 1
-        if arrow.to < arrow.from, let wall = row.wall(from: arrow.from, to: arrow.to) {
+        if arrow.to < arrow.from, let wall = row.partitionBoundary(from: arrow.from, to: arrow.to) {
             start = margin + (wall + 1) * pitch
         }
         above.put(messages.label, at: min(start, empty.spans.count - length))

@@ -13,11 +13,11 @@ extension Timeline {
     init(_ request: DiagramRequest) throws(DiagramError) {
         try request.requireKeys()
         let run = RunSummary(request.history)
-        let words = ElectionWords(request, run.phases)
+        let words = ElectionFormatter(request, run.phases)
         let hasUntracedLeader = run.phases.contains { $0.value.leader.map(run.history.isInferred) == true }
         let hasSymptoms = run.history.membersWithoutSymptoms.isEmpty && !hasUntracedLeader
         try self.init(run.phases, request.names, request.filter, hasSymptoms: hasSymptoms)
-        for event in run.remarks { addRemark(at: event, run.history) }
+        for event in run.pointFaults { addRemark(at: event, run.history) }
         for election in run.elections { addTransfers(of: election, run.history) }
         var numbers: [Int: Int] = [:]
         for episode in run.episodes {
@@ -31,7 +31,7 @@ extension Timeline {
             one.clipped(to: range) != nil
                 && one.value.received.map { request.filter.allows($0.key, upTo: $0.rangeEnd) } != false
         }
-        let shown = run.requests.single.filter(isShown)
+        let shown = run.requests.individual.filter(isShown)
         for one in shown { add(one, number: one.value.arrival.flatMap { numbers[$0] }, run) }
         add(run.requests.load.filter { range.contains($0.start) })
         for lease in newest(3, of: run.data.leases, "lease") { add(lease, run) }
@@ -49,7 +49,7 @@ extension Timeline {
         let count =
             single.count { $0.hasFailed && (load.isEmpty || $0.arrival != nil) }
             + load.count(where: \.value.reply.isFailure)
-        let requests = Lettering.counted(count, "request")
+        let requests = Typography.pluralized(count, "request")
         if count > 0 { title += load.isEmpty ? " \(requests) failed." : " The members saw \(requests) fail." }
     }
 
@@ -57,7 +57,7 @@ extension Timeline {
         _ stale: [Interval<RunRequest>], among shown: [Interval<RunRequest>], _ run: RunSummary
     ) {
         let count = { (number: Int, kind: String) in
-            " \(Lettering.counted(number, kind + " read")) \(number == 1 ? "was" : "were") stale"
+            " \(Typography.pluralized(number, kind + " read")) \(number == 1 ? "was" : "were") stale"
         }
         let allowed = stale.count { $0.value.received?.serializable == true }
         if allowed > 0 { title += count(allowed, "serializable") + ", which is allowed." }
@@ -70,9 +70,9 @@ extension Timeline {
     }
 
     private mutating func finishTexts(for request: DiagramRequest) {
-        let words = PlainWords(request)
+        let words = CaptionFormatter(request)
         if let own = request.title { (title, summary) = (own, title) }
-        if let warning = words.warning { summary = warning }
+        if let warning = words.violationWarning { summary = warning }
         captions.sort { $0.number < $1.number }
         let untraced = words.list(members.filter(request.history.isInferred))
         if !untraced.isEmpty {
@@ -96,32 +96,32 @@ extension Timeline {
     private mutating func newest<Value>(_ limit: Int, of all: [Interval<Value>], _ noun: String) -> [Interval<Value>] {
         let shown = all.filter { $0.clipped(to: range) != nil }
         if shown.count > limit {
-            footnotes.append("No lane for \(Lettering.counted(shown.count - limit, "older " + noun)).")
+            footnotes.append("No lane for \(Typography.pluralized(shown.count - limit, "older " + noun)).")
         }
         return shown.suffix(limit)
     }
 
     private mutating func addRemark(at event: Int, _ history: CausalHistory) {
         let member = history.member(at: event)
-        let text = names[member] + " " + EventWords(names: names).sentence(at: event, in: history).words
+        let text = names[member] + " " + EventFormatter(names: names).sentence(at: event, in: history).text
         notes.append(
-            Note(time: history.moment(of: event), text: Lettering.printable(text), rank: .flag, members: [member]))
+            Note(time: history.moment(of: event), text: Typography.printable(text), rank: .flag, members: [member]))
     }
 
     /// A transfer isn't always somebody's command, so we give its reason.
     private mutating func addTransfers(of election: ElectionEpisode, _ history: CausalHistory) {
         for stage in election.stages {
-            guard let successor = election.successor(in: stage) else { continue }
+            guard let successor = election.transferTarget(in: stage) else { continue }
             let reason =
-                switch election.motive(of: stage) {
-                case .askedByClient: " on request"
+                switch election.stepDownReason(of: stage) {
+                case .clientRequest: " on request"
                 case .stopping: " before it stops"
                 case .overdueDisk: " because of its disk"
                 default: ""
                 }
             let member = history.member(at: stage.events[0])
             let text =
-                "\(names[member]) \(election.hasFailed(stage) ? "fails to hand" : "hands") over to \(names[successor])\(reason)"
+                "\(names[member]) \(election.isFailedTransfer(stage) ? "fails to hand" : "hands") over to \(names[successor])\(reason)"
             notes.insert(
                 Note(time: history.moment(of: stage.events[0]), text: text, rank: .flag, members: [member]), at: 0)
         }
@@ -148,7 +148,7 @@ extension Timeline {
         }
     }
 
-    private mutating func addElection(_ episode: Episode, _ run: RunSummary, _ words: ElectionWords) {
+    private mutating func addElection(_ episode: Episode, _ run: RunSummary, _ words: ElectionFormatter) {
         guard let election = run.elections.containing(episode, in: run.history) else { return }
         let caption = election.isShutdown ? "" : words.headline(of: election)
 
@@ -192,27 +192,27 @@ extension Timeline {
     private mutating func add(_ interval: Interval<RunRequest>, number: Int?, _ run: RunSummary) {
         let request = interval.value
         let isRoutine = request.outcome == .success && request.missed == nil && interval.length < 100_000_000
-        let endpoint = request.arrival.map { names[run.history.member(at: $0)] } ?? request.typed?.endpoints
+        let endpoint = request.arrival.map { names[run.history.member(at: $0)] } ?? request.promptRequest?.endpoints
         let via = isRoutine ? "" : endpoint.map { " via " + $0 } ?? ""
         let (command, result) = (request.command, request.result(run.data, at: interval.end))
         let isObvious = request.outcome == .success && request.received?.method == .put
         let label = command + via + (isObvious ? "" : ": " + result)
-        let look = request.hasFailed ? Palette.faulty : request.outcome == .success ? Palette.current : Palette.removed
-        var labels = [PlainWords.beginning(of: label, limit: 60), PlainWords.beginning(of: command, limit: 16), ""]
+        let look = request.hasFailed ? Palette.faulty : request.outcome == .success ? Palette.currentValue : Palette.compactedValue
+        var labels = [CaptionFormatter.truncated(of: label, limit: 60), CaptionFormatter.truncated(of: command, limit: 16), ""]
         if let missed = request.missed {
-            let remark = "stale, missed " + PlainWords.beginning(of: PlainWords.command(missed.change), limit: 32)
+            let remark = "stale, missed " + CaptionFormatter.truncated(of: CaptionFormatter.command(missed.change), limit: 32)
             labels = ["\(labels[0]) (\(remark))", remark, "stale", ""]
         }
         requests.append(
             Interval(
-                interval.start, interval.end, Bar(labels: labels, look: look, color: request.color, number: number)))
+                interval.start, interval.end, Bar(labels: labels, style: look, color: request.color, number: number)))
         let texts = [command, result + (request.missed == nil ? "" : " (stale)"), Self.duration(interval.length)]
         let style = request.hasFailed ? "failed" : request.outcome == .success ? "ok" : "open"
         var call = TimelineStrip.Item(.call, interval, member: endpoint ?? "", texts, style: style, number: number ?? 0)
         call.reply = TimelineStrip.Reply(kind: request.replyKind, detail: request.failureReason ?? texts[1])
         calls.append(call)
 
-        let ink: TextInk = request.hasFailed ? .failure : request.missed == nil ? .plain : .vote
+        let ink: TextColor = request.hasFailed ? .failure : request.missed == nil ? .plain : .vote
         let numbers = number.map { [$0] } ?? []
         let outcome =
             result + (interval.length < 100_000_000 ? "" : " after \(Self.duration(interval.length))")
@@ -223,27 +223,27 @@ extension Timeline {
         if interval.length < 100_000_000 {
             let text = "\(command)\(via): \(outcome)"
             return notes.append(
-                Note(time: interval.start, text: text, ink: ink, rank: isRoutine ? .minor : .major, numbers: numbers))
+                Note(time: interval.start, text: text, color: ink, rank: isRoutine ? .minor : .major, numbers: numbers))
         }
         let bracket = [notes.count]
         notes.append(
             Note(time: max(interval.start, range.lowerBound), text: command + via, numbers: numbers, brackets: bracket))
         notes.append(
             Note(
-                time: interval.end, text: "\(command): \(outcome)", ink: ink, brackets: bracket,
+                time: interval.end, text: "\(command): \(outcome)", color: ink, brackets: bracket,
                 endsWithLatency: effect(of: request).isEmpty))
     }
 
     /// What became of a write that wasn't acknowledged, or what a stale read missed.
     private func effect(of request: RunRequest) -> String {
         if let missed = request.missed?.change {
-            return "; stale, missed \(PlainWords.command(missed)) (revision \(missed.main))"
+            return "; stale, missed \(CaptionFormatter.command(missed)) (revision \(missed.main))"
         }
         guard request.outcome != .success, request.isProposed else { return "" }
         guard let entry = request.entry else {
             return request.isDiscarded ? "; never committed" : "; no commit on record"
         }
-        return entry.applied.code == 0 ? "; committed anyway at \(clock(entry.moment))" : ""
+        return entry.applied.code == 0 ? "; committed anyway at \(timestamp(entry.moment))" : ""
     }
 
     private mutating func add(_ all: [Interval<LoadRequest>]) {
@@ -260,22 +260,22 @@ extension Timeline {
             let seconds = Double(all[end - 1].start - all[first].start) / 1e9
             let counts = [true, false].map { isWrite in
                 let count = burst.count { $0.value.isWrite == isWrite && $0.value.reply == .success }
-                return Lettering.counted(
+                return Typography.pluralized(
                     seconds < 1 ? count : Int(Double(count) / seconds + 0.5), isWrite ? "write" : "read")
             }
             let failed = burst.count(where: \.value.reply.isFailure)
             let bracket = [notes.count]
-            let rate = "load: \(PlainWords.list(counts))\(seconds < 1 ? "" : " per second on average")"
+            let rate = "load: \(CaptionFormatter.list(counts))\(seconds < 1 ? "" : " per second on average")"
             let total =
-                "load up to here: \(Lettering.counted(burst.count, "request")) reached a member, \(failed) failed there"
-            notes.append(Note(time: all[first].start, text: rate, ink: .entry, brackets: bracket))
-            notes.append(Note(time: all[end - 1].start, text: total, ink: .entry, brackets: bracket))
+                "load up to here: \(Typography.pluralized(burst.count, "request")) reached a member, \(failed) failed there"
+            notes.append(Note(time: all[first].start, text: rate, color: .entry, brackets: bracket))
+            notes.append(Note(time: all[end - 1].start, text: total, color: .entry, brackets: bracket))
         }
     }
 
     // MARK: Leases, locks, watches and keys
 
-    private mutating func add(_ life: Interval<RunData.Lease>, _ run: RunSummary) {
+    private mutating func add(_ life: Interval<StoreActivity.Lease>, _ run: RunSummary) {
         let lease = life.value
         let name = "lease \(lease.granted.lease.short)"
         // Renewals aren't in the log, so a new leader can't know how much time is left. It starts every lease's timer again.
@@ -285,26 +285,26 @@ extension Timeline {
             let labels =
                 start == life.start
                 ? ["TTL \(lease.granted.ttl) s"] : ["TTL restarted by the new leader", "TTL restarted"]
-            return Interval(start, end, Bar(labels: labels, look: Palette.held))
+            return Interval(start, end, Bar(labels: labels, style: Palette.held))
         }
         if let end = lease.end {
-            bars[bars.count - 1].value.ending = "\(end.rawValue) after \(Self.duration(life.length))"
+            bars[bars.count - 1].value.endLabel = "\(end.rawValue) after \(Self.duration(life.length))"
         }
         lanes.append(Lane(label: name, bars: bars, dots: lease.renewals))
 
         guard let end = lease.end, end != .revoked else { return }
-        var reasons = ["TTL \(lease.granted.ttl) s"] + lease.renewals.suffix(1).map { "last renewed at \(clock($0))" }
+        var reasons = ["TTL \(lease.granted.ttl) s"] + lease.renewals.suffix(1).map { "last renewed at \(timestamp($0))" }
         if let restart = restarts.last, restart > lease.renewals.last ?? .min {
-            reasons.append("restarted by the new leader at \(clock(restart))")
+            reasons.append("restarted by the new leader at \(timestamp(restart))")
         }
         let keys =
-            lease.deleted.count == 1 ? RequestWords.key(lease.deleted[0].key, limit: 24) : "\(lease.deleted.count) keys"
+            lease.deleted.count == 1 ? RequestFormatter.key(lease.deleted[0].key, limit: 24) : "\(lease.deleted.count) keys"
         let text = "\(name) \(end.rawValue) after \(Self.duration(life.length)) (\(reasons.joined(separator: ", ")))"
-        notes.append(Note(time: life.end, text: text + (lease.deleted.isEmpty ? "" : ", deleting \(keys)"), ink: .read))
+        notes.append(Note(time: life.end, text: text + (lease.deleted.isEmpty ? "" : ", deleting \(keys)"), color: .read))
     }
 
     /// Clients are named after their leases. Those that overlap get separate lanes.
-    private mutating func add(_ contenders: [Interval<RunData.Contender>]) {
+    private mutating func add(_ contenders: [Interval<StoreActivity.LockContender>]) {
         for lock in Set(contenders.map(\.value.lock)).sorted() {
             let name = "lock " + KeyNames().name(lock, limit: 24)
             var packer = RowPacker(limit: .max)
@@ -315,30 +315,30 @@ extension Timeline {
                 let (client, acquired) = (stay.value.lease.short, stay.value.acquired)
                 var steps: [(Int64, String)] = []
                 if acquired != stay.start {
-                    let bar = Bar(labels: ["\(client) waits", "waits"], look: Palette.removed, color: Palette.quiet)
+                    let bar = Bar(labels: ["\(client) waits", "waits"], style: Palette.compactedValue, color: Palette.muted)
                     lanes[row].bars.append(Interval(stay.start, acquired ?? stay.end, bar))
                     steps.append((stay.start, "waits for"))
                 }
                 if let acquired {
                     lanes[row].bars.append(
-                        Interval(acquired, stay.end, Bar(labels: ["\(client) holds", "holds"], look: Palette.held)))
+                        Interval(acquired, stay.end, Bar(labels: ["\(client) holds", "holds"], style: Palette.held)))
                     steps.append((acquired, "holds"))
                 }
                 let verb = acquired == nil ? "waits for" : "holds"
                 steps.append((stay.end, (stay.value.hasLeft ? "no longer " : "still ") + verb))
                 let bracket = [notes.count]
                 notes += steps.map {
-                    Note(time: $0, text: "client \(client) \($1) \(name)", ink: .read, brackets: bracket)
+                    Note(time: $0, text: "client \(client) \($1) \(name)", color: .read, brackets: bracket)
                 }
             }
         }
     }
 
-    private mutating func add(_ life: Interval<RunData.Watch>) {
+    private mutating func add(_ life: Interval<StoreActivity.Watch>) {
         let watch = life.value
-        let name = "watch " + RequestWords.keys(watch.created.key.slice, watch.created.rangeEnd.slice, limit: 24)
+        let name = "watch " + RequestFormatter.keys(watch.created.key.slice, watch.created.rangeEnd.slice, limit: 24)
         let bar = Interval(
-            life.start, life.end, Bar(labels: ["at " + names[watch.member]], look: Palette.value, color: Palette.quiet))
+            life.start, life.end, Bar(labels: ["at " + names[watch.member]], style: Palette.value, color: Palette.muted))
         // A client that loses its member watches the same keys at another one, from the revision it had reached.
         let earlier = lanes.firstIndex { lane in
             lane.label == name && watch.created.start != .zero
@@ -349,14 +349,14 @@ extension Timeline {
         lanes[earlier ?? lanes.count - 1].bars.append(bar)
         lanes[earlier ?? lanes.count - 1].dots += watch.deliveries.map(\.moment)
         let text = "\(name) \(earlier == nil ? "starts on" : "reconnects to") \(names[watch.member])"
-        notes.append(Note(time: life.start, text: text, ink: .quiet, rank: .minor))
+        notes.append(Note(time: life.start, text: text, color: .muted, rank: .minor))
         notes += watch.deliveries.map {
-            Note(time: $0.moment, text: "\(name) is sent revision \($0.sent.revision)", ink: .quiet, rank: .minor)
+            Note(time: $0.moment, text: "\(name) is sent revision \($0.sent.revision)", color: .muted, rank: .minor)
         }
     }
 
     /// The keys that changed last.
-    private mutating func addKeys(of data: RunData, _ filter: Filter) {
+    private mutating func addKeys(of data: StoreActivity, _ filter: Filter) {
         var filter = filter
         filter.hiddenKeys = [LoadRequest.prefix]
         let latest = data.keys.values.compactMap { $0.last { $0.clipped(to: range) != nil } }
@@ -365,10 +365,10 @@ extension Timeline {
             }
         for key in newest(3, of: latest, "key").map(\.value.key.slice).sorted() {
             let bars = (data.keys[key] ?? []).map { version in
-                let value = PlainWords.value(version.value)
-                let put = Bar(labels: ["\(value) (revision \(version.value.main))", value], look: Palette.value)
+                let value = CaptionFormatter.value(version.value)
+                let put = Bar(labels: ["\(value) (revision \(version.value.main))", value], style: Palette.value)
                 let deleted = Bar(
-                    labels: ["deleted", "×"], look: BoxLook(line: Palette.rule, lineWidth: 0.4), color: Palette.faint)
+                    labels: ["deleted", "×"], style: BoxStyle(line: Palette.gridLine, lineWidth: 0.4), color: Palette.faint)
                 return Interval(version.start, version.end, version.value.change == .put ? put : deleted)
             }
             lanes.append(Lane(label: "key " + KeyNames().name(key, limit: 24), bars: bars))
@@ -381,7 +381,7 @@ extension ElectionEpisode {
     fileprivate var topic: String {
         if stages.contains(where: { $0.isElection || $0.isCampaign }) { return "election" }
         switch stages.first(where: \.isDisturbance)?.kind {
-        case .newMembers: return "membership"
+        case .membershipChange: return "membership"
         case .transfer: return "transfer"
         case nil where stages.contains(where: \.isStepDown) || oldLeader == nil: return "no leader"
         default: return "fault"
@@ -399,19 +399,19 @@ extension RunRequest {
 
     fileprivate var color: Color {
         if hasFailed { return Palette.fault }
-        if missed != nil { return Palette.voteInk }
-        return outcome == .success ? Palette.successInk : Palette.quiet
+        if missed != nil { return Palette.voteText }
+        return outcome == .success ? Palette.successText : Palette.muted
     }
 
     fileprivate var command: String {
         if let granted = entry?.granted { return "lease grant \(granted.ttl)" }
         if let revoked = entry?.revoked { return "lease revoke \(revoked.short)" }
         if received?.method == .put, let written = entry?.writes.first {
-            return PlainWords.command(written) + (written.lease == .none ? "" : " with lease \(written.lease.short)")
+            return CaptionFormatter.command(written) + (written.lease == .none ? "" : " with lease \(written.lease.short)")
         }
-        guard let received, typed == nil || received.method == .txn else { return typed.map(PlainWords.command) ?? "" }
+        guard let received, promptRequest == nil || received.method == .txn else { return promptRequest.map(CaptionFormatter.command) ?? "" }
         if received.method == .lease { return "lease grant or revoke" }
-        return RequestWords.spelled(received, limit: 32) + (received.serializable ? " --consistency=s" : "")
+        return RequestFormatter.commandLine(received, limit: 32) + (received.serializable ? " --consistency=s" : "")
     }
 
     fileprivate var replyKind: TimelineStrip.Reply.Kind {
@@ -428,12 +428,12 @@ extension RunRequest {
         guard case .failure(let message) = outcome else { return nil }
         guard let message else { return arrival == nil ? "no member recorded it" : nil }
         let prefix = "etcdserver: "
-        let reason = Lettering.printable(message.dropFirst(message.hasPrefix(prefix) ? prefix.count : 0))
-        return PlainWords.beginning(of: reason, limit: 48)
+        let reason = Typography.printable(message.dropFirst(message.hasPrefix(prefix) ? prefix.count : 0))
+        return CaptionFormatter.truncated(of: reason, limit: 48)
     }
 
     /// What the client was told.
-    fileprivate func result(_ data: RunData, at moment: Int64) -> String {
+    fileprivate func result(_ data: StoreActivity, at moment: Int64) -> String {
         switch outcome {
         case .failure: return failureReason.map { "failed (\($0))" } ?? "failed"
         case .cancelled: return "client gave up"
@@ -445,8 +445,8 @@ extension RunRequest {
         if let range, received?.method == .range {
             let count =
                 range.found == 0
-                ? "not found" : (range.returned < range.found ? "counted " : "") + Lettering.counted(range.found, "key")
-            return data.value(of: range, at: moment).map { PlainWords.value($0) } ?? count
+                ? "not found" : (range.returned < range.found ? "counted " : "") + Typography.pluralized(range.found, "key")
+            return data.value(of: range, at: moment).map { CaptionFormatter.value($0) } ?? count
         }
         if let granted = entry?.granted { return granted.lease.short }
         if entry?.decision?.succeeded == false { return "comparison failed" }

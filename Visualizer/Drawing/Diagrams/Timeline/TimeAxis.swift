@@ -12,7 +12,7 @@ import TraceModel
 
 struct TimeAxis {
     /// The stretches that are folded.
-    private(set) var folds: [Interval<Void>] = []
+    private(set) var breaks: [Interval<Void>] = []
     /// Corners of the piecewise linear map from time to position. Positions are in nanoseconds until `x` scales them.
     private var corners: [(time: Int64, position: Double)]
     private let left: Double
@@ -29,7 +29,7 @@ struct TimeAxis {
             let isBusy = busy.partitioningIndex { $0 > last.time } < busy.partitioningIndex { $0 >= time }
             let margin = (isBusy ? 3 : 1) * Self.second
             if time - last.time > 2 * margin + 6 * Self.second {
-                folds.append(Interval(last.time + margin, time - margin, ()))
+                breaks.append(Interval(last.time + margin, time - margin, ()))
                 corners.append((last.time + margin, last.position + Double(margin)))
                 last = (time - margin, last.position + Double(margin) + 0.6e9)
                 corners.append(last)
@@ -69,7 +69,7 @@ struct TimeAxis {
         }
         var ticks: [Int64] = []
         for (start, end) in zip(
-            [corners[0].time] + folds.map(\.end), folds.map(\.start) + [corners[corners.count - 1].time])
+            [corners[0].time] + breaks.map(\.end), breaks.map(\.start) + [corners[corners.count - 1].time])
         {
             let roundedUp = { (unit: Int64) in start + (unit - (start - origin) % unit) % unit }
             var time = roundedUp(step) <= end ? roundedUp(step) : roundedUp(Self.second)

@@ -21,7 +21,7 @@ package struct Timeline {
         enum Rank: Comparable { case minor, major, flag }
         var time: Int64
         var text: String
-        var ink = TextInk.plain
+        var color = TextColor.plain
         var rank = Rank.major
         var members: [MemberID] = []
         var numbers: [Int] = []
@@ -36,11 +36,11 @@ package struct Timeline {
     struct Bar: Equatable {
         /// Longest first. The slide uses the first one that fits.
         var labels: [String]
-        var look: BoxLook
+        var style: BoxStyle
         var color = Palette.text
         var number: Int?
         /// Drawn after the bar's end.
-        var ending = ""
+        var endLabel = ""
     }
 
     struct Lane {
@@ -82,7 +82,7 @@ package struct Timeline {
         let whole = (all.first?.start ?? 0)...(all.last?.end ?? 0)
         let origin = midnight ?? whole.lowerBound
         let wanted = filter.time.map { (origin + $0.lowerBound)...(origin + $0.upperBound) } ?? whole
-        (self.names, self.origin, isFromLogs) = (names.short, origin, midnight != nil)
+        (self.names, self.origin, isFromLogs) = (names.withoutDomains, origin, midnight != nil)
         range = wanted.clamped(to: whole)
         phases = all.compactMap { $0.clipped(to: wanted) }
         outages = all.outages.compactMap { $0.clipped(to: wanted) }
@@ -90,7 +90,7 @@ package struct Timeline {
         members = try filter.chosenMembers(names)
         guard wanted.overlaps(whole) else {
             throw DiagramError(
-                "that time range is outside the run, which lasts from \(clock(whole.lowerBound)) to \(clock(whole.upperBound))"
+                "that time range is outside the run, which lasts from \(timestamp(whole.lowerBound)) to \(timestamp(whole.upperBound))"
             )
         }
         addNotes(about: all)
@@ -113,14 +113,14 @@ package struct Timeline {
     }
 
     /// Adds a note that stands out.
-    package mutating func flag(_ text: String, at time: Int64) {
-        notes.append(Note(time: time, text: Lettering.printable(text), ink: .failure, rank: .flag))
+    package mutating func addFlag(_ text: String, at time: Int64) {
+        notes.append(Note(time: time, text: Typography.printable(text), color: .failure, rank: .flag))
     }
 
     /// Adds a lane that marks when a numbered piece of evidence was logged, and quotes it below the lanes.
-    package mutating func cite(_ quote: String, as number: Int, from source: String, during times: [ClosedRange<Int64>])
+    package mutating func addEvidenceLane(_ quote: String, as number: Int, from source: String, during times: [ClosedRange<Int64>])
     {
-        let bars = times.map { Interval($0.lowerBound, $0.upperBound, Bar(labels: [], look: Palette.reading)) }
+        let bars = times.map { Interval($0.lowerBound, $0.upperBound, Bar(labels: [], style: Palette.reading)) }
         if !bars.isEmpty { lanes.append(Lane(label: "[\(number)] \(source)", bars: bars)) }
         captions.append((number, "", quote))
     }
@@ -129,7 +129,7 @@ package struct Timeline {
 
     /// A moment as the axis shows it: `4.2 s`, or for logs `07:51:45` and, two days later, `2d07:51:45`.
     /// With `omittingZeroTenths`, `4.0 s` becomes `4 s`.
-    func clock(_ time: Int64, omittingZeroTenths: Bool = false) -> String {
+    func timestamp(_ time: Int64, omittingZeroTenths: Bool = false) -> String {
         let seconds = (time - origin) / 1_000_000_000
         let padded = { (number: Int64, digits: Int) in String("\(1000 + number)".suffix(digits)) }
         if isFromLogs {
@@ -145,14 +145,14 @@ package struct Timeline {
 
     package static func duration(_ nanoseconds: Int64) -> String {
         let minutes = (nanoseconds + 30_000_000_000) / 60_000_000_000
-        return minutes < 3 ? PlainWords.duration(nanoseconds) : minutes < 180 ? "\(minutes) min" : "\(minutes / 60) h"
+        return minutes < 3 ? CaptionFormatter.duration(nanoseconds) : minutes < 180 ? "\(minutes) min" : "\(minutes / 60) h"
     }
 
     // MARK: The headline
 
     private var hasUnknown: Bool { phases.contains(where: \.value.hasUnknown) }
 
-    var outageMeaning: String { isFromLogs ? "no leader in the logs" : "writes unavailable" }
+    var outageLegend: String { isFromLogs ? "no leader in the logs" : "writes unavailable" }
 
     private var headline: String {
         // A member that wins twice in a row is named once. So is one that wakes up still believing in its old term.

@@ -12,13 +12,13 @@ extension Timeline {
     mutating func addNotes(about all: [Interval<Phase>]) {
         for change in all.changes(of: names.members) {
             guard let text = text(of: change) else { continue }
-            var note = Note(time: change.moment, text: text, ink: change.isFault ? .failure : .plain)
+            var note = Note(time: change.moment, text: text, color: change.isFault ? .failure : .plain)
             note.members = change.member == .none ? names.members : [change.member]
             switch change.kind {
             case .won, .leads:
-                note.ink = .success
+                note.color = .success
                 note.namesLeader = true
-            case .becameKnown, .becameUnknown: note.ink = .quiet
+            case .becameKnown, .becameUnknown: note.color = .muted
             case .steppedDown: break
             default: note.rank = .flag
             }
@@ -77,7 +77,7 @@ extension Timeline {
         var active: [TraceAlarm] = []
         for alarms in all.joined(by: { $0.alarms }) {
             for alarm in alarms.value where !active.contains(alarm) {
-                flag("\(alarm.label) alarm raised", at: alarms.start)
+                addFlag("\(alarm.label) alarm raised", at: alarms.start)
             }
             for alarm in active where !alarms.value.contains(alarm) {
                 notes.append(Note(time: alarms.start, text: "\(alarm.label) alarm cleared", rank: .flag))
@@ -93,7 +93,7 @@ extension Timeline {
         let isolated = names.members.filter { member in
             phase.isIsolated(member) && links.contains { $0.one == member || $0.other == member }
         }
-        var parts = isolated.isEmpty ? [] : [PlainWords.list(isolated.map { names[$0] }) + " isolated"]
+        var parts = isolated.isEmpty ? [] : [CaptionFormatter.list(isolated.map { names[$0] }) + " isolated"]
         let others = links.filter { !isolated.contains($0.one) && !isolated.contains($0.other) }
         if others.isEmpty { return parts.joined() }
 

@@ -36,15 +36,15 @@ struct TimelineSlide {
             TimelineSlide(timeline, size: $0.size, rows: $0.rows, captions: isFigureOnly ? nil : $0.captions)
         }
         self = attempts.first { $0.y <= SlidePage.height } ?? attempts[choices.count - 1]
-        _ = canvas.pin(at: Point(0.35, 0.35))
-        _ = canvas.pin(at: Point(SlidePage.width - 0.35, (isFigureOnly ? y : max(SlidePage.height, y)) - 0.35))
+        _ = canvas.addAnchor(at: Point(0.35, 0.35))
+        _ = canvas.addAnchor(at: Point(SlidePage.width - 0.35, (isFigureOnly ? y : max(SlidePage.height, y)) - 0.35))
     }
 
     /// `rows` limits the flags and the requests. With nil for `captions`, only the figure is drawn.
     private init(_ timeline: Timeline, size: Double, rows: Int, captions: Int?) {
         (self.timeline, self.size) = (timeline, size)
         let labels = timeline.members.map { timeline.names[$0] } + timeline.lanes.map(\.label) + ["requests"]
-        left = 12 + min(90, labels.map { Lettering.width($0, size: size + 1, isBold: true) }.max() ?? 0)
+        left = 12 + min(90, labels.map { Typography.width($0, size: size + 1, isBold: true) }.max() ?? 0)
         var events = timeline.notes.map(\.time) + timeline.outages.flatMap { [$0.start, $0.end] }
         events += timeline.lanes.flatMap(\.bars).flatMap { [$0.start, $0.end] }
         // Bars that are still open run a little past the end, so that a state which has just begun is visible.
@@ -52,10 +52,10 @@ struct TimelineSlide {
             timeline.range, events: events, busy: timeline.load.map(\.start), left: left,
             width: SlidePage.width - 26 - left
         )
-        let story = timeline.notes.prefix(60).map { "\(timeline.clock($0.time)): \($0.text)." }
+        let story = timeline.notes.prefix(60).map { "\(timeline.timestamp($0.time)): \($0.text)." }
         canvas = Canvas(title: timeline.title, about: ([timeline.summary] + story).joined(separator: " "))
         if captions != nil {
-            let isShort = Lettering.width(timeline.title, size: 15, isBold: true) < right - 30
+            let isShort = Typography.width(timeline.title, size: 15, isBold: true) < right - 30
             paragraph(timeline.title, size: isShort ? 15 : 12, Palette.headline, isBold: true)
             paragraph(timeline.summary, size: size, Palette.text)
             y += size
@@ -81,7 +81,7 @@ struct TimelineSlide {
     // MARK: Pieces
 
     private func width(_ text: String, isBold: Bool = false) -> Double {
-        Lettering.width(text, size: size, isBold: isBold)
+        Typography.width(text, size: size, isBold: isBold)
     }
     private func width(of numbers: [Int]) -> Double {
         numbers.reduce(0) { $0 + width("\($1)", isBold: true) + size * 0.65 + 2 }
@@ -97,18 +97,18 @@ struct TimelineSlide {
         _ text: String, _ x: Double, _ y: Double, _ color: Color = Palette.text, _ alignment: Alignment = .left,
         isBold: Bool = false
     ) {
-        canvas.write(Words(text, size: size, color: color, isBold: isBold), at: Point(x, y), alignment)
+        canvas.write(RichText(text, size: size, color: color, isBold: isBold), at: Point(x, y), alignment)
     }
 
     private mutating func paragraph(_ text: String, size: Double, _ color: Color, isBold: Bool = false, x: Double = 4) {
         if text.isEmpty { return }
-        let words = Words(wrapping: text, width: (right - x - 4) / 1.04, size: size, color, isBold: isBold)
+        let words = RichText(wrapping: text, width: (right - x - 4) / 1.04, size: size, color, isBold: isBold)
         canvas.write(words, at: Point(x, y + 1 + words.height / 2))
         y += words.height + 2.5
     }
 
     private mutating func box(
-        _ extent: ClosedRange<Double>, _ y: Double, height: Double, _ look: BoxLook, isGround: Bool = false,
+        _ extent: ClosedRange<Double>, _ y: Double, height: Double, _ look: BoxStyle, isGround: Bool = false,
         tip: String = ""
     ) {
         let center = Point((extent.lowerBound + extent.upperBound) / 2, y)
@@ -117,12 +117,12 @@ struct TimelineSlide {
     }
 
     private mutating func line(x: Double, from top: Double, to bottom: Double, _ color: Color) {
-        canvas.arrow(from: Point(x, top), to: Point(x, bottom), ArrowLook(color: color, width: 0.5, head: .none))
+        canvas.arrow(from: Point(x, top), to: Point(x, bottom), ArrowStyle(color: color, width: 0.5, head: .none))
     }
 
     private mutating func divider() {
         canvas.arrow(
-            from: Point(4, y + 1), to: Point(right, y + 1), ArrowLook(color: Palette.rule, width: 0.5, head: .none))
+            from: Point(4, y + 1), to: Point(right, y + 1), ArrowStyle(color: Palette.gridLine, width: 0.5, head: .none))
         y += 5
     }
 
@@ -135,7 +135,7 @@ struct TimelineSlide {
         for number in numbers {
             let end = x + width(of: [number]) - 2
             box(x...end, y, height: size * 1.25, .rounded(fill: badge, line: nil))
-            write("\(number)", (x + end) / 2, y, Palette.paper, .center, isBold: true)
+            write("\(number)", (x + end) / 2, y, Palette.white, .center, isBold: true)
             x = end + 2
         }
     }
@@ -149,7 +149,7 @@ struct TimelineSlide {
             note: Timeline.Note, extent: ClosedRange<Double>, row: Int, isFlipped: Bool
         )? {
             var note = note
-            note.text = Lettering.fitted(note.text, width: 230, size: size)
+            note.text = Typography.fitted(note.text, width: 230, size: size)
             let length = width(of: note.numbers) + width(note.text) * 1.04 + 4
             let (x, overhang) = (axis.x(note.time), note.numbers.isEmpty ? 1 : size * 0.6)
             let isFlipped = x - overhang + length > right
@@ -168,7 +168,7 @@ struct TimelineSlide {
         y += Double(packer.rows.count) * size * 1.45
         return placed.map { note, extent, row, isFlipped in
             let middle = y - (Double(row) + 0.55) * size * 1.45
-            let ink = note.ink == .failure ? Palette.fault : Palette.text
+            let ink = note.color == .failure ? Palette.fault : Palette.text
             box(extent, middle, height: size * 1.15, Palette.blank, isGround: true)
             label(
                 note.numbers, note.text, extent.lowerBound, middle, badge: Palette.text, ink: ink, isFlipped: isFlipped)
@@ -193,25 +193,25 @@ struct TimelineSlide {
         let middle = y + height / 2
         draw(Timeline.Lane(label: timeline.names[member], bars: bars), height: height, isMember: true)
         for faulty in phases.joined(by: { timeline.names.fault(of: member, in: $0) }) {
-            box(extent(of: faulty), middle, height: height + 1, BoxLook(line: Palette.fault, lineWidth: 1.2))
+            box(extent(of: faulty), middle, height: height + 1, BoxStyle(line: Palette.fault, lineWidth: 1.2))
         }
     }
 
     private mutating func draw(_ lane: Timeline.Lane, height: Double, isMember: Bool = false) {
         let middle = y + height / 2
-        write(Lettering.fitted(lane.label, width: left - 12, size: size, isBold: isMember), 4, middle, isBold: isMember)
+        write(Typography.fitted(lane.label, width: left - 12, size: size, isBold: isMember), 4, middle, isBold: isMember)
         var covered = 0.0
         let bars = lane.bars.filter { $0.clipped(to: timeline.range) != nil }
         for (index, interval) in bars.enumerated() {
             let (bar, extent) = (interval.value, extent(of: interval, isLast: index == bars.count - 1))
             // Thousands of values can share one pixel.
-            if extent.upperBound < covered + 0.5, !isMember, bar.ending.isEmpty { continue }
+            if extent.upperBound < covered + 0.5, !isMember, bar.endLabel.isEmpty { continue }
             covered = extent.upperBound
             let inner = extent.lowerBound...max(extent.lowerBound, extent.upperBound - 0.8)
-            box(inner, middle, height: height, bar.look, tip: bar.labels.first ?? "")
-            let isBold = bar.color == Palette.paper
-            let hasRoom = covered + width(bar.ending) * 1.04 + 6 < right
-            let ending = interval.end > timeline.range.upperBound ? "" : bar.ending
+            box(inner, middle, height: height, bar.style, tip: bar.labels.first ?? "")
+            let isBold = bar.color == Palette.white
+            let hasRoom = covered + width(bar.endLabel) * 1.04 + 6 < right
+            let ending = interval.end > timeline.range.upperBound ? "" : bar.endLabel
             let labels = hasRoom || ending.isEmpty ? bar.labels : bar.labels.map { "\($0), \(ending)" } + [ending]
             let text = labels.first { width($0, isBold: isBold) + 3 < covered - extent.lowerBound } ?? ""
             write(text, (extent.lowerBound + covered) / 2, middle, bar.color, .center, isBold: isBold)
@@ -243,7 +243,7 @@ struct TimelineSlide {
                     return false
                 }
                 let middle = y + (Double(row) + 0.5) * pitch
-                let look = BoxLook(fill: end - start < 3 ? bar.color : bar.look.fill, line: bar.color, lineWidth: 0.6)
+                let look = BoxStyle(fill: end - start < 3 ? bar.color : bar.style.fill, line: bar.color, lineWidth: 0.6)
                 box(start...end, middle, height: size * 1.45, look, tip: bar.labels[0])
                 label(
                     numbers, text, x, middle, badge: bar.color, ink: isFailure(request) ? bar.color : Palette.text,
@@ -252,7 +252,7 @@ struct TimelineSlide {
             }
             if isPlaced { continue }
             unlabeled += 1
-            if crowded.insert(start.rounded()).inserted { box(start...end, y - 2, height: 3, BoxLook(fill: bar.color)) }
+            if crowded.insert(start.rounded()).inserted { box(start...end, y - 2, height: 3, BoxStyle(fill: bar.color)) }
         }
         y += Double(max(1, packer.rows.count)) * pitch + 2
     }
@@ -285,7 +285,7 @@ struct TimelineSlide {
                 (column.all > column.succeeded ? column.all : 0, Palette.fault), (column.succeeded, Palette.rate),
             ] where rate > 0 {
                 let tall = height * rate / max(column.all, 1.5 * typical)
-                box(column.x...(column.x + 3.4), y - tall / 2, height: tall, BoxLook(fill: color))
+                box(column.x...(column.x + 3.4), y - tall / 2, height: tall, BoxStyle(fill: color))
             }
         }
         y += 3
@@ -295,37 +295,37 @@ struct TimelineSlide {
         let (middle, height) = ((top + y) / 2, y - top)
         for outage in timeline.outages {
             box(extent(of: outage), middle, height: height, Palette.outage, isGround: true)
-            box(extent(of: outage), y + 1, height: 2, Palette.wall)
+            box(extent(of: outage), y + 1, height: 2, Palette.partitionLine)
         }
         var packer = RowPacker(limit: 1)
-        for fold in axis.folds {
+        for fold in axis.breaks {
             let extent = axis.x(fold.start)...axis.x(fold.end)
-            box(extent, middle + 1, height: height + 2, Palette.fold, isGround: true)
+            box(extent, middle + 1, height: height + 2, Palette.axisBreak, isGround: true)
             let (text, center) = ("+" + Timeline.duration(fold.length), (extent.lowerBound + extent.upperBound) / 2)
             guard packer.place((center - width(text) / 2 - 3)...(center + width(text) / 2 + 3)) != nil else { continue }
             write(text, center, y + size * 2.2, Palette.faint, .center)
         }
-        let spacing = width(timeline.clock(timeline.range.upperBound)) + 16
+        let spacing = width(timeline.timestamp(timeline.range.upperBound)) + 16
         for time in axis.ticks(
             from: timeline.origin, spacing: spacing, finest: timeline.isFromLogs ? 1_000_000_000 : 1_000_000)
         {
             line(x: axis.x(time), from: top, to: y + 3, Palette.divider.color)
-            let clock = timeline.clock(time, omittingZeroTenths: true)
-            write(clock, axis.x(time), y + size * 1.1, Palette.quiet, .center)
+            let clock = timeline.timestamp(time, omittingZeroTenths: true)
+            write(clock, axis.x(time), y + size * 1.1, Palette.muted, .center)
         }
-        y += size * (axis.folds.isEmpty ? 2 : 3)
+        y += size * (axis.breaks.isEmpty ? 2 : 3)
         let signs = [
-            (!timeline.outages.isEmpty, "Red shading: \(timeline.outageMeaning)."),
-            (!axis.folds.isEmpty, "Gray bands: folded time."),
+            (!timeline.outages.isEmpty, "Red shading: \(timeline.outageLegend)."),
+            (!axis.breaks.isEmpty, "Gray bands: folded time."),
             (!timeline.load.isEmpty, "Load: replies per second, errors in red."),
             (timeline.lanes.contains { !$0.dots.isEmpty }, "Dots: lease renewals and watch deliveries."),
             (
                 timeline.phases.contains { $0.value.members.values.contains(where: \.isInferred) },
                 "Pale bars are inferred."
             ),
-            (unlabeled > 0, "No room for \(Lettering.counted(unlabeled, "label"))."),
+            (unlabeled > 0, "No room for \(Typography.pluralized(unlabeled, "label"))."),
         ]
-        paragraph(signs.filter(\.0).map(\.1).joined(separator: " "), size: min(size, 7.5), Palette.quiet, x: left)
+        paragraph(signs.filter(\.0).map(\.1).joined(separator: " "), size: min(size, 7.5), Palette.muted, x: left)
     }
 
     private mutating func drawCaptions(last count: Int) {
@@ -339,35 +339,35 @@ struct TimelineSlide {
         y += 2
         let omitted =
             count < timeline.captions.count
-            ? ["No room for \(Lettering.counted(timeline.captions.count - count, "caption"))."] : []
-        paragraph((omitted + timeline.footnotes).joined(separator: " "), size: min(size, 7.5), Palette.quiet)
+            ? ["No room for \(Typography.pluralized(timeline.captions.count - count, "caption"))."] : []
+        paragraph((omitted + timeline.footnotes).joined(separator: " "), size: min(size, 7.5), Palette.muted)
     }
 }
 
 extension MemberState {
     /// How the state is drawn in both forms. Nil if the member isn't part of the cluster.
     var bar: Timeline.Bar? {
-        func bar(_ sign: Character, _ ink: TextInk, _ fill: Color, _ color: Color, _ labels: String...) -> Timeline.Bar
+        func bar(_ sign: Character, _ ink: TextColor, _ fill: Color, _ color: Color, _ labels: String...) -> Timeline.Bar
         {
-            let look = BoxLook(
-                fill: fill, line: isUp ? nil : Palette.rule, stroke: isUp ? .solid : .dashed, lineWidth: 0.6,
-                sign: sign, ink: ink)
+            let look = BoxStyle(
+                fill: fill, line: isUp ? nil : Palette.gridLine, stroke: isUp ? .solid : .dashed, lineWidth: 0.6,
+                glyph: sign, terminalColor: ink)
             return Timeline.Bar(
-                labels: labels, look: look.drawn(isInferred: isInferred), color: isInferred ? Palette.text : color)
+                labels: labels, style: look.drawn(isInferred: isInferred), color: isInferred ? Palette.text : color)
         }
-        let (dark, light) = (Palette.line(ofTerm: term.rawValue), Palette.ground(ofTerm: term.rawValue))
+        let (dark, light) = (Palette.outline(ofTerm: term.rawValue), Palette.background(ofTerm: term.rawValue))
         return switch presence {
         case .removed, .notStarted: nil
-        case .unknown: bar("?", .quiet, Palette.paper, Palette.faint, "unknown", "?")
-        case .crashed, .stopped: bar("×", .failure, Palette.shade, Palette.fault, "down", "×")
-        case .paused: bar("=", .failure, Palette.rule, Palette.text, leads ? "paused leader" : "paused", "paused")
-        case .silent: bar("-", .failure, Palette.shade, Palette.fault, "silent, and its trace has ended", "silent")
+        case .unknown: bar("?", .muted, Palette.white, Palette.faint, "unknown", "?")
+        case .crashed, .stopped: bar("×", .failure, Palette.headerBackground, Palette.fault, "down", "×")
+        case .paused: bar("=", .failure, Palette.gridLine, Palette.text, leads ? "paused leader" : "paused", "paused")
+        case .silent: bar("-", .failure, Palette.headerBackground, Palette.fault, "silent, and its trace has ended", "silent")
         case _ where impairment == .stalled:
-            bar("z", .failure, Palette.rule, Palette.text, leads ? "stalled leader" : "stalled", "stalled")
-        case _ where leads: bar("█", .success, dark, Palette.paper, "LEADER, term \(term)", "LEADER", "t\(term)")
+            bar("z", .failure, Palette.gridLine, Palette.text, leads ? "stalled leader" : "stalled", "stalled")
+        case _ where leads: bar("█", .success, dark, Palette.white, "LEADER, term \(term)", "LEADER", "t\(term)")
         case _ where role == .candidate:
             bar("▓", .vote, Palette.disk, Palette.text, "candidate, term \(term)", "candidate")
-        case _ where leader == .none: bar("░", .vote, Palette.ground(ofTerm: 0), Palette.quiet, "no leader")
+        case _ where leader == .none: bar("░", .vote, Palette.background(ofTerm: 0), Palette.muted, "no leader")
         case _ where isLearner: bar("┊", .read, light, Palette.text, "learner")
         case .running: bar("│", .entry, light, Palette.text, "follower")
         }

@@ -71,7 +71,7 @@ package struct TimelineStrip: Sendable {
 
         // A load has its own band, and every delivery to a watcher would hide the write that caused it.
         for note in timeline.notes.sorted(by: { $0.time < $1.time })
-        where note.ink != .entry && !(note.ink == .quiet && note.rank == .minor) {
+        where note.color != .entry && !(note.color == .muted && note.rank == .minor) {
             let moment = Interval(note.time, note.time, ())
             var item = Item(.note, moment, [note.text], style: note.rank == .flag ? "flag" : "")
             item.namesLeader = note.namesLeader

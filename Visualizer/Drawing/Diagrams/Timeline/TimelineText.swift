@@ -51,13 +51,13 @@ extension Timeline {
         let opening = range.lowerBound > origin && !isFromLogs ? [[Note(time: range.lowerBound, text: "")]] : []
         let rows = opening + notes + [[Note(time: range.upperBound, text: "")]]
         let pitch = max(
-            5, min(36 / max(1, members.count), (members.map { TextPage.columns(names[$0]) }.max() ?? 0) + 2))
-        let clockWidth = clock(range.upperBound).count
+            5, min(36 / max(1, members.count), (members.map { TextPage.displayWidth(names[$0]) }.max() ?? 0) + 2))
+        let clockWidth = timestamp(range.upperBound).count
         let aligned = { (text: String) in String(repeating: " ", count: max(0, clockWidth - text.count)) + text }
         let numbers = rows.map(Self.numbers)
         let numberWidth = numbers.map(\.count).max() ?? 0
         let brackets = Self.brackets(rows)
-        let heads = members.map { " " + TextPage.fitted(Lettering.shortened(names[$0], limit: pitch - 1), pitch - 1) }
+        let heads = members.map { " " + TextPage.fitted(Typography.shortened(names[$0], limit: pitch - 1), pitch - 1) }
         page.line(aligned("time") + "  " + heads.joined(), .bold)
 
         var previous = Phase()
@@ -68,7 +68,7 @@ extension Timeline {
             let settled = max(
                 time,
                 min(
-                    time + (row[0].ink == .failure ? 50_000_000 : 300_000_000),
+                    time + (row[0].color == .failure ? 50_000_000 : 300_000_000),
                     (rows.dropFirst(index + 1).first?[0].time ?? time) - 1))
             let phase = phases.last { $0.start <= settled }?.value ?? previous
             let isOutage = isOutage(in: row, settled: phase, next: rows.dropFirst(index + 1).first?[0].time ?? time)
@@ -80,11 +80,11 @@ extension Timeline {
                     + members.map { cell($0, phase, after: previous, pitch) }
                 let bracket =
                     line == 0 ? brackets[index] : String(brackets[index].map { "┌├│".contains($0) ? "│" : " " })
-                let start = TextSpan(aligned(line == 0 ? clock(row[0].time) : ""), .quiet)
+                let start = TextSpan(aligned(line == 0 ? timestamp(row[0].time) : ""), .muted)
                 let number = TextSpan(TextPage.fitted(line == 0 ? numbers[index] : "", numberWidth), .bold)
                 page.line(
                     [start] + cells + [
-                        number, TextSpan(bracket, .quiet), TextSpan(piece, row.count == 1 ? row[0].ink : .plain),
+                        number, TextSpan(bracket, .muted), TextSpan(piece, row.count == 1 ? row[0].color : .plain),
                     ])
                 signs.formUnion(cells.flatMap(\.text))
                 previous = phase
@@ -92,7 +92,7 @@ extension Timeline {
         }
         page.line()
         addLegend(for: signs, to: &page)
-        if !isFigureOnly, !footnotes.isEmpty { page.paragraph(footnotes.joined(separator: " "), .quiet) }
+        if !isFigureOnly, !footnotes.isEmpty { page.paragraph(footnotes.joined(separator: " "), .muted) }
         return page
     }
 
@@ -100,7 +100,7 @@ extension Timeline {
     /// later, with the next heartbeat. Either way, the fault's row should be the first one marked.
     private func isOutage(in row: [Note], settled: Phase, next: Int64) -> Bool {
         let time = row[row.count - 1].time
-        guard row.contains(where: { $0.ink == .failure }) else {
+        guard row.contains(where: { $0.color == .failure }) else {
             return settled.isOutage && phases.last { $0.start <= time }?.value.isOutage == true
         }
         let heartbeat: Int64 = 150_000_000
@@ -111,12 +111,12 @@ extension Timeline {
     private var outageList: String {
         let sentences = Outage.allCases.compactMap { reason -> String? in
             let times = outages.filter { $0.value == reason }.map { outage in
-                if outage.end == range.upperBound { return "from \(clock(outage.start)) on" }
+                if outage.end == range.upperBound { return "from \(timestamp(outage.start)) on" }
                 return
-                    "for \(isLowerBound ? "at least " : "")\(Self.duration(outage.length)) from \(clock(outage.start))"
+                    "for \(isLowerBound ? "at least " : "")\(Self.duration(outage.length)) from \(timestamp(outage.start))"
             }
             if times.isEmpty { return nil }
-            let list = times.count > 5 ? "\(times.count) times" : PlainWords.list(times)
+            let list = times.count > 5 ? "\(times.count) times" : CaptionFormatter.list(times)
             return "\(isFromLogs ? "No leader" : reason.label) \(list)."
         }
         return sentences.joined(separator: " ")
@@ -127,29 +127,29 @@ extension Timeline {
             "█ leader", "│ follower", "▓ candidate", "░ knows no leader", "┊ learner", "× down", "= paused",
             "? unknown", "z stalled", "- silent", "> gets no replies", "d waiting for disk", "a not applying",
             "( ) can't reach a quorum", "/ link cut", "~ slow disk", "# hung disk", "* inferred",
-            "! " + outageMeaning,
+            "! " + outageLegend,
         ]
         var lines = [""]
         for item in meanings.filter({ signs.contains($0.first ?? " ") }) + ["digits: a new term"] {
-            if TextPage.columns(lines[lines.count - 1] + item) > page.width { lines.append("") }
+            if TextPage.displayWidth(lines[lines.count - 1] + item) > page.width { lines.append("") }
             lines[lines.count - 1] += item + "   "
         }
-        for line in lines { page.line(line, .quiet) }
+        for line in lines { page.line(line, .muted) }
     }
 
     /// A member's role, its faults, and its term if that changed.
     private func cell(_ member: MemberID, _ phase: Phase, after previous: Phase, _ pitch: Int) -> TextSpan {
         let state = phase.members[member] ?? MemberState(.notStarted)
-        let look = state.bar?.look
+        let look = state.bar?.style
         let isApart = state.isUp && phase.isInMinority(member)
-        var text = (isApart ? "(" : " ") + String(look?.sign ?? " ")
+        var text = (isApart ? "(" : " ") + String(look?.glyph ?? " ")
         text += isApart ? ")" : phase.lostLinks(of: member).isEmpty ? "" : "/"
         text += state.disk == .hangingDisk ? "#" : state.disk != nil ? "~" : state.isInferred ? "*" : ""
         text += state.impairment?.sign ?? ""
         if state.term > .zero, state.term != previous.members[member]?.term, "\(text)\(state.term)".count <= pitch {
             text += "\(state.term)"
         }
-        return TextSpan(TextPage.fitted(text, pitch), isApart ? .failure : look?.ink ?? .plain)
+        return TextSpan(TextPage.fitted(text, pitch), isApart ? .failure : look?.terminalColor ?? .plain)
     }
 
     private static func numbers(of row: [Note]) -> String {
@@ -162,7 +162,7 @@ extension Timeline {
     private static func words(_ row: [Note], space: Int) -> String {
         var room = row.contains { $0.rank > .minor } ? 2 * space - 16 : space - 10
         var kept: [Int] = []
-        let rank = { (index: Int) in row[index].ink == .failure ? .flag : row[index].rank }
+        let rank = { (index: Int) in row[index].color == .failure ? .flag : row[index].rank }
         for index in row.indices.sorted(by: { (rank($1), $0) < (rank($0), $1) }) {
             room -= row[index].text.count + 2
             if room < 0, !kept.isEmpty { break }

@@ -1,6 +1,6 @@
 // Campaigns.swift: what each stage of an election consists of, and why it happened.
 //
-// READ NEXT  Tally.swift
+// READ NEXT  VoteTally.swift
 
 package import Identifiers
 import Trace
@@ -24,8 +24,8 @@ package enum MemberChange {
 }
 
 /// Why a leader handed over or stepped down.
-package enum Motive {
-    case askedByClient, stopping, overdueDisk, lostMajority
+package enum StepDownReason {
+    case clientRequest, stopping, overdueDisk, lostQuorum
     case laterTerm(Term, from: MemberID)
 }
 
@@ -60,7 +60,7 @@ extension ElectionEpisode {
     }
 
     /// The votes with which a member won. `victory` is one of the stage's events.
-    func count(ofVotesAt victory: Int, _ stage: ElectionStage) -> EpisodeStep.Count {
+    func count(ofVotesAt victory: Int, _ stage: ElectionStage) -> EpisodeStep.QuorumCount {
         let winner = history.member(at: victory)
         let tally = history.tallies(in: [stage]).first { $0.candidate == winner }
         let campaign = history.roleChange(before: victory)
@@ -77,11 +77,11 @@ extension ElectionEpisode {
         let isKnown =
             campaign != nil && !history.isInferred(winner) && !configuration.voters.isEmpty
             && configuration.outgoing.isEmpty
-        return EpisodeStep.Count(members: supporters, voters: isKnown ? configuration.voters.count : nil)
+        return EpisodeStep.QuorumCount(members: supporters, voters: isKnown ? configuration.voters.count : nil)
     }
 
     /// Whether the winner's own trace shows that it took office with too few votes.
-    package var lacksVotes: Bool {
+    package var wonWithoutQuorum: Bool {
         guard let election else { return false }
         let count = count(ofVotesAt: election.events[0], election)
         return count.voters != nil && !count.isMajority
@@ -101,14 +101,14 @@ extension ElectionEpisode {
     }
 
     /// The member to which the leader hands over in this stage.
-    package func successor(in stage: ElectionStage) -> MemberID? {
+    package func transferTarget(in stage: ElectionStage) -> MemberID? {
         history.payload(TransferChanged.self, at: stage.events[0])?.target
     }
 
     /// Whether a stage is a failed transfer. A successor that receives the request campaigns at once, without pre-votes.
-    package func hasFailed(_ stage: ElectionStage) -> Bool {
-        guard let successor = successor(in: stage), history.isLongAgo(stage.events[0]) else { return false }
-        let next = (stages + later).drop { $0.events != stage.events }.first(where: \.isCampaign)
+    package func isFailedTransfer(_ stage: ElectionStage) -> Bool {
+        guard let successor = transferTarget(in: stage), history.isLongAgo(stage.events[0]) else { return false }
+        let next = (stages + laterStages).drop { $0.events != stage.events }.first(where: \.isCampaign)
         guard let campaign = next?.events.first(where: { history.member(at: $0) == successor }) else {
             return !history.mayContinue
         }
@@ -116,11 +116,11 @@ extension ElectionEpisode {
     }
 
     /// The reason for a transfer or a step-down. Nil if the traces do not show it.
-    package func motive(of stage: ElectionStage) -> Motive? {
+    package func stepDownReason(of stage: ElectionStage) -> StepDownReason? {
         let event = stage.events[0]
         let cause = history.cause(of: event)?.event
         if history.payload(DiskOverdue.self, at: cause) != nil { return .overdueDisk }
-        if history.payload(QuorumLost.self, at: cause) != nil { return .lostMajority }
+        if history.payload(QuorumLost.self, at: cause) != nil { return .lostQuorum }
         guard stage.kind == .transfer else {
             guard let message = cause.flatMap(history.content), stage.kind != .stepDown(message.term) else {
                 return nil
@@ -130,8 +130,8 @@ extension ElectionEpisode {
         let requests = history.events(before: event, limit: 50).compactMap {
             history.payload(RequestReceived.self, at: $0)
         }
-        if requests.contains(where: { $0.method == .moveLeader }) { return .askedByClient }
-        return history.faults.contains { history.handover(before: $0.begin) == event } ? .stopping : nil
+        if requests.contains(where: { $0.method == .moveLeader }) { return .clientRequest }
+        return history.faults.contains { history.leadershipTransfer(before: $0.begin) == event } ? .stopping : nil
     }
 
     package var claims: [Claim] {
@@ -140,6 +140,6 @@ extension ElectionEpisode {
             Claim.voted($0, for: winner, term, granted: true)
         }
         return [.elected(winner, term, true)] + votes
-            + (rival.map { [.leads($0.member, $0.term, at: election.events[0])] } ?? [])
+            + (staleLeader.map { [.leads($0.member, $0.term, at: election.events[0])] } ?? [])
     }
 }

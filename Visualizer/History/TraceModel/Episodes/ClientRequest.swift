@@ -1,6 +1,6 @@
 // ClientRequest.swift: a request as its client saw it, and the members that took part.
 //
-// READ NEXT  TypedRequest.swift
+// READ NEXT  PromptRequest.swift
 
 package import Identifiers
 package import Trace
@@ -46,7 +46,7 @@ package struct ClientRequest {
         let isDelivered = cancellation == nil && response.map(history.isSuspended) != true
         let recorded = isDelivered ? history.reply(at: response) : .missing
         let sent = response.flatMap(history.time)?.wall ?? .max
-        if let typed = history.typedRequest(at: arrival), typed.reply != .missing,
+        if let typed = history.promptRequest(at: arrival), typed.reply != .missing,
             sent > typed.time.upperBound || typed.reply.isFailure != recorded.isFailure
         {
             let wait = typed.time.upperBound &- (history.time(of: arrival)?.wall ?? typed.time.lowerBound)
@@ -71,24 +71,24 @@ package struct ClientRequest {
     /// Whether a reply could be among events that were lost.
     package func mayLackReply(in history: CausalHistory) -> Bool {
         guard case .noReply = end.kind, let last = end.event else { return false }
-        return history.losses.contains { arrival < $0 && $0 <= last }
+        return history.eventsAfterGaps.contains { arrival < $0 && $0 <= last }
     }
 
     /// The length of a stall that ended just before the arrival. A stalled process can't record anything, so the request
     /// may have spent that time waiting in its socket.
     package func stallBeforeArrival(in phases: [Interval<Phase>]) -> Int64? {
         let stalls = phases.joined { $0.members[start.member]?.impairment == .stalled ? true : nil }
-        return stalls.first { $0.contains(start.moment - CausalHistory.datingError) }?.length
+        return stalls.first { $0.contains(start.moment - CausalHistory.onsetTolerance) }?.length
     }
 }
 
 /// The members that a request involves.
 package struct Participants {
     /// The member that received it.
-    package let asked: MemberID
-    /// The member that handled it as the leader, or else the leader that `asked` knew, or else `asked` itself.
+    package let contacted: MemberID
+    /// The member that handled it as the leader, or else the leader that `contacted` knew, or else `contacted` itself.
     package let leader: MemberID
-    /// Whether `asked` knew of no leader when the request arrived.
+    /// Whether `contacted` knew of no leader when the request arrived.
     package let lacksLeader: Bool
     package let voters: [MemberID]
     /// An excerpt can lack the configuration. `voters` may then include learners.
@@ -98,10 +98,10 @@ package struct Participants {
 
     /// `handling` is the leader's latest event for the request. Its configuration at that point is the one that counts.
     init(at arrival: Int, handling: Int?, in history: CausalHistory) {
-        asked = history.member(at: arrival)
-        let own = history.roles(after: arrival)[asked]
+        contacted = history.member(at: arrival)
+        let own = history.roles(after: arrival)[contacted]
         let known = own?.leader ?? .none
-        leader = handling.map(history.member) ?? (known == .none ? asked : known)
+        leader = handling.map(history.member) ?? (known == .none ? contacted : known)
         lacksLeader = own.map { $0.role != .leader && $0.term > .zero && $0.leader == .none } ?? false
 
         let replica = history.roles(after: handling ?? arrival)[leader]
@@ -111,8 +111,8 @@ package struct Participants {
     }
 
     /// If learners may be among `voters`, too few members doesn't prove that there was no majority.
-    func count(_ members: [MemberID]) -> EpisodeStep.Count {
-        EpisodeStep.Count(members: members, voters: knowsVoters || members.count >= majority ? voters.count : nil)
+    func count(_ members: [MemberID]) -> EpisodeStep.QuorumCount {
+        EpisodeStep.QuorumCount(members: members, voters: knowsVoters || members.count >= majority ? voters.count : nil)
     }
 }
 

@@ -16,9 +16,9 @@ import Trace
 /// One stage of an election, made of similar events that follow each other.
 package struct ElectionStage {
     package enum Kind: Hashable {
-        case fault, cut, repair, transfer, newMembers
+        case fault, cut, repair, transfer, membershipChange
         /// A member without a leader asks for pre-votes.
-        case asking
+        case preVote
         case campaign(Term), votes(Term), elected(Term), stepDown(Term)
     }
 
@@ -33,7 +33,7 @@ package struct ElectionStage {
     package var isElection: Bool { if case .elected = kind { true } else { false } }
     package var isCampaign: Bool { if case .campaign = kind { true } else { false } }
     package var isStepDown: Bool { if case .stepDown = kind { true } else { false } }
-    package var isDisturbance: Bool { [.fault, .cut, .transfer, .newMembers].contains(kind) }
+    package var isDisturbance: Bool { [.fault, .cut, .transfer, .membershipChange].contains(kind) }
     package var lastEvent: Int { events[events.count - 1] }
 }
 
@@ -68,7 +68,7 @@ struct ElectionStages {
                 && (kind == .repair && stage.isStepDown || [.cut, .repair].contains(kind) && age(stage) == 0)
         }
         if let index = stages.indices.dropLast(between.count).last, stages[index].kind == kind,
-            ![.fault, .newMembers, .asking].contains(kind), age(stages[index]) < CausalHistory.reportingTime,
+            ![.fault, .membershipChange, .preVote].contains(kind), age(stages[index]) < CausalHistory.linkReportWindow,
             age(stages[index]) == 0 || between.allSatisfy(\.isStepDown)
         {
             stages[index].events.append(event)
@@ -87,13 +87,13 @@ struct ElectionStages {
         case .recovery: return old?.activity == .down ? .repair : nil
         case .elected: return .elected(new.term)
         case .campaign: return .campaign(new.term)
-        case .asking: return .asking
+        case .preCampaign: return .preVote
         case .stepDown: return old.map { .stepDown($0.term) }
         case .vote:
             let term = history.payload(VoteDecided.self, at: event)?.term ?? new.term
             return stages.contains { $0.kind == .elected(term) } ? nil : .votes(term)
         case .transfer: return .transfer
-        case .members: return old?.configuration != new.configuration && isFirstToChange(new) ? .newMembers : nil
+        case .members: return old?.configuration != new.configuration && isFirstToChange(new) ? .membershipChange : nil
         case .end
         where history.isStopAfterRemoval(event) || history.isRemoved(new.member, at: history.moment(of: event)):
             return nil
@@ -149,13 +149,13 @@ struct ElectionStages {
             return true
         }
         switch stage.kind {
-        case .fault where episode.map(\.lastEvent).contains(history.handover(before: stage.lastEvent) ?? -1):
+        case .fault where episode.map(\.lastEvent).contains(history.leadershipTransfer(before: stage.lastEvent) ?? -1):
             return false
         case .transfer where history.payload(DiskOverdue.self, at: history.cause(of: stage.events[0])?.event) != nil:
             return election != nil
-        case .fault, .cut, .transfer, .newMembers:
+        case .fault, .cut, .transfer, .membershipChange:
             let last = episode[episode.count - 1]
-            let isOver = last.kind == .repair || last.kind == .newMembers && [.fault, .cut].contains(stage.kind)
+            let isOver = last.kind == .repair || last.kind == .membershipChange && [.fault, .cut].contains(stage.kind)
             let now = history.moment(of: stage.events[0])
             let previous = history.moment(of: (episode.last(where: \.isDisturbance) ?? last).lastEvent)
             let hasCoped = now - previous > 1_000_000_000 && !history.phase(at: now - 1).isOutage
@@ -174,7 +174,7 @@ extension CausalHistory {
         let member = member(at: stage.events[0])
         let relevant: [TraceSymptom] =
             switch stage.kind {
-            case .asking, .campaign: [.leaderSilent]
+            case .preVote, .campaign: [.leaderSilent]
             case .stepDown: [.peerSilent, .diskStalled]
             case .transfer: [.diskStalled]
             default: []

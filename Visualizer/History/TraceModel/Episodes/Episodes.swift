@@ -24,7 +24,7 @@ package enum Obstacle: Hashable {
     case noLink(to: [MemberID])
     case hangingDisk
 
-    var isOfDisk: Bool { self == .hangingDisk || self == .observed(.waitingForDisk) }
+    var isDiskProblem: Bool { self == .hangingDisk || self == .observed(.waitingForDisk) }
 }
 
 extension Phase {
@@ -50,13 +50,13 @@ extension Phase {
 
 /// Proof that the members broke a rule of Raft, as those of a disaster or of a student do. A diagram of such traces
 /// must not conclude anything from Raft's guarantees.
-package enum Breach {
+package enum SafetyViolation {
     case twoLeaders([MemberID], Term)
     case twoEntries([MemberID], LogIndex)
 }
 
 extension Fault {
-    package var isOfLink: Bool { target != .process && !target.isDisk }
+    package var isLinkFault: Bool { target != .process && !target.isDisk }
 
     /// Its member, and the other end of its link.
     fileprivate var members: [MemberID] { if case .link(let peer) = target { [member, peer] } else { [member] } }
@@ -85,7 +85,7 @@ extension CausalHistory {
 
     package func member(at event: Int) -> MemberID { lanes[lane(of: event)].member }
 
-    package var breach: Breach? {
+    package var safetyViolation: SafetyViolation? {
         var leaders: [Term: MemberID] = [:]
         var applied: [LogIndex: (term: Term, member: MemberID)] = [:]
         for lane in lanes where !lane.isInferred {
@@ -157,7 +157,7 @@ extension CausalHistory {
     }
 
     /// The nanoseconds in which all members report one change of the network.
-    static let reportingTime: Int64 = 500_000_000
+    static let linkReportWindow: Int64 = 500_000_000
 
     /// Whether a link stays cut after the end of this fault, because its other end still drops the messages.
     func isStillCut(after fault: Fault) -> Bool {
@@ -168,20 +168,20 @@ extension CausalHistory {
     /// Whether a fault only repeats an old cut. A member reports that when it continues after a pause, or has started again.
     package func wasAlreadyCut(_ fault: Fault) -> Bool {
         guard case .link(let peer) = fault.target else { return false }
-        let older = faults(lastingAt: fault.begin).filter { $0.since < fault.since &- Self.reportingTime }
+        let older = faults(lastingAt: fault.begin).filter { $0.since < fault.since &- Self.linkReportWindow }
         return fault.since < moment(of: fault.begin) || Fault.isCut(fault.member, from: peer, by: older)
     }
 
     package func isPause(_ fault: Fault) -> Bool { payload(FaultInjected.self, at: fault.begin)?.fault == .pause }
 
-    package func isOrderlyStop(_ event: Int) -> Bool { payload(MemberStopped.self, at: event) != nil }
+    package func isGracefulStop(_ event: Int) -> Bool { payload(MemberStopped.self, at: event) != nil }
 
     /// A member stops itself when it learns of its removal. One that is down never does, so use `isRemoved` to ask about a member.
     package func isStopAfterRemoval(_ event: Int) -> Bool { payload(MemberStopped.self, at: event)?.isRemoval == true }
 
     /// A leader hands over before an orderly stop. This is the event with which it began to, if `stop` is such a stop.
-    package func handover(before stop: Int) -> Int? {
-        guard isOrderlyStop(stop) else { return nil }
+    package func leadershipTransfer(before stop: Int) -> Int? {
+        guard isGracefulStop(stop) else { return nil }
         return events(before: stop, limit: 20_000)
             .prefix { moment(of: stop) &- moment(of: $0) < 2_000_000_000 }
             .first { payload(TransferChanged.self, at: $0).map { $0.target != .none } == true }

@@ -1,6 +1,6 @@
 // RepairEpisode.swift: a log that differed from the leader's, and how it became equal.
 //
-// The timeline tells us when a member came back from a fault or discarded entries (Run.swift). From there we look for
+// The timeline tells us when a member came back from a fault or discarded entries (RunSummary.swift). From there we look for
 // the first change to its log, and compare the logs just before that:
 //
 //     n3   ======= unavailable =======|------|------------|--------->
@@ -14,49 +14,49 @@ package import Identifiers
 package import Trace
 
 package struct RepairEpisode {
-    let logs: LogStates
+    let logs: LogHistory
     let phases: [Interval<Phase>]
     let episode: Episode
     /// Whether the member received the entries, but couldn't store them.
     package let isWaitingForDisk: Bool
-    /// The position in `LogStates.events` at which the repair began.
+    /// The position in `LogHistory.events` at which the repair began.
     let firstChange: Int?
 
-    package let before: LogStates.Moment
+    package let before: LogHistory.ClusterLogs
     /// The leader, or without one the member with the newest log.
     package let leader: Replica
     /// The member that the episode is about.
     package let log: Replica
     /// The first entry that it lacks, or that differs.
-    package let first: LogIndex
+    package let firstMismatch: LogIndex
     /// The leader's last entry that already existed when the member came back.
     package let lastMissed: LogIndex
     /// The entry that the member needs in order to have caught up, and the moment at which its disk had it.
     let target: LogIndex
-    package let end: LogStates.Moment?
+    package let end: LogHistory.ClusterLogs?
 
     var history: CausalHistory { logs.history }
 
     /// Nil if the member's log didn't differ.
-    package init?(_ episode: Episode, _ logs: LogStates, _ phases: [Interval<Phase>]) {
+    package init?(_ episode: Episode, _ logs: LogHistory, _ phases: [Interval<Phase>]) {
         let member = episode.members[0]
         self.logs = logs
         self.phases = phases
         self.episode = episode
         isWaitingForDisk =
-            !episode.discards && phases.phase(at: episode.start - 1).obstacle(of: member)?.isOfDisk == true
+            !episode.discards && phases.phase(at: episode.start - 1).obstacle(of: member)?.isDiskProblem == true
         firstChange = episode.isOngoing ? nil : logs.firstChange(after: episode, isOfDisk: isWaitingForDisk)
 
         guard var before = logs.first(from: (firstChange ?? logs.events.count) - 1), let log = before.state[member],
             let leader = logs.reference(for: member, in: before, repairedAt: firstChange),
-            log.isWhole || !log.entries.isEmpty,
+            log.isLogStartKnown || !log.entries.isEmpty,
             let first = logs.firstDifference(log, leader, isOfDisk: isWaitingForDisk)
         else { return nil }
         before.time = max(episode.start, firstChange.map { logs.history.moment(of: logs.events[$0]) } ?? before.time)
         self.before = before
         self.leader = leader
         self.log = log
-        self.first = first
+        self.firstMismatch = first
 
         // Every follower lacks a new entry for a moment. That's ordinary replication, so it doesn't count as missed.
         let earlier = logs.moment(at: episode.start)?.state.values.map { $0 } ?? []
@@ -78,10 +78,10 @@ package struct RepairEpisode {
     }
 
     package var hasBegun: Bool { firstChange != nil }
-    package var hasConflict: Bool { logs.conflicts(at: first, in: log, with: leader) }
+    package var hasConflict: Bool { logs.conflicts(at: firstMismatch, in: log, with: leader) }
 
     /// The logs once the member also knew what the leader had committed, or else at `end`.
-    package var after: LogStates.Moment? {
+    package var after: LogHistory.ClusterLogs? {
         guard let end else { return nil }
         var settled =
             logs.first(from: end.position) { $0[log.member]?.commit ?? .zero >= min(target, leader.commit) } ?? end
@@ -92,7 +92,7 @@ package struct RepairEpisode {
     /// What kept the first missing entry from the member. If we don't have its creation, the member's last fault.
     package var obstacle: Obstacle? {
         guard let since = episode.unavailableSince else { return nil }
-        let creation = creation(of: min(first, leader.last), in: leader).flatMap {
+        let creation = creation(of: min(firstMismatch, leader.last), in: leader).flatMap {
             $0 >= since && $0 < episode.start ? $0 : nil
         }
         return phases.phase(at: creation ?? episode.start - 1).obstacle(of: log.member)
@@ -107,8 +107,8 @@ package struct RepairEpisode {
 
     /// The leader that created the conflicting entry, and the cluster at that time.
     package var originOfConflict: (leader: MemberID, term: Term, phase: Phase?)? {
-        guard hasConflict, let term = log.term(at: first), let creator = logs.leaders[term] else { return nil }
-        return (creator, term, creation(of: first, in: log).map(phases.phase))
+        guard hasConflict, let term = log.term(at: firstMismatch), let creator = logs.leaders[term] else { return nil }
+        return (creator, term, creation(of: firstMismatch, in: log).map(phases.phase))
     }
 
     private func creation(of index: LogIndex, in holder: Replica) -> Int64? {
@@ -119,17 +119,17 @@ package struct RepairEpisode {
         return history.moment(of: found.event)
     }
 
-    package var missedCount: Int { Int(clamping: lastMissed.rawValue &- first.rawValue &+ 1) }
+    package var missedCount: Int { Int(clamping: lastMissed.rawValue &- firstMismatch.rawValue &+ 1) }
 
     /// Whether every missed entry is known to be a client's write.
     package var missedOnlyWrites: Bool {
         (0..<missedCount).allSatisfy {
-            logs.content(at: LogIndex(rawValue: first.rawValue &+ UInt64($0)), in: leader).isWrite
+            logs.content(at: LogIndex(rawValue: firstMismatch.rawValue &+ UInt64($0)), in: leader).isWrite
         }
     }
 }
 
-extension LogStates {
+extension LogHistory {
     private static let changes = EventKinds(EntriesAppended.kind, EntriesTruncated.kind, SnapshotRestored.kind)
 
     /// A member may act on waiting messages this many nanoseconds before anybody reports that it's back.
@@ -151,7 +151,7 @@ extension LogStates {
     }
 
     /// The log to compare a member's with: that of the current leader, or else the most up-to-date one.
-    fileprivate func reference(for member: MemberID, in moment: Moment, repairedAt change: Int?) -> Replica? {
+    fileprivate func reference(for member: MemberID, in moment: ClusterLogs, repairedAt change: Int?) -> Replica? {
         let others = moment.state.values.filter {
             $0.member != member && !history.isRemoved($0.member, at: moment.time)
         }
@@ -198,8 +198,8 @@ extension LogStates {
 
     /// Each moment at which a log gained or lost one of these entries, or a leader committed one, with the elections and faults
     /// since the first of them. `attempts` are the messages that led to it.
-    package func moments(about indexes: [LogIndex]) -> [(moment: Moment, attempts: [TraceMessage])] {
-        var found: [(moment: Moment, attempts: [TraceMessage])] = []
+    package func moments(about indexes: [LogIndex]) -> [(moment: ClusterLogs, attempts: [TraceMessage])] {
+        var found: [(moment: ClusterLogs, attempts: [TraceMessage])] = []
         var terms: [MemberID: [Term?]] = [:]
         var committed = 0
         replay { moment in
@@ -225,5 +225,5 @@ extension LogStates {
         return found
     }
 
-    package func isFault(_ moment: Moment) -> Bool { history.payload(FaultInjected.self, at: moment.event) != nil }
+    package func isFault(_ moment: ClusterLogs) -> Bool { history.payload(FaultInjected.self, at: moment.event) != nil }
 }

@@ -22,7 +22,7 @@ package struct WriteEpisode {
 
     /// The write at the member that received it, and at the leader. They differ if it was forwarded.
     package let path: WritePath
-    package let led: WritePath
+    package let leaderPath: WritePath
     package let client: ClientRequest
     package let members: Participants
     /// Whether this leader committed the entry. A later one may have done so, too.
@@ -40,22 +40,22 @@ package struct WriteEpisode {
     package init(_ path: WritePath, in history: CausalHistory) {
         self.history = history
         self.path = path
-        led = history.leaderPath(of: path) ?? path
+        leaderPath = history.leaderPath(of: path) ?? path
         client = ClientRequest(path.received, response: path.rejected ?? path.replied, in: history)
-        isCommitted = history.isCommittedByItsLeader(led)
-        let handling = isCommitted ? led.committed : led.index == .zero ? nil : led.proposed
+        isCommitted = history.isCommittedByItsLeader(leaderPath)
+        let handling = isCommitted ? leaderPath.committed : leaderPath.index == .zero ? nil : leaderPath.proposed
         members = Participants(at: path.received, handling: handling, in: history)
-        let counted = isCommitted ? led.holders : history.knownCopies(of: led)
-        let hasty = led.followers.filter(history.repliesBeforeSync).map(\.member)
+        let counted = isCommitted ? leaderPath.holders : history.knownCopies(of: leaderPath)
+        let hasty = leaderPath.followers.filter(history.repliesBeforeSync).map(\.member)
         holders = counted.filter(members.voters.contains).filter { !hasty.contains($0) }
-        applied = history.application(of: path)
+        applied = history.applyEvent(of: path)
         if let entry = history.payload(EntryApplied.self, at: applied) {
             effect = entry.code == 0 ? .applied : .refused
         } else if path.proposed == nil {
             effect = .notProposed
         } else {
             effect =
-                led.index != .zero && history.application(rulingOut: led.index, led.term) != nil
+                leaderPath.index != .zero && history.applyEvent(rulingOut: leaderPath.index, leaderPath.term) != nil
                 ? .discarded : .undecided
         }
     }
@@ -63,29 +63,29 @@ package struct WriteEpisode {
     /// If a later leader committed the entry along with one of its own (§5.4.2): that commit, and the members known to
     /// have had the entry on disk by then.
     package var lateCommit: (event: Int, term: Term, copies: [MemberID])? {
-        guard let applied, !isCommitted, led.index != .zero else { return nil }
-        let commits = history.shown {
-            history.payload(CommitAdvanced.self, at: $0).map { $0.commit >= led.index } == true
+        guard let applied, !isCommitted, leaderPath.index != .zero else { return nil }
+        let commits = history.displayOrder {
+            history.payload(CommitAdvanced.self, at: $0).map { $0.commit >= leaderPath.index } == true
         }
-        guard let event = commits.first?.event, history.isShown(event, before: applied),
+        guard let event = commits.first?.event, history.isDisplayed(event, before: applied),
             let leader = history.roles(after: event)[history.member(at: event)], leader.role == .leader,
-            leader.term > led.term
+            leader.term > leaderPath.term
         else { return nil }
         let logs = history.state(at: history.cut(through: event)).replicas.values
-        let copies = logs.filter { $0.term(at: led.index) == led.term && $0.durable >= led.index }.map(\.member)
+        let copies = logs.filter { $0.term(at: leaderPath.index) == leaderPath.term && $0.durable >= leaderPath.index }.map(\.member)
         return (event, leader.term, members.voters.filter(copies.contains))
     }
 
     /// The event in which its leader deleted the entry, perhaps after a restart. One that is still cut off hasn't.
     package var truncation: Int? {
-        guard let appended = led.appended else { return nil }
+        guard let appended = leaderPath.appended else { return nil }
         let later = (appended..<history.count).prefix { history.member(at: $0) == members.leader }
-        return later.first { history.payload(EntriesTruncated.self, at: $0).map { $0.first <= led.index } == true }
+        return later.first { history.payload(EntriesTruncated.self, at: $0).map { $0.first <= leaderPath.index } == true }
     }
 
     /// Whether one member applied the entry, and another entry took its place nevertheless.
     package var isLost: Bool {
-        effect == .applied && led.index != .zero && history.application(rulingOut: led.index, led.term) != nil
+        effect == .applied && leaderPath.index != .zero && history.applyEvent(rulingOut: leaderPath.index, leaderPath.term) != nil
     }
 
     package var changes: [RevisionWritten] { applied.map(history.changes) ?? [] }
@@ -99,10 +99,10 @@ package struct WriteEpisode {
     }
 
     package var claims: [Claim] {
-        var claims = led.followers.map { Claim.message($0.fate, at: $0.sent) }
-        if isCommitted, let event = led.committed {
-            claims.append(.committed(led.index, led.term, on: led.holders, at: event))
+        var claims = leaderPath.followers.map { Claim.message($0.delivery, at: $0.sent) }
+        if isCommitted, let event = leaderPath.committed {
+            claims.append(.committed(leaderPath.index, leaderPath.term, on: leaderPath.holders, at: event))
         }
-        return claims + (effect == .discarded ? [.overwritten(led.index, led.term)] : [])
+        return claims + (effect == .discarded ? [.overwritten(leaderPath.index, leaderPath.term)] : [])
     }
 }

@@ -14,7 +14,7 @@
 //
 // WITHOUT TIMES, only members without a trace are unknown, because then the length of a gap means nothing.
 //
-// READ NEXT  Cuts.swift
+// READ NEXT  ConsistentCuts.swift
 
 import Identifiers
 import Trace
@@ -22,9 +22,9 @@ import Trace
 /// For which times the trace of one member is complete.
 struct Coverage: Sendable {
     /// How long a message to this member can take, in nanoseconds. Longer delays end with a broken connection.
-    let journey: Int64
+    let maxMessageDelay: Int64
     /// How long a turn of a member can take. Messages leave at its end.
-    static let turn: Int64 = 200_000_000
+    static let maxTurnDuration: Int64 = 200_000_000
     /// How long events can wait in memory before they are written to the file.
     private let writing: Int64
     /// How much the times of two members can differ for the same moment.
@@ -37,7 +37,7 @@ struct Coverage: Sendable {
     /// `newest` is the moment of the last event of any member. With `isComplete`, the traces are those of the
     /// simulator, whose messages take a few milliseconds.
     init(_ lanes: some Collection<Int>, in history: CausalHistory, newest: Int64, isComplete: Bool) {
-        (journey, writing, clockError) = isComplete ? (4_000_000, 0, 0) : (1_000_000_000, 50_000_000, 50_000_000)
+        (maxMessageDelay, writing, clockError) = isComplete ? (4_000_000, 0, 0) : (1_000_000_000, 50_000_000, 50_000_000)
         guard history.hasTimes else { return }
         var end = Int64.min
         var latest = Int64.min
@@ -74,7 +74,7 @@ struct Coverage: Sendable {
         }
         // The simulator records everything, so a member without further events has done nothing.
         end = paused ?? (writing > 0 ? moments[last] : .max - 1)
-        guard history.isEnding(last) else { return }
+        guard history.isProcessExit(last) else { return }
         // While the member is down, nothing is missing. The simulator records the last events before a crash, too.
         if writing > 0, history.payload(MemberStopped.self, at: last) == nil {
             let known = moments[max(first, last - 1)]

@@ -23,7 +23,7 @@
 // message whose sending we have already read.
 //
 // SHOWN BY   InferredMemberTests, Tests/Processes/Visualizer/test_cluster_pictures.py
-// READ NEXT  Sources.swift
+// READ NEXT  TraceSources.swift
 
 package import Identifiers
 import Trace
@@ -70,7 +70,7 @@ struct InferredMembers {
         for member in members { nodes[member] = Node(replica: Replica(member)) }
         /// Messages that wait for a log write, by the event that reports it.
         var held: [Int: [(TraceMessage, MessageName)]] = [:]
-        for shown in history.shown() {
+        for shown in history.displayOrder() {
             let record = history.record(at: shown.event)
             replicas[record.member, default: Replica(record.member)].apply(record.event)
             for (message, name) in held.removeValue(forKey: shown.event) ?? [] {

@@ -53,7 +53,7 @@ package struct Fault: Hashable, Sendable {
 extension CausalHistory {
     /// The faults that had begun and not ended when an event happened, oldest first.
     package func faults(at event: Int) -> [Fault] {
-        faults.filter { isActive($0, at: moments[event]) && isShown($0.begin, before: event) }
+        faults.filter { isActive($0, at: moments[event]) && isDisplayed($0.begin, before: event) }
     }
 
     /// The faults of an event's own member just after it.
@@ -87,9 +87,9 @@ extension CausalHistory {
         for (number, lane) in lanes.enumerated() {
             if number > 0, lanes[number - 1].member != lane.member { active = [] }
             for event in lane.events
-            where event == lane.events.lowerBound || isAny(of: Self.faultKinds, event) || losses.contains(event) {
+            where event == lane.events.lowerBound || isAny(of: Self.faultKinds, event) || eventsAfterGaps.contains(event) {
                 // No fault outlives its process, and after lost history we can't claim that one is still active.
-                let isReset = event == lane.events.lowerBound || isEnding(event) || losses.contains(event)
+                let isReset = event == lane.events.lowerBound || isProcessExit(event) || eventsAfterGaps.contains(event)
                 let before = isReset ? [] : active.map { faults[$0].target }
                 let after = targets(after: event, before)
                 for slot in active
@@ -139,7 +139,7 @@ extension CausalHistory {
 
     /// What is broken after an event.
     private func targets(after event: Int, _ before: [Fault.Target]) -> [Fault.Target] {
-        if isEnding(event) { return [.process] }
+        if isProcessExit(event) { return [.process] }
         guard let injected = payload(FaultInjected.self, at: event) else { return before }
         switch injected.fault {
         case .pause: return before + [.process]

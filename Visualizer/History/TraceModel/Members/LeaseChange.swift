@@ -12,7 +12,7 @@ package enum LeaseChange {
     case replaced
 }
 
-extension Occurrence {
+extension AnnotatedEvent {
     package var leaseChange: LeaseChange? {
         switch record.event {
         case .leaseGranted(let granted): .began(granted.lease, seconds: Int64(granted.ttl))

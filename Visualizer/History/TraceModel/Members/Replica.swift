@@ -47,7 +47,7 @@ package struct Replica: Hashable, Sendable {
     package private(set) var first = LogIndex(rawValue: 1)
     /// Whether `first` is where the log begins. If older events are missing from the trace, earlier entries are
     /// unknown.
-    package private(set) var isWhole = false
+    package private(set) var isLogStartKnown = false
     /// The term of the entry before `first`.
     package private(set) var baseTerm = Term.zero
     /// The entries from `first` to the end of the log.
@@ -115,7 +115,7 @@ package struct Replica: Hashable, Sendable {
     mutating func skipMissingEntries() { if commit > last { truncate(from: commit.after) } }
 
     private mutating func start(_ started: RaftStarted) {
-        (activity, isWhole, hasTimedOut, delay) = (.running, true, false, 0)
+        (activity, isLogStartKnown, hasTimedOut, delay) = (.running, true, false, 0)
         role = .follower
         leader = .none
         term = started.term
@@ -154,7 +154,7 @@ package struct Replica: Hashable, Sendable {
     /// Removes the entries from `index` on. An index before `first` removes all of them.
     private mutating func truncate(from index: LogIndex) {
         // The entries in between are not in the trace, which does not mean that the log lacks them.
-        if index > last.after { (isWhole, baseTerm) = (false, .zero) }
+        if index > last.after { (isLogStartKnown, baseTerm) = (false, .zero) }
         let keeps = index.rawValue &- first.rawValue
         if index < first || keeps > UInt64(entries.count) {
             entries = []
@@ -166,7 +166,7 @@ package struct Replica: Hashable, Sendable {
     }
 
     private mutating func restore(_ snapshot: SnapshotRestored) {
-        isWhole = true
+        isLogStartKnown = true
         first = snapshot.index.after
         baseTerm = snapshot.term
         entries = []
@@ -176,8 +176,8 @@ package struct Replica: Hashable, Sendable {
 
     private mutating func compact(_ compacted: LogCompacted) {
         // The log still has entries from before those that the trace shows.
-        if !isWhole, !entries.isEmpty, compacted.first < first { return }
-        isWhole = true
+        if !isLogStartKnown, !entries.isEmpty, compacted.first < first { return }
+        isLogStartKnown = true
         let drops = compacted.first.rawValue &- first.rawValue
         if compacted.first >= first, drops <= UInt64(entries.count) {
             entries.removeFirst(Int(drops))

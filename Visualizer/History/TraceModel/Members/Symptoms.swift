@@ -72,7 +72,7 @@ extension CausalHistory {
 
         for event in lane.events {
             // A symptom may have ended among lost events. If it didn't, its next report will cover the gap.
-            if !latest.isEmpty, losses.contains(event) { endAll(at: moments[event - 1]) }
+            if !latest.isEmpty, eventsAfterGaps.contains(event) { endAll(at: moments[event - 1]) }
             guard let report = payload(SymptomObserved.self, at: event) ?? (isOld ? alarm(at: event) : nil) else {
                 continue
             }
@@ -87,7 +87,7 @@ extension CausalHistory {
                 found.append(Interval(start, end, symptom))
             }
         }
-        endAll(at: ending(ofLane: number).map(moment) ?? nextStart(afterLane: number))
+        endAll(at: exitEvent(ofLane: number).map(moment) ?? nextStart(afterLane: number))
         return found
     }
 
@@ -117,7 +117,7 @@ extension CausalHistory {
     }
 
     /// Whether a silence is only Raft at work: a member that still has a leader doesn't answer a vote request.
-    func isDeliberate(_ silence: Interval<Symptom>) -> Bool {
+    func isIgnoredVoteRequest(_ silence: Interval<Symptom>) -> Bool {
         guard silence.value.kind == .peerSilent else { return false }
 
         // It would answer a new leader, though.
@@ -135,7 +135,7 @@ extension CausalHistory {
 
     /// The other ends of the silences that began to involve a member at about this moment.
     package func peersOutOfContact(with member: MemberID, since moment: Int64) -> [MemberID] {
-        let silences = symptoms.filter { $0.value.isSilence && $0.contains(moment + Self.datingError) }.map(\.value)
+        let silences = symptoms.filter { $0.value.isSilence && $0.contains(moment + Self.onsetTolerance) }.map(\.value)
         return silences.compactMap { $0.peer == member ? $0.observer : $0.observer == member ? $0.peer : nil }
     }
 
@@ -152,7 +152,7 @@ extension CausalHistory {
 
         // Peers also close connections themselves, once they've timed out. An injected cut never causes that.
         let hasTimedOut = reports.contains { $0.start < loss.start - Self.connectionTimeout && $0.end >= loss.start }
-        if hasTimedOut, !ownFaults(after: last).contains(where: \.isOfLink) { return nil }
+        if hasTimedOut, !ownFaults(after: last).contains(where: \.isLinkFault) { return nil }
 
         // The member died just before its connections closed, taking its last few events with it. A much later report
         // comes from a peer that was slow to notice, unless the member was frozen first and killed later.

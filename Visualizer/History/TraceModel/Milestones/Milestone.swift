@@ -1,6 +1,6 @@
 // Milestone.swift: the part that an event plays in an election, a repair, a write or a read.
 //
-// READ NEXT  Decisions.swift
+// READ NEXT  DecisionTracker.swift
 
 package import Identifiers
 package import Trace
@@ -8,9 +8,9 @@ package import Trace
 package enum Milestone: Sendable {
     // What happens to a member. `recovery`: it has read its log. `links` and `fault` include the end of a fault.
     case start, recovery, end, links, fault
-    // An election. `asking` is for pre-votes, and `role` is any other report of a role.
-    case lostMajority, overdueDisk, timeout, transfer
-    case asking, campaign, elected, stepDown, role
+    // An election. `preCampaign` is for pre-votes, and `role` is any other report of a role.
+    case lostQuorum, overdueDisk, timeout, transfer
+    case preCampaign, campaign, elected, stepDown, role
     case preVote, vote, ignoredVote, leaderKnown, members
     // A log. A leader decides a `commit`, and the others learn of it.
     case append, truncation, snapshot, compaction, commit, commitKnown
@@ -26,7 +26,7 @@ package enum Milestone: Sendable {
         case .memberStopped: self = .end
         case .faultInjected(let report) where report.fault.isCrash: self = .end
         case .faultInjected(let report): self = report.isAboutLinks ? .links : .fault
-        case .quorumLost: self = .lostMajority
+        case .quorumLost: self = .lostQuorum
         case .diskOverdue: self = .overdueDisk
         case .timeoutFired: self = .timeout
         case .transferChanged(let transfer) where transfer.target != .none: self = .transfer
@@ -54,28 +54,28 @@ package enum Milestone: Sendable {
         switch change.role {
         case .leader: self = change.isElection ? .elected : .role
         case .candidate: self = .campaign
-        case .preCandidate: self = earlierRole == .preCandidate ? .role : .asking
+        case .preCandidate: self = earlierRole == .preCandidate ? .role : .preCampaign
         case .follower: self = earlierRole == .leader ? .stepDown : .role
         }
     }
 
-    package static let roles: [Milestone] = [.asking, .campaign, .elected, .stepDown, .role]
+    package static let roles: [Milestone] = [.preCampaign, .campaign, .elected, .stepDown, .role]
     package static let disturbances: [Milestone] = [.start, .end, .links, .fault]
     package static let failures: [Milestone] = [
-        .lostMajority, .overdueDisk, .truncation, .failedReply, .rejection, .rejectedProposal, .gap,
+        .lostQuorum, .overdueDisk, .truncation, .failedReply, .rejection, .rejectedProposal, .gap,
     ]
 }
 
 /// Why a member rejects or ignores a request for its vote.
-package enum Refusal: Hashable, Sendable {
+package enum VoteRejection: Hashable, Sendable {
     case votedFor(MemberID, Term)
     case follows(MemberID, Term)
     /// With the last entry of the candidate.
-    case oldLog(Term, LogIndex)
+    case staleLog(Term, LogIndex)
     case leads
     case hearsLeader
     /// A member that cannot campaign, because its disk hangs, restarts its timer.
-    case waitsOnceMore
+    case timerRestarted
     /// The trace lacks the voter's log, or no rule of Raft explains it.
     case unexplained
 
@@ -83,7 +83,7 @@ package enum Refusal: Hashable, Sendable {
     package init?(_ event: Event, by voter: Replica?) {
         switch event {
         case .voteIgnored where voter?.role == .leader: self = .leads
-        case .voteIgnored: self = voter?.hasTimedOut == true ? .waitsOnceMore : .hearsLeader
+        case .voteIgnored: self = voter?.hasTimedOut == true ? .timerRestarted : .hearsLeader
         case .voteDecided(let reply) where !reply.granted:
             let own: (Term, LogIndex) = voter.map { ($0.term(at: $0.last) ?? .zero, $0.last) } ?? (.zero, .zero)
             let isUpToDate = (reply.lastTerm, reply.lastIndex) >= own
@@ -94,7 +94,7 @@ package enum Refusal: Hashable, Sendable {
             } else if isUpToDate, voter != nil {
                 self = .unexplained
             } else {
-                self = .oldLog(reply.lastTerm, reply.lastIndex)
+                self = .staleLog(reply.lastTerm, reply.lastIndex)
             }
         default: return nil
         }

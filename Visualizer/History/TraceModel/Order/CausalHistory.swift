@@ -18,7 +18,7 @@
 // LAMPORT NUMBERS. The Lamport number of an event is the length of the longest chain of arrows that ends at it. `order`
 // sorts all events by this number, then by member, boot and sequence number. Each event therefore comes after all
 // events that could have caused it, and the same traces give the same order no matter how their files were read. Any
-// prefix of `order` is a consistent cut: it contains no effect without its cause (Cuts.swift).
+// prefix of `order` is a consistent cut: it contains no effect without its cause (ConsistentCuts.swift).
 //
 // COST     See the benchmark `bench: a million events` in TraceModelTests.
 // READ NEXT  CausalOrder.swift
@@ -64,7 +64,7 @@ package struct CausalHistory: Sendable {
     /// nothing of it left the member earlier.
     package internal(set) var order: [Int32]
     /// Problems found while loading. A diagram should mention them.
-    package let problems: Problems
+    package let problems: TraceProblems
     /// Members whose traces end before those of the others, who received later messages from them. A killed member
     /// could not write its last events, and a running one writes them a moment later.
     package let truncatedMembers: [MemberID]
@@ -75,8 +75,8 @@ package struct CausalHistory: Sendable {
     /// Whether that part may end before the traces do, so that a later outcome is not known.
     package internal(set) var mayContinue = false
     /// The moments for which every event was read.
-    package var detailed = Int64.min...Int64.max
-    /// The requests of a load whose events weren't read (Outline.swift).
+    package var detailedRange = Int64.min...Int64.max
+    /// The requests of a load whose events weren't read (TraceOutline.swift).
     var skippedLoad: [Interval<LoadRequest>] = []
 
     package let sequences: [UInt64]
@@ -89,7 +89,7 @@ package struct CausalHistory: Sendable {
     /// What must precede an event in addition to the previous event of its lane. For a receipt, this is the sending.
     /// If the message had to wait until a log write was durable, it is the event that reports that write. For the
     /// first event of a boot, it is the last event of the previous boot. Otherwise -1.
-    let arrows: [Int32]
+    let dependencies: [Int32]
     let lamport: [UInt32]
     /// Empty when no event has a time.
     let times: [TraceTime?]
@@ -97,7 +97,7 @@ package struct CausalHistory: Sendable {
     /// trace has no such event.
     let releases: [Int: Int?]
     /// Messages that were received, although the trace of their sender does not contain them.
-    let unsent: Set<TraceMessage>
+    let unrecordedSends: Set<TraceMessage>
     /// When each event happened (DisplayOrder.swift).
     var moments: [Int64] = []
     /// How each lane's clock relates to those moments. Empty without times.
@@ -112,13 +112,13 @@ package struct CausalHistory: Sendable {
     /// The members' roles over time, the events that follow lost history, and when a member's state is unknown
     /// (MemberIntervals.swift).
     var roles: [RoleInterval] = []
-    var losses: Set<Int> = []
+    var eventsAfterGaps: Set<Int> = []
     var gaps: [MemberID: [Range<Int64>]] = [:]
     /// For each member that was removed, the moment at which another one first applied that.
     var removals: [MemberID: Int64] = [:]
-    /// What the user of a prompt has asked for, oldest first (TypedRequest.swift).
-    package var typedRequests: [TypedRequest] = [] { didSet { typedArrivals = matchTypedRequests() } }
-    var typedArrivals: [Int: TypedRequest] = [:]
+    /// What the user of a prompt has asked for, oldest first (PromptRequest.swift).
+    package var promptRequests: [PromptRequest] = [] { didSet { promptRequestsByArrival = matchPromptRequests() } }
+    var promptRequestsByArrival: [Int: PromptRequest] = [:]
     /// For each event about a watcher, the event that created the watcher.
     var watchers: [Int: Int] = [:]
     /// How complete the trace of each member is.
@@ -138,7 +138,7 @@ package struct CausalHistory: Sendable {
     package func partner(of event: Int) -> Int? { partners[event] < 0 ? nil : Int(partners[event]) }
 
     /// Whether an event reports the receipt of a message that had been received before.
-    package func isRepeated(_ event: Int) -> Bool { partner(of: event).map { partner(of: $0) != event } ?? false }
+    package func isDuplicateReceive(_ event: Int) -> Bool { partner(of: event).map { partner(of: $0) != event } ?? false }
 
     /// The event at which a message left: the sending itself, or the sync that it waited for. Nil if it never left.
     package func departure(of sending: Int) -> Int? {

@@ -14,7 +14,7 @@
 // but files can, for example when the traces of two runs are mixed. The algorithm then drops one arrow, reports it,
 // and continues. It always chooses the first waiting lane, so the same traces give the same result.
 //
-// READ NEXT  Loading.swift
+// READ NEXT  HistoryLoader.swift
 
 import Identifiers
 import Trace
@@ -25,7 +25,7 @@ struct CausalOrder {
     /// The Lamport number of each event, or 0 if it has not been computed yet.
     private(set) var numbers: [UInt32]
     /// What must precede an event in addition to the previous event of its lane; -1 if there is nothing.
-    private(set) var before: [Int32]
+    private(set) var dependencies: [Int32]
     /// For each lane, the next event to number.
     private var cursors: [Int]
     /// The lanes that are waiting for an event to get its number.
@@ -34,18 +34,18 @@ struct CausalOrder {
     init(lanes: [Lane], count: Int) {
         self.lanes = lanes
         numbers = Array(repeating: 0, count: count)
-        before = Array(repeating: -1, count: count)
+        dependencies = Array(repeating: -1, count: count)
         cursors = lanes.map(\.events.lowerBound)
         // A later boot comes after all events of the earlier one.
         for (earlier, later) in zip(lanes, lanes.dropFirst()) where earlier.member == later.member {
-            if let last = earlier.events.last, let first = later.events.first { before[first] = Int32(last) }
+            if let last = earlier.events.last, let first = later.events.first { dependencies[first] = Int32(last) }
         }
     }
 
     /// The event at `to` comes after the one at `from`. Each event can store one arrow. That is enough, because the
     /// first event of a boot, which already has an arrow from the previous boot, is never a receipt. Only in a damaged
     /// trace can it be one, and then the second arrow is ignored.
-    mutating func addArrow(from: Int, to: Int) { if before[to] < 0 { before[to] = Int32(from) } }
+    mutating func addDependency(from: Int, to: Int) { if dependencies[to] < 0 { dependencies[to] = Int32(from) } }
 
     /// Numbers all events. Returns the receipts whose arrow was dropped to break a cycle.
     mutating func run() -> [Int] {
@@ -56,8 +56,8 @@ struct CausalOrder {
             guard let stuck = lanes.indices.first(where: { cursors[$0] < lanes[$0].events.upperBound }) else { break }
             let event = cursors[stuck]
             left.append(event)
-            waiting[Int(before[event])]?.removeAll { $0 == stuck }
-            before[event] = -1
+            waiting[Int(dependencies[event])]?.removeAll { $0 == stuck }
+            dependencies[event] = -1
             ready.append(stuck)
         }
         return left
@@ -68,8 +68,8 @@ struct CausalOrder {
         while cursors[lane] < events.upperBound {
             let event = cursors[lane]
             var number: UInt32 = event > events.lowerBound ? numbers[event - 1] : 0
-            if before[event] >= 0 {
-                let other = Int(before[event])
+            if dependencies[event] >= 0 {
+                let other = Int(dependencies[event])
                 if numbers[other] == 0 {
                     waiting[other, default: []].append(lane)
                     return

@@ -124,7 +124,7 @@ extension CausalHistory {
 
     /// A lower bound for the nanoseconds from one event to another, which may be on different machines. Nil if their
     /// clocks can't be compared.
-    func leastTime(from start: Int, to end: Int) -> Int64? {
+    func minimumElapsed(from start: Int, to end: Int) -> Int64? {
         guard hasTimes, let first = time(of: start), let last = time(of: end) else { return nil }
         let one = clocks[lane(of: start)]
         let other = clocks[lane(of: end)]

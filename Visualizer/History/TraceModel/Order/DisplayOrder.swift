@@ -30,7 +30,7 @@ import Trace
 
 extension CausalHistory {
     /// An event at its position in a display.
-    package struct Shown: Sendable {
+    package struct DisplayedEvent: Sendable {
         /// Its position in `order`.
         package let position: Int
         package let event: Int
@@ -39,9 +39,9 @@ extension CausalHistory {
     }
 
     /// The included events, sorted by moment. Causes come before effects.
-    package func shown(where isIncluded: (Int) -> Bool = { _ in true }) -> [Shown] {
+    package func displayOrder(where isIncluded: (Int) -> Bool = { _ in true }) -> [DisplayedEvent] {
         order.indices.filter { isIncluded(Int(order[$0])) }
-            .map { Shown(position: $0, event: Int(order[$0]), moment: moments[Int(order[$0])]) }
+            .map { DisplayedEvent(position: $0, event: Int(order[$0]), moment: moments[Int(order[$0])]) }
             .sorted { ($0.moment, $0.position) < ($1.moment, $1.position) }
     }
 
@@ -49,7 +49,7 @@ extension CausalHistory {
     package func moment(of event: Int) -> Int64 { moments[event] }
 
     /// Whether one event comes before another in a display. Of events with the same moment, either may be the first.
-    func isShown(_ event: Int, before other: Int) -> Bool {
+    func isDisplayed(_ event: Int, before other: Int) -> Bool {
         (moments[event], lamport[event], event) < (moments[other], lamport[other], other)
     }
 
@@ -71,7 +71,7 @@ extension CausalHistory {
     package var span: ClosedRange<Int64> { (moments.min() ?? 0)...(moments.max() ?? 0) }
 
     /// Computes the moments, and moves what happened during pauses.
-    mutating func arrange(sharesClock: Bool) {
+    mutating func computeDisplayOrder(sharesClock: Bool) {
         if hasTimes {
             let local = sharesClock ? times.compactMap { $0?.wall } : localTimes()
             clocks = sharesClock ? lanes.map { _ in LaneClock(error: 0) } : ClockOffsets(self, times: local).clocks
@@ -100,7 +100,7 @@ extension CausalHistory {
             var pause: Int?
             for event in lane.events {
                 // The end of a pause may have been lost.
-                let isLoss = pause != nil && losses.contains(event)
+                let isLoss = pause != nil && eventsAfterGaps.contains(event)
                 guard let fault = isLoss ? .resume : payload(FaultInjected.self, at: event)?.fault else { continue }
                 if fault == .pause { pause = pause ?? event }
                 guard let begin = pause, fault == .resume else { continue }
@@ -109,7 +109,7 @@ extension CausalHistory {
             }
             // A paused process can be killed.
             guard let pause, let last = lane.events.last else { continue }
-            found.append((pause + 1..<max(pause + 1, isEnding(last) ? last : last + 1), nil))
+            found.append((pause + 1..<max(pause + 1, isProcessExit(last) ? last : last + 1), nil))
         }
         return found
     }
@@ -129,7 +129,7 @@ extension CausalHistory {
         var moments = local
         for slot in order {
             let event = Int(slot)
-            let cause = Int(arrows[event])
+            let cause = Int(dependencies[event])
             let lane = lane(of: event)
             if event == lanes[lane].events.lowerBound {
                 moments[event] &+= clocks[lane].offset

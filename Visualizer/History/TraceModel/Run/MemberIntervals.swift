@@ -67,7 +67,7 @@ package struct MemberState: Hashable, Sendable {
     package var leader = MemberID.none
     package var isLearner = false
     /// Whether it runs but hasn't been added to the cluster yet, which only happens in the simulator.
-    package var isOutsider = false
+    package var isAwaitingAdd = false
     /// Whether we deduced this state instead of reading it in the member's own trace or log.
     package var isInferred = false
     /// What the members observed, unless one of the injected faults below explains it.
@@ -143,7 +143,7 @@ struct RoleInterval: Sendable {
 extension CausalHistory {
     /// The members' roles just after an event.
     func roles(after event: Int) -> [MemberID: Replica] {
-        roles.last { !isShown(event, before: $0.event) }?.replicas ?? [:]
+        roles.last { !isDisplayed(event, before: $0.event) }?.replicas ?? [:]
     }
 
     func roles(at moment: Int64) -> [MemberID: Replica] {
@@ -158,7 +158,7 @@ extension CausalHistory {
         changes += symptoms.flatMap { [$0.start, $0.end] } + disappearances.map(\.start)
         let starts = Set(changes).filter { start <= $0 && $0 <= end }.sorted()
         let phases = zip(starts, starts.dropFirst() + [end]).map { Interval($0, $1, phase(at: $0)) }
-        return ImpairmentFinder(phases, symptoms.filter { !isDeliberate($0) }).phases.joined { $0 }
+        return ImpairmentFinder(phases, symptoms.filter { !isIgnoredVoteRequest($0) }).phases.joined { $0 }
     }
 
     /// The cluster at one moment. It lacks the impairments, which depend on what came before and after.
@@ -172,7 +172,7 @@ extension CausalHistory {
             phase.members[member] = state(of: member, replicas[member], at: moment, faults)
             phase.members[member]?.unreachable = members.filter { Fault.isCut(member, from: $0, by: faults) }
             phase.members[member]?.isLearner = configuration.learners.contains(member)
-            phase.members[member]?.isOutsider =
+            phase.members[member]?.isAwaitingAdd =
                 !(voters + configuration.outgoing + configuration.learners).contains(member)
         }
         phase.inferLeader(among: phase.members.keys.filter { isInferred($0) || !members.contains($0) })
@@ -198,8 +198,8 @@ extension CausalHistory {
         let own = faults.filter { $0.member == member }
         var state = MemberState(own.contains(where: isPause) ? .paused : .running)
         if replica.activity == .down {
-            let end = self.faults.last { $0.member == member && $0.since <= moment && isEnding($0.begin) }?.begin
-            state.presence = end.map(isOrderlyStop) == true ? .stopped : .crashed
+            let end = self.faults.last { $0.member == member && $0.since <= moment && isProcessExit($0.begin) }?.begin
+            state.presence = end.map(isGracefulStop) == true ? .stopped : .crashed
             return state
         }
         (state.role, state.term, state.leader) = (replica.role, replica.term, replica.leader)
@@ -216,10 +216,10 @@ extension CausalHistory {
 
     func findRoles() -> [RoleInterval] {
         var replicas: [MemberID: Replica] = [:]
-        let changes = shown { (isAny(of: Self.roleKinds, $0) || losses.contains($0)) && !isSuspended($0) }
+        let changes = displayOrder { (isAny(of: Self.roleKinds, $0) || eventsAfterGaps.contains($0)) && !isSuspended($0) }
         return changes.map(\.event).map { event in
             let record = record(at: event)
-            if losses.contains(event), let role = role(afterLossAt: event) {
+            if eventsAfterGaps.contains(event), let role = role(afterLossAt: event) {
                 replicas[record.member, default: Replica(record.member)].apply(.roleChanged(role))
             }
             let milestone = Milestone(record.event, earlierRole: replicas[record.member]?.role)
@@ -234,7 +234,7 @@ extension CausalHistory {
     }
 
     /// The events that directly follow lost history. An excerpt skips events on purpose, so only a `gap` counts there.
-    func findLosses() -> Set<Int> {
+    func findEventsAfterGaps() -> Set<Int> {
         var losses: Set<Int> = []
         for (number, lane) in lanes.enumerated() where !lane.isInferred {
             let previous = number > 0 && lanes[number - 1].member == lane.member ? lanes[number - 1].epoch.rawValue : 0
@@ -261,13 +261,13 @@ extension CausalHistory {
         }
         // A loss lasts from the event before it until we know the member's role again.
         let reports = EventKinds(RoleChanged.kind, RaftStarted.kind)
-        for event in losses.sorted() {
+        for event in eventsAfterGaps.sorted() {
             let member = member(at: event)
             let firstLost = payload(Gap.self, at: event)?.first.rawValue ?? .max
             let before = events(before: event, limit: 2).first { sequences[$0] < firstLost } ?? event - 1
             let later = (event..<count).lazy.prefix { self.member(at: $0) == member }
             let known =
-                role(afterLossAt: event) != nil ? event : later.first { isAny(of: reports, $0) || isEnding($0) }
+                role(afterLossAt: event) != nil ? event : later.first { isAny(of: reports, $0) || isProcessExit($0) }
             let start = before >= 0 && self.member(at: before) == member ? moments[before] : .min
             add(member, start, known.map(moment) ?? .max)
         }
@@ -284,7 +284,7 @@ extension CausalHistory {
         for (number, lane) in lanes.enumerated() where !lane.isInferred {
             guard let heard = firstHeard(afterLane: number) else { continue }
             add(
-                lane.member, ending(ofLane: number) == nil ? moments[lane.events.upperBound - 1] : heard,
+                lane.member, exitEvent(ofLane: number) == nil ? moments[lane.events.upperBound - 1] : heard,
                 nextStart(afterLane: number))
         }
         return gaps
@@ -293,12 +293,12 @@ extension CausalHistory {
     /// The stretches whose messages are missing on purpose: we didn't read them, or an idle member removed its heartbeats.
     package var omissions: [ClosedRange<Int64>] {
         let thinned = (0..<count).dropFirst().filter { kinds[$0] == IdleRemoved.kind.number }
-        let ends = [(span.lowerBound, detailed.lowerBound), (detailed.upperBound, span.upperBound)]
+        let ends = [(span.lowerBound, detailedRange.lowerBound), (detailedRange.upperBound, span.upperBound)]
         return (ends + thinned.map { (moments[$0 - 1], moments[$0]) }).filter { $0 < $1 }.map { $0...$1 }
     }
 
     /// The crash or stop that ended a process. A few events can still follow a stop, while the connections close.
-    func ending(ofLane lane: Int) -> Int? { lanes[lane].events.suffix(50).last(where: isEnding) }
+    func exitEvent(ofLane lane: Int) -> Int? { lanes[lane].events.suffix(50).last(where: isProcessExit) }
 
     func nextStart(afterLane lane: Int) -> Int64 {
         lanes.dropFirst(lane + 1).first.flatMap {

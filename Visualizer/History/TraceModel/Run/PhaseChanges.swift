@@ -4,7 +4,7 @@
 // trace. That way it makes no difference whether a fault was injected or only observed, and a caption can't disagree
 // with the lanes. The timeline's notes and the fault steps of an episode both come from here.
 //
-// READ NEXT  Run.swift
+// READ NEXT  RunSummary.swift
 
 package import Identifiers
 import Trace
@@ -223,7 +223,7 @@ extension CausalHistory {
         guard cut.members.allSatisfy({ cut.after.value.members[$0]?.presence == .running }) else { return nil }
         let reports = faults.filter { fault in
             guard case .link(let peer) = fault.target, cut.members.contains(peer) else { return false }
-            return (0..<Self.reportingTime).contains(fault.since - cut.moment)
+            return (0..<Self.linkReportWindow).contains(fault.since - cut.moment)
         }
         return Set(reports.map(\.member)).count == 1 ? reports[0].member : nil
     }

@@ -6,7 +6,7 @@
 // Nobody wants to see 6,000 bars. Requests from the `load` command, and any burst of more than 30 requests without a pause of
 // half a second, count as load and are only drawn as a rate.
 //
-// READ NEXT  StaleReads.swift
+// READ NEXT  StaleReadDetector.swift
 
 import Bytes
 import Identifiers
@@ -35,10 +35,10 @@ package struct RunRequest {
     package var arrival: Int?
     package var received: RequestReceived?
     package var episode: Episode?
-    package var typed: TypedRequest?
+    package var promptRequest: PromptRequest?
     package var outcome = Outcome.pending
     /// Its log entry, if any member applied it.
-    package var entry: RunData.Entry?
+    package var entry: StoreActivity.Entry?
     package var isProposed = false
     /// Whether another entry took its place, so it can never take effect.
     package var isDiscarded = false
@@ -54,38 +54,38 @@ package struct RunRequests {
     static let burst = (count: 30, pause: Int64(500_000_000))
 
     /// The requests that are drawn one by one, oldest first.
-    package private(set) var single: [Interval<RunRequest>] = []
+    package private(set) var individual: [Interval<RunRequest>] = []
     package private(set) var load: [Interval<LoadRequest>]
     /// The stale reads, including those that are part of a load.
     package private(set) var stale: [Interval<RunRequest>] = []
     private let history: CausalHistory
-    private let staleReads: StaleReads
+    private let staleReads: StaleReadDetector
     /// For each arrival, the request's last event and its proposal.
     private var ends: [Int: Int] = [:]
     private var proposals: [Int: RequestProposed] = [:]
 
-    init(_ history: CausalHistory, _ data: RunData, end: Int64) {
+    init(_ history: CausalHistory, _ data: StoreActivity, end: Int64) {
         self.history = history
         load = history.skippedLoad
-        staleReads = StaleReads(history)
+        staleReads = StaleReadDetector(history)
         var bursts: [[Interval<RunRequest>]] = []
-        var matched: Set<TypedRequest> = []
+        var matched: Set<PromptRequest> = []
         let prefix = ByteSlice(utf8: LoadRequest.prefix)
         for (arrival, received) in findArrivals() {
             let request = follow(received, from: arrival, data, until: end)
-            if let typed = request.value.typed { matched.insert(typed) }
+            if let typed = request.value.promptRequest { matched.insert(typed) }
             if request.value.missed != nil { stale.append(request) }
             let key = received.key.slice
             if key.view.starts(with: prefix.view) {
                 addToLoad(request)
             } else if isHealthCheck(request.value, data) {
                 // Monitoring sends these all the time, and only a failure is news.
-                if request.value.outcome != .success { single.append(request) }
+                if request.value.outcome != .success { individual.append(request) }
             } else if data.isPartOfLock(key, request.value.entry, at: request.start)
                 || received.method == .lease && !request.value.isProposed
             {
                 // The lane of the lock or lease says it better, unless something went wrong.
-                if request.value.outcome != .success { single.append(request) }
+                if request.value.outcome != .success { individual.append(request) }
             } else if let last = bursts.last?.last, request.start - last.start < Self.burst.pause {
                 bursts[bursts.count - 1].append(request)
             } else {
@@ -95,31 +95,31 @@ package struct RunRequests {
         for burst in bursts {
             for var request in burst {
                 request.value.isEpisode = burst.count <= Self.burst.count
-                if request.value.isEpisode || request.value.typed != nil {
-                    single.append(request)
+                if request.value.isEpisode || request.value.promptRequest != nil {
+                    individual.append(request)
                 } else {
                     addToLoad(request)
                 }
             }
         }
         // A request may have reached no member, or one that was killed before it wrote its trace.
-        for typed in history.typedRequests where !matched.contains(typed) && typed.reply != .missing {
-            var request = RunRequest(typed: typed, outcome: .success)
+        for typed in history.promptRequests where !matched.contains(typed) && typed.reply != .missing {
+            var request = RunRequest(promptRequest: typed, outcome: .success)
             if case .failure(let message) = typed.reply { request.outcome = .failure(message) }
-            single.append(Interval(typed.time.lowerBound, typed.time.upperBound, request))
+            individual.append(Interval(typed.time.lowerBound, typed.time.upperBound, request))
         }
-        single.sort { $0.start < $1.start }
+        individual.sort { $0.start < $1.start }
         load.sort { $0.start < $1.start }
     }
 
     /// Whether it's the read behind `/health`, or behind `etcdctl endpoint health`, which gets the key "health". That
     /// could also be somebody's real key.
-    private func isHealthCheck(_ request: RunRequest, _ data: RunData) -> Bool {
+    private func isHealthCheck(_ request: RunRequest, _ data: StoreActivity) -> Bool {
         guard let received = request.received, received.method == .range, received.rangeEnd.isEmpty else {
             return false
         }
         let key = received.key.slice
-        return (key == "health" || key == [0]) && request.typed == nil && data.keys[key] == nil
+        return (key == "health" || key == [0]) && request.promptRequest == nil && data.keys[key] == nil
     }
 
     private mutating func addToLoad(_ request: Interval<RunRequest>) {
@@ -155,15 +155,15 @@ package struct RunRequests {
             }
         }
         return arrivals.filter {
-            $0.request.method != .lease || proposals[$0.event] != nil || history.typedRequest(at: $0.event) != nil
+            $0.request.method != .lease || proposals[$0.event] != nil || history.promptRequest(at: $0.event) != nil
         }
         .sorted { ($0.moment, $0.event) < ($1.moment, $1.event) }.map { ($0.event, $0.request) }
     }
 
-    private func follow(_ received: RequestReceived, from arrival: Int, _ data: RunData, until now: Int64)
+    private func follow(_ received: RequestReceived, from arrival: Int, _ data: StoreActivity, until now: Int64)
         -> Interval<RunRequest>
     {
-        var request = RunRequest(arrival: arrival, received: received, typed: history.typedRequest(at: arrival))
+        var request = RunRequest(arrival: arrival, received: received, promptRequest: history.promptRequest(at: arrival))
         let end: Int64
         (request.outcome, end) = outcome(of: arrival, until: now)
         if let proposal = proposals[arrival] {
@@ -198,10 +198,10 @@ package struct RunRequests {
         case .failure(let message): return (.failure(message), replied)
         case .missing:
             let rest = history.events(after: arrival, limit: .max)
-            if let loss = history.losses.filter(rest.contains).min() {
+            if let loss = history.eventsAfterGaps.filter(rest.contains).min() {
                 return (.notRecorded, history.moment(of: loss - 1))
             }
-            if let final = history.ending(ofLane: history.lane(of: arrival)) {
+            if let final = history.exitEvent(ofLane: history.lane(of: arrival)) {
                 return (.memberEnded, history.moment(of: final))
             }
             return (.pending, now)

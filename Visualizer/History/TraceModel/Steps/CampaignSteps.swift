@@ -62,7 +62,7 @@ extension ElectionEpisode {
         // A killed leader may not have recorded its last message, and then we can't place it before the crash.
         let last = history.step(.lastContact(leader: leader), at: contact, .detail, incoming: [contact])
         let isPlaced = last.incoming.allSatisfy { history.phase(at: $0.sent.moment).obstacle(of: leader) != .down }
-        return isDecisive && isPlaced && last.moment > period.lowerBound - CausalHistory.reportingTime
+        return isDecisive && isPlaced && last.moment > period.lowerBound - CausalHistory.linkReportWindow
             ? [last, step] : [step]
     }
 
@@ -81,10 +81,10 @@ extension ElectionEpisode {
     }
 
     var failedPreVoteSteps: [EpisodeStep] {
-        let successful = (stages + later).filter(\.isCampaign).flatMap(\.events).compactMap(preVote)
+        let successful = (stages + laterStages).filter(\.isCampaign).flatMap(\.events).compactMap(preVote)
         var lastTerms: [MemberID: Term] = [:]
         var steps: [EpisodeStep] = []
-        for event in stages.filter({ $0.kind == .asking }).flatMap(\.events) where !successful.contains(event) {
+        for event in stages.filter({ $0.kind == .preVote }).flatMap(\.events) where !successful.contains(event) {
             guard let term = history.payload(RoleChanged.self, at: event)?.term,
                 lastTerms.updateValue(term, forKey: history.member(at: event)) != term
             else { continue }
@@ -95,12 +95,12 @@ extension ElectionEpisode {
             if wait < 0 { break }
             let round = steps.isEmpty ? broadcast(after: event) : Broadcast()
             let importance: EpisodeStep.Importance =
-                wait < CausalHistory.reportingTime ? .detail : steps.isEmpty && failedTerms == 0 ? .major : .minor
+                wait < CausalHistory.linkReportWindow ? .detail : steps.isEmpty && failedTerms == 0 ? .major : .minor
             let end = history.roleChange(after: event)
             let nextRole = history.payload(RoleChanged.self, at: end)?.role
             let isOver =
                 nextRole.map { $0 != .leader }
-                ?? (history.span.upperBound - history.moment(of: event) > CausalHistory.reportingTime)
+                ?? (history.span.upperBound - history.moment(of: event) > CausalHistory.linkReportWindow)
             let granted = round.replies.filter { history.content($0)?.reject == false }
             var step = history.step(
                 isOver ? .preVoteFailed : .preVote, at: event, importance, outgoing: round.requests + granted)
@@ -115,8 +115,8 @@ extension ElectionEpisode {
     {
         let decisions = EventKinds(VoteDecided.kind, VoteIgnored.kind, RaftMessageReceived.kind)
         return round.requests.compactMap { request in
-            guard let receipt = history.message(sentAt: request)?.receipt,
-                end.map({ history.isShown(receipt, before: $0) }) ?? true,
+            guard let receipt = history.message(sentAt: request)?.receiveEvent,
+                end.map({ history.isDisplayed(receipt, before: $0) }) ?? true,
                 let decision = history.events(after: receipt, limit: 5).first(where: {
                     history.isAny(of: decisions, $0)
                 }),
@@ -171,17 +171,17 @@ extension ElectionEpisode {
 
     /// A vote must be on disk before any message reveals it. If that took long, the fsync gets a step of its own.
     private func saving(_ vote: EpisodeStep, before sending: Int?) -> [EpisodeStep] {
-        guard let message = sending.flatMap(history.message(sentAt:)), message.isHeld else { return [vote] }
+        guard let message = sending.flatMap(history.message(sentAt:)), message.waitedForFsync else { return [vote] }
         var vote = vote
-        let fsync = history.fsync(from: vote.event ?? message.sending, to: message.departure)
+        let fsync = history.fsync(from: vote.event ?? message.sendEvent, to: message.departure)
         guard let departure = message.departure, period.contains(history.moment(of: departure)) else {
-            guard message.receipt == nil || message.departure != nil, !history.isExcerpt else { return [vote] }
-            var unsaved = history.step(.voteUnsaved, at: message.sending, vote.importance)
+            guard message.receiveEvent == nil || message.departure != nil, !history.isExcerpt else { return [vote] }
+            var unsaved = history.step(.voteUnsaved, at: message.sendEvent, vote.importance)
             unsaved.fsync = fsync
             vote.outgoing = []
             return [vote, unsaved]
         }
-        guard history.isNoticeablyLater(departure, than: message.sending) else {
+        guard history.isNoticeablyLater(departure, than: message.sendEvent) else {
             vote.fsync = fsync
             return [vote]
         }

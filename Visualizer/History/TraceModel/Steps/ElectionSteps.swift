@@ -75,7 +75,7 @@ extension ElectionEpisode {
         return backgroundSteps(changes).map { step in
             var step = step
             if step.moment > decided, step.change != nil,
-                step.change?.members.contains(where: { $0 == rival?.member }) != true
+                step.change?.members.contains(where: { $0 == staleLeader?.member }) != true
             {
                 step.importance = .minor
             }
@@ -100,28 +100,28 @@ extension ElectionEpisode {
 
     private func step(for stage: ElectionStage) -> EpisodeStep? {
         let event = stage.events[0]
-        if let successor = successor(in: stage) {
+        if let successor = transferTarget(in: stage) {
             let command = history.events(after: event, limit: Self.searchLimit).first {
                 history.content($0)?.type == .timeoutNow
             }
             let sent = command.flatMap {
                 history.content($0)?.to == successor && period.contains(history.moment(of: $0)) ? [$0] : nil
             }
-            return history.step(.transfer(to: successor, motive(of: stage)), at: event, .major, outgoing: sent ?? [])
+            return history.step(.transfer(to: successor, stepDownReason(of: stage)), at: event, .major, outgoing: sent ?? [])
         }
         if let new = history.payload(ConfigurationChanged.self, at: event) {
             return history.step(.membership(change(in: stage), new.configuration), at: event, .major)
         }
         guard stage.isStepDown else { return nil }
-        guard case .laterTerm = motive(of: stage) else {
-            return history.step(.stepDown(motive(of: stage)), at: event, .major)
+        guard case .laterTerm = stepDownReason(of: stage) else {
+            return history.step(.stepDown(stepDownReason(of: stage)), at: event, .major)
         }
 
         // A vote request is already drawn with its campaign.
         let input = history.cause(of: event)?.event
         let news = input.flatMap { [nil, .vote].contains(history.content($0)?.type) ? nil : [$0] } ?? []
-        var step = history.step(.stepDown(motive(of: stage)), at: event, .major, incoming: news)
-        step.incoming.removeAll { history.moment(of: event) - $0.sent.moment > CausalHistory.reportingTime }
+        var step = history.step(.stepDown(stepDownReason(of: stage)), at: event, .major, incoming: news)
+        step.incoming.removeAll { history.moment(of: event) - $0.sent.moment > CausalHistory.linkReportWindow }
         return step
     }
 
@@ -144,7 +144,7 @@ extension ElectionEpisode {
             chain.add(.winner, until: shortage.start)
             chain.add(shortage.value, until: shortage.end)
         }
-        if let transfer = stages.last(where: { $0.kind == .transfer }), case .overdueDisk = motive(of: transfer) {
+        if let transfer = stages.last(where: { $0.kind == .transfer }), case .overdueDisk = stepDownReason(of: transfer) {
             chain.wait(for: .fsync([history.member(at: transfer.events[0])]), until: transfer.events[0])
         }
 

@@ -47,9 +47,9 @@ package struct EpisodeStep {
         case fsync
         /// An fsync that outlasts the episode. Unlike `fsync`, this step marks its start.
         case fsyncStarted
-        case commit(LogIndex, Count)
+        case commit(LogIndex, QuorumCount)
         /// The leader of a later term committed the entry.
-        case lateCommit(LogIndex, Term, Count)
+        case lateCommit(LogIndex, Term, QuorumCount)
         case commitLearned(LogIndex)
         /// The revision is nil if no key changed.
         case apply(LogIndex, Revision?)
@@ -62,7 +62,7 @@ package struct EpisodeStep {
         case leadershipCheck(readIndex: LogIndex)
         /// The leader repeated heartbeats that had been lost.
         case leadershipRecheck
-        case leadershipConfirmed(Count)
+        case leadershipConfirmed(QuorumCount)
         case readIndex(LogIndex, applied: LogIndex)
         case readIndexApplied(LogIndex)
         case read(Revision)
@@ -73,13 +73,13 @@ package struct EpisodeStep {
         case preVote, preVoteFailed
         case campaign(Term, isTransfer: Bool)
         case vote(for: MemberID, Term)
-        case refusal(of: MemberID, Refusal)
+        case refusal(of: MemberID, VoteRejection)
         /// A vote reached the disk after a long time, or was still waiting for it.
         case voteSaved, voteUnsaved
-        case won(Term, Count)
+        case won(Term, QuorumCount)
         case firstCommit(LogIndex, Term)
-        case stepDown(Motive?)
-        case transfer(to: MemberID, Motive?)
+        case stepDown(StepDownReason?)
+        case transfer(to: MemberID, StepDownReason?)
         case membership(MemberChange?, TraceConfiguration)
 
         // A log repair. `found` is the term that the follower has where the append expects another.
@@ -102,7 +102,7 @@ package struct EpisodeStep {
     }
 
     /// The voters that agreed to something, out of how many.
-    package struct Count {
+    package struct QuorumCount {
         package let members: [MemberID]
         /// Nil if the traces lack the configuration.
         package let voters: Int?
@@ -147,7 +147,7 @@ package struct StepMessage {
     package let content: TraceMessage
     package let sent: Instant
     package var received: Instant?
-    package var fate: Fate
+    package var fate: DeliveryStatus
     /// Whether it arrived after the outcome was decided.
     package var isLate = false
 
@@ -198,15 +198,15 @@ extension CausalHistory {
             let sent = Instant(moment: moment(of: event), depth: lamport(of: event) - 1)
             return StepMessage(content: content, sent: sent, received: instant(of: event), fate: .received)
         }
-        guard message.departure != nil || message.receipt != nil, message.fate != .merged else { return nil }
+        guard message.departure != nil || message.receiveEvent != nil, message.delivery != .merged else { return nil }
         return StepMessage(
-            content: content, sent: instant(of: message.departure ?? message.sending),
-            received: message.receipt.map(instant), fate: isUndeliverable(message) ? .lost : message.fate)
+            content: content, sent: instant(of: message.departure ?? message.sendEvent),
+            received: message.receiveEvent.map(instant), fate: isUndeliverable(message) ? .lost : message.delivery)
     }
 
     /// Whether a known fault shows that a message was lost, even though the receiver's trace doesn't.
     private func isUndeliverable(_ message: SentMessage) -> Bool {
-        guard message.fate == .notRecorded, let departure = message.departure else { return false }
+        guard message.delivery == .notRecorded, let departure = message.departure else { return false }
         let receiver = message.content.to
         return phase(at: moment(of: departure)).obstacle(of: receiver) == .down
             || ownFaults(after: departure).contains { $0.target == .link(to: receiver) }

@@ -48,7 +48,7 @@ extension ReadEpisode {
     private var replies: [Int] {
         var seen: Set<MemberID> = []
         return messages(.heartbeatResp).filter { reply in
-            guard let sender = history.content(reply)?.from, agreeing.contains(sender) else { return false }
+            guard let sender = history.content(reply)?.from, confirmingVoters.contains(sender) else { return false }
             let hasArrived = history.member(at: reply) != sender || history.partner(of: reply) != nil
             return hasArrived && seen.insert(sender).inserted
         }
@@ -58,7 +58,7 @@ extension ReadEpisode {
     private var heartbeats: [Int] {
         Set(members.voters).sorted().compactMap { member in
             let own = messages(.heartbeat).filter { history.content($0)?.to == member }
-            return own.first { agreeing.contains(member) && history.partner(of: $0) != nil } ?? own.first
+            return own.first { confirmingVoters.contains(member) && history.partner(of: $0) != nil } ?? own.first
         }
     }
 
@@ -88,14 +88,14 @@ extension ReadEpisode {
             }
         }
         guard let confirmed = path.roundConfirmed else { return steps }
-        return steps + [history.step(.leadershipConfirmed(members.count(agreeing)), at: confirmed, incoming: replies)]
+        return steps + [history.step(.leadershipConfirmed(members.count(confirmingVoters)), at: confirmed, incoming: replies)]
     }
 
     /// The replies that were lost, or arrived when the leader no longer needed them.
     private var uncountedReplies: [Int] {
         heartbeats.compactMap { heartbeat in
-            guard let message = history.message(sentAt: heartbeat), let receipt = message.receipt,
-                !agreeing.contains(message.content.to)
+            guard let message = history.message(sentAt: heartbeat), let receipt = message.receiveEvent,
+                !confirmingVoters.contains(message.content.to)
             else { return nil }
             return history.events(after: receipt, limit: 5).first { history.content($0)?.type == .heartbeatResp }
         }
@@ -103,7 +103,7 @@ extension ReadEpisode {
 
     private var answerSteps: [EpisodeStep] {
         var steps: [EpisodeStep] = []
-        if let event = path.known, let known = history.payload(ReadIndexKnown.self, at: event) {
+        if let event = path.indexKnown, let known = history.payload(ReadIndexKnown.self, at: event) {
             let answer = messages(.readIndexResp)
             let isBehind = known.applied < known.index
             steps.append(
@@ -120,12 +120,12 @@ extension ReadEpisode {
     }
 
     private func criticalPath(_ list: StepList) -> CriticalPath {
-        let asked = members.asked
+        let asked = members.contacted
         let leader = members.leader
         var chain = CriticalPath(from: list.origin, to: client.end.moment, history, list.phases)
         chain.wait(for: .processing(asked), until: path.queued)
         if path.roundStarted == nil {
-            chain.wait(for: members.voters == [asked] ? .processing(asked) : .leader, until: path.known)
+            chain.wait(for: members.voters == [asked] ? .processing(asked) : .leader, until: path.indexKnown)
         } else {
             if let question = answeredQuestion {
                 chain.wait(for: .leader, until: question)
@@ -134,9 +134,9 @@ extension ReadEpisode {
             chain.wait(
                 for: members.lacksLeader && asked == leader ? .leader : .processing(leader), until: path.roundStarted)
             followRound(&chain)
-            chain.wait(for: asked == leader ? .processing(asked) : .messages([asked, leader]), until: path.known)
+            chain.wait(for: asked == leader ? .processing(asked) : .messages([asked, leader]), until: path.indexKnown)
         }
-        guard path.known != nil else { return chain }
+        guard path.indexKnown != nil else { return chain }
         if path.caughtUp != nil || path.replied == nil { chain.wait(for: .apply(asked), until: path.caughtUp) }
         chain.wait(for: .processing(asked), until: path.replied)
         return chain

@@ -3,7 +3,7 @@
 //     recovery -> [append rejected] -> append accepted -> [truncate] -> caught up
 //                                   \> snapshot ---------------------/
 //
-// READ NEXT  KeyLives.swift
+// READ NEXT  KeyspaceHistory.swift
 
 import Identifiers
 import Trace
@@ -57,9 +57,9 @@ extension RepairEpisode {
     }
 }
 
-extension LogStates {
+extension LogHistory {
     /// The steps of an entry that reached the followers without any repair.
-    package func stepList(of spread: Spread, _ phases: [Interval<Phase>]) -> StepList {
+    package func stepList(of spread: EntryReplication, _ phases: [Interval<Phase>]) -> StepList {
         let leader = spread.leader
         guard leader.role == .leader else { return StepList([], phases) }
         var steps = [history.step(.append(spread.index, leader.term), at: spread.appended.event)]
@@ -69,7 +69,7 @@ extension LogStates {
         if let commit = spread.committed, let log = commit.state[history.member(at: commit.event)], log.role == .leader
         {
             let voters = history.voters(of: log)
-            let count = EpisodeStep.Count(members: voters.filter(spread.copies.contains), voters: voters.count)
+            let count = EpisodeStep.QuorumCount(members: voters.filter(spread.copies.contains), voters: voters.count)
             let isOwn = log.term == leader.term
             steps.append(
                 history.step(

@@ -5,7 +5,7 @@
 // the timeline draws, and get sorted in by time.
 //
 // SHOWN BY   EpisodeStepTests
-// READ NEXT  Wait.swift
+// READ NEXT  CriticalPath.swift
 
 package import Identifiers
 import Trace
@@ -26,7 +26,7 @@ package struct StepList {
     }
 
     /// The moment whose phase shows the cluster as the episode found it.
-    package var opening: Int64 {
+    package var initialMoment: Int64 {
         guard let first = steps.first else { return origin }
         let changesState = steps.prefix { $0.moment == first.moment }.contains(where: \.changesState)
         return changesState ? first.moment - 1 : first.moment
@@ -34,7 +34,7 @@ package struct StepList {
 
     /// Whether a member belonged to the cluster at some point of the episode.
     package func includes(_ member: MemberID) -> Bool {
-        ([opening] + steps.map(\.moment)).contains { moment in
+        ([initialMoment] + steps.map(\.moment)).contains { moment in
             phases.phase(at: moment).members[member].map { $0.presence != .removed } ?? false
         }
     }
@@ -96,7 +96,7 @@ extension CausalHistory {
     private func instantRestarts(in phases: [Interval<Phase>]) -> [EpisodeStep] {
         faults.flatMap { fault -> [EpisodeStep] in
             let after = Interval(fault.since, fault.since, phases.phase(at: fault.since))
-            guard isEnding(fault.begin), let end = fault.end, moment(of: end) == fault.since,
+            guard isProcessExit(fault.begin), let end = fault.end, moment(of: end) == fault.since,
                 after.value.members[fault.member]?.isUp == true
             else { return [] }
             return [(PhaseChange.Kind.crashed, fault.begin), (.restarted, end)].map { kind, event in

@@ -50,14 +50,14 @@ extension WriteEpisode {
         return [history.step(.forward(to: leader), at: proposal, outgoing: [proposal])]
     }
 
-    private var appended: Int? { led.index == .zero ? nil : led.appended ?? led.proposed }
+    private var appended: Int? { leaderPath.index == .zero ? nil : leaderPath.appended ?? leaderPath.proposed }
 
     private var appendSteps: [EpisodeStep] {
         guard let appended else { return [] }
 
         // The leader normally sends the entry at once. Once it has stepped down, a copy that's still on its way is useless.
-        let prompt = led.followers.map(\.firstSent).filter { !history.isNoticeablyLater($0, than: appended) }
-        var append = history.step(.append(led.index, led.term), at: appended, outgoing: prompt)
+        let prompt = leaderPath.followers.map(\.firstSent).filter { !history.isNoticeablyLater($0, than: appended) }
+        var append = history.step(.append(leaderPath.index, leaderPath.term), at: appended, outgoing: prompt)
         if effect == .discarded {
             append.outgoing = append.outgoing.map { $0.asOf(history.roleChange(after: appended).map(history.instant)) }
         }
@@ -67,7 +67,7 @@ extension WriteEpisode {
     /// A follower that missed the entry, or was busy with older ones, gets it later, and perhaps from a later leader.
     private func resendSteps(until end: Instant) -> [EpisodeStep] {
         guard let appended else { return [] }
-        var sendings = led.followers.filter { follower in
+        var sendings = leaderPath.followers.filter { follower in
             (follower.issued != nil || holders.contains(follower.member))
                 && (follower.sent != follower.firstSent || history.isNoticeablyLater(follower.sent, than: appended))
         }.map(\.sent)
@@ -77,20 +77,20 @@ extension WriteEpisode {
             sendings += appends.compactMap { history.cause(of: $0).flatMap { history.partner(of: $0.event) } }
         }
         return sendings.compactMap { sending in
-            guard let append = history.content(sending), append.type == .app, append.index < led.index,
+            guard let append = history.content(sending), append.type == .app, append.index < leaderPath.index,
                 history.instant(of: sending) < end
             else { return nil }
             let isCounted = !isCommitted || holders.contains(append.to)
             return history.step(
-                .resend(led.index, to: append.to), at: sending, isCounted ? .major : .detail, outgoing: [sending])
+                .resend(leaderPath.index, to: append.to), at: sending, isCounted ? .major : .detail, outgoing: [sending])
         }
     }
 
     /// The counted replies that arrived after the last counted fsync. They're drawn with the commit, and any others with
     /// their fsync.
     private var decisiveReplies: [Int] {
-        let counted = led.followers.filter { isCommitted && holders.contains($0.member) }
-        let syncs = counted.map(\.synced) + (holders.contains(members.leader) ? [led.synced] : [])
+        let counted = leaderPath.followers.filter { isCommitted && holders.contains($0.member) }
+        let syncs = counted.map(\.synced) + (holders.contains(members.leader) ? [leaderPath.synced] : [])
         let lastSync = syncs.compactMap(\.self).map(history.moment).max() ?? .min
         return counted.compactMap { follower in
             follower.replyReceived.flatMap { follower.synced == nil || history.moment(of: $0) >= lastSync ? $0 : nil }
@@ -100,9 +100,9 @@ extension WriteEpisode {
     /// The member whose fsync completed the majority, followed by any others whose disks were about as slow.
     private var slowestDisks: [MemberID] {
         let disks =
-            [(member: members.leader, issued: led.issued, synced: led.synced)]
-            + led.followers.map { (member: $0.member, issued: $0.issued, synced: $0.synced) }
-        let decisive = led.decidingFollower?.member ?? members.leader
+            [(member: members.leader, issued: leaderPath.issued, synced: leaderPath.synced)]
+            + leaderPath.followers.map { (member: $0.member, issued: $0.issued, synced: $0.synced) }
+        let decisive = leaderPath.decidingFollower?.member ?? members.leader
         guard isCommitted, let disk = disks.first(where: { $0.member == decisive }), let issued = disk.issued,
             let synced = disk.synced,
             history.isNoticeablyLater(synced, than: issued)
@@ -123,8 +123,8 @@ extension WriteEpisode {
     }
 
     private func fsyncSteps(until end: Instant) -> [EpisodeStep] {
-        let own = fsyncStep(from: led.issued, to: led.synced, reply: nil, until: end)
-        let others = led.followers.map { follower in
+        let own = fsyncStep(from: leaderPath.issued, to: leaderPath.synced, reply: nil, until: end)
+        let others = leaderPath.followers.map { follower in
             let reply = reply(of: follower).flatMap { decisiveReplies.contains($0) ? nil : $0 }
             return fsyncStep(from: follower.issued, to: follower.synced, reply: reply, until: end)
         }
@@ -140,7 +140,7 @@ extension WriteEpisode {
             step.outgoing = step.outgoing.filter { $0.sent < end }
             step.outgoing = step.outgoing.map {
                 isCommitted
-                    ? $0.asOf(led.committed.map(history.instant), shownUntil: end)
+                    ? $0.asOf(leaderPath.committed.map(history.instant), shownUntil: end)
                     : $0.asOf(history.roleChange(after: appended ?? issued).map(history.instant))
             }
         } else if synced == nil, history.isExcerpt || holders.contains(member) {
@@ -174,21 +174,21 @@ extension WriteEpisode {
             let notice = commitNotice.map { [$0] } ?? []
             steps.append(history.step(.apply(entry.index, changes.first?.main), at: applied, incoming: notice))
         }
-        if effect == .discarded || isLost, let rival = history.application(rulingOut: led.index, led.term) {
+        if effect == .discarded || isLost, let rival = history.applyEvent(rulingOut: leaderPath.index, leaderPath.term) {
             let kind: EpisodeStep.Kind =
-                truncation == nil ? .superseded(led.index) : .truncate(first: led.index, last: led.index)
+                truncation == nil ? .superseded(leaderPath.index) : .truncate(first: leaderPath.index, last: leaderPath.index)
             steps.append(history.step(kind, at: truncation ?? rival))
         }
         return steps
     }
 
     private var commitStep: EpisodeStep? {
-        if isCommitted, let committed = led.committed {
-            return history.step(.commit(led.index, members.count(holders)), at: committed, incoming: decisiveReplies)
+        if isCommitted, let committed = leaderPath.committed {
+            return history.step(.commit(leaderPath.index, members.count(holders)), at: committed, incoming: decisiveReplies)
         }
         guard let (event, term, copies) = lateCommit else { return nil }
         return history.step(
-            .lateCommit(led.index, term, members.count(copies)), at: event,
+            .lateCommit(leaderPath.index, term, members.count(copies)), at: event,
             incoming: history.acknowledgments(before: event))
     }
 
@@ -202,7 +202,7 @@ extension WriteEpisode {
     // MARK: Where the time went
 
     private func criticalPath(_ list: StepList) -> CriticalPath {
-        let asked = members.asked
+        let asked = members.contacted
         var chain = CriticalPath(from: list.origin, to: client.end.moment, history, list.phases)
         chain.wait(for: .processing(asked), until: path.received)
         chain.wait(
@@ -235,14 +235,14 @@ extension WriteEpisode {
     /// Follows the copy that completed the majority, from the append to the commit.
     private func followQuorum(_ chain: inout CriticalPath) {
         let leader = members.leader
-        if isCommitted, let follower = led.decidingFollower, follower.synced != nil {
+        if isCommitted, let follower = leaderPath.decidingFollower, follower.synced != nil {
             chain.wait(for: .sending(to: follower.member), until: follower.sent)
             chain.wait(for: .messages([leader, follower.member]), until: follower.received)
             chain.wait(for: .processing(follower.member), until: follower.issued)
             chain.wait(for: .fsync(slowestDisks), until: follower.synced)
             chain.wait(for: .messages([leader, follower.member]), until: follower.replyReceived)
-        } else if isCommitted, let synced = led.synced, led.decided == synced {
-            chain.wait(for: .processing(leader), until: led.issued)
+        } else if isCommitted, let synced = leaderPath.synced, leaderPath.decided == synced {
+            chain.wait(for: .processing(leader), until: leaderPath.issued)
             chain.wait(for: .fsync(slowestDisks), until: synced)
         }
         chain.wait(for: .majority, until: commitStep?.event)

@@ -1,4 +1,4 @@
-// Challenge.js: the task, the hints and the verdict of a challenge. Referee.swift decides whether a write is lost, and
+// Challenge.js: the task, the hints and the verdict of a challenge. LostWriteDetector.swift decides whether a write is lost, and
 // RepairGrader.js whether a cluster is repaired.
 //
 // READ NEXT  RuleChallenges.js

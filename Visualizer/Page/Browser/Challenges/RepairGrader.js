@@ -1,6 +1,6 @@
 // RepairGrader.js: the verdict on a repair, from what the cluster has offered its clients.
 //
-// The judge gets the inventories of a run (Survey.swift), and never the commands. A cluster SERVES while it has a leader
+// The judge gets the inventories of a run (Inventory.swift), and never the commands. A cluster SERVES while it has a leader
 // that is up to date, and a majority of its voters work. Clients can then write, and they read the keys of that leader.
 //
 //     confirmed writes   only a later write may change a value that was served

@@ -39,7 +39,7 @@ private func reply(to request: String) -> String {
     case "complete":
         return sandbox!.completions(of: String(decoding: request.utf8.dropFirst(9), as: UTF8.self)).joined(
             separator: "\n")
-    case "animation": return sandbox!.film
+    case "animation": return sandbox!.animation
     default: return demo(KnownScenario.named(words[1])!, seed: UInt64(words[2])!, asReplay: words[0] == "replay")
     }
     return ""

@@ -1,4 +1,4 @@
-// DiskAnimation.js: an animation whose scenes also have the open disk, from the frames of DiskFilm.swift.
+// DiskAnimation.js: an animation whose scenes also have the open disk, from the frames of DiskAnimation.swift.
 //
 // READ NEXT  DiskChanges.js
 

@@ -1,7 +1,7 @@
 // MachineAnimation.js: an animation in which an operator adds, removes and restores members.
 //
 // The trace knows members by their IDs, and a machine gets a new ID with each replacement. This animation calls each member
-// by the name of its machine. Once there are inventories (Survey.swift), a scene has the members that they list, and also:
+// by the name of its machine. Once there are inventories (Inventory.swift), a scene has the members that they list, and also:
 //
 //     clusters    for each cluster: its ID, its voters and learners, and which of them work
 //     files      the saved snapshots

@@ -16,12 +16,12 @@ import Diagrams
 import TraceModel
 
 extension DrawGrammar {
-    func read(_ arguments: [String], into command: inout DrawCommand) throws(Mistake) {
+    func read(_ arguments: [String], into command: inout DrawCommand) throws(PromptError) {
         let needsSources = tool == .visualizer && command.subcommand != .demo && !command.hasInput
         for word in arguments {
             if isOutputFile(word, of: command.subcommand) {
                 // Among sources, it may have come from a wildcard, as in `visualizer timeline incident/*`.
-                if needsSources, isPath(word) { throw Mistake("`\(word)` exists; to replace it, use `-o \(word)`") }
+                if needsSources, isPath(word) { throw PromptError("`\(word)` exists; to replace it, use `-o \(word)`") }
                 try command.set(.output, to: word)
             } else if needsSources, isPath(word) {
                 command.sources.append(word)
@@ -33,7 +33,7 @@ extension DrawGrammar {
         if needsSources, !command.hasInput, !command.has(.list) {
             // What we took for a key may be a mistyped path. Trying to read it gives the better error.
             guard let path = command.subject.take() else {
-                throw Mistake(
+                throw PromptError(
                     "`\(command.subcommand.name)` needs a SOURCE to read; \(helpHint(for: command.subcommand))")
             }
             command.sources = [path]
@@ -49,7 +49,7 @@ extension DrawGrammar {
         return tool == .draw || format.isDiagram && format != .txt
     }
 
-    private func read(_ word: String, into command: inout DrawCommand) throws(Mistake) {
+    private func read(_ word: String, into command: inout DrawCommand) throws(PromptError) {
         switch command.subcommand {
         case .diagram(let kind): try read(word, of: kind, into: &command)
         case .kubernetes where tool == .visualizer && isURL(word), .explain where isURL(word):
@@ -57,12 +57,12 @@ extension DrawGrammar {
         case .demo where Int(word) != nil: try command.set(.episode, to: word)
         case .kubernetes, .demo: try setSubject(word, of: &command)
         case .storage where command.has(.tag): try setSubject(word, of: &command)
-        case .replay where tool == .draw: throw Mistake("the file name must end in .html")
+        case .replay where tool == .draw: throw PromptError("the file name must end in .html")
         case .replay, .storage, .explain, .export: command.sources.append(word)
         }
     }
 
-    private func read(_ word: String, of kind: DiagramKind, into command: inout DrawCommand) throws(Mistake) {
+    private func read(_ word: String, of kind: DiagramKind, into command: inout DrawCommand) throws(PromptError) {
         // A key can look like anything, so the first unknown word goes to the subject if the diagram takes keys.
         let mayBeKey = [.write, .read, .mvcc].contains(kind) && command.subject == nil && command.episode == nil
         if Int(word) != nil, kind != .mvcc {
@@ -70,9 +70,9 @@ extension DrawGrammar {
         } else if Filter.timeRange(word) != nil, !mayBeKey {
             try command.set(.time, to: word)
         } else if tool == .draw, !mayBeKey, word.contains("." as Character) {
-            throw Mistake("can't save as `\(word)`; give one file that ends in \(OutputFormat.diagramExtensions)")
+            throw PromptError("can't save as `\(word)`; give one file that ends in \(OutputFormat.diagramExtensions)")
         } else if tool == .visualizer, OutputFormat(ofFile: word) == .txt, !isPath(word) {
-            throw Mistake("there is no file `\(word)` to read; to write it, use `-o \(word)`")
+            throw PromptError("there is no file `\(word)` to read; to write it, use `-o \(word)`")
         } else if tool == .visualizer, kind == .timeline, looksLikeSource(word) {
             command.sources.append(word)
         } else {
@@ -80,11 +80,11 @@ extension DrawGrammar {
         }
     }
 
-    private func setSubject(_ word: String, of command: inout DrawCommand) throws(Mistake) {
+    private func setSubject(_ word: String, of command: inout DrawCommand) throws(PromptError) {
         guard command.subject == nil else {
             let mayBeSource = tool == .visualizer && command.subcommand != .demo
             let reason = mayBeSource && !isPath(word) ? " (no such file or directory)" : ""
-            throw Mistake("unexpected argument `\(word)`\(reason); \(helpHint(for: command.subcommand))")
+            throw PromptError("unexpected argument `\(word)`\(reason); \(helpHint(for: command.subcommand))")
         }
         command.subject = word
     }

@@ -45,16 +45,16 @@ package struct DrawCommand {
     var hasInput: Bool { !sources.isEmpty || !endpoints.isEmpty || has(.tag) }
 
     /// The text of a diagram, in color if `--color` asks for it or it goes to a terminal that wants it.
-    package func printed(_ page: TextPage, terminalWantsColor: Bool) -> String {
+    package func terminalText(_ page: TextPage, terminalWantsColor: Bool) -> String {
         let isColored = color == .always || color == .auto && output == nil && terminalWantsColor
         return isColored ? page.colored : page.plain
     }
 
     // MARK: Values
 
-    mutating func set(_ option: DrawOption, to text: String) throws(Mistake) {
+    mutating func set(_ option: DrawOption, to text: String) throws(PromptError) {
         if has(option), [.episode, .skipEvent, .output].contains(option) {
-            throw Mistake("\(option.flag) can be given only once, and `\(text)` is a second value for it")
+            throw PromptError("\(option.flag) can be given only once, and `\(text)` is a second value for it")
         }
         given[option] = text
 
@@ -87,13 +87,13 @@ package struct DrawCommand {
     }
 
     /// Without `--format`, the output file's extension decides.
-    mutating func inferFormat() throws(Mistake) {
+    mutating func inferFormat() throws(PromptError) {
         guard format == nil, let name = output?.split(separator: "/").last, name.contains("." as Character) else {
             return
         }
         format = OutputFormat(ofFile: String(name))
         guard format != nil else {
-            throw Mistake(
+            throw PromptError(
                 "can't tell the format of `\(name)`; a diagram ends in \(OutputFormat.diagramExtensions), "
                     + "a replay in .html and a trace in .ndjson, unless you give --format")
         }
@@ -101,15 +101,15 @@ package struct DrawCommand {
 
     // MARK: Combinations
 
-    func checkCombination() throws(Mistake) {
+    func checkCombination() throws(PromptError) {
         if subcommand != .demo, episode != nil, let subject {
-            throw Mistake("unexpected argument `\(subject)`; choose an episode by its number or by name, not both")
+            throw PromptError("unexpected argument `\(subject)`; choose an episode by its number or by name, not both")
         }
-        if has(.tag), !sources.isEmpty { throw Mistake("give either --tag or a source, not both") }
-        if subcommand == .replay, let format, format != .html { throw Mistake("the file name must end in .html") }
-        if subcommand == .demo, has(.predict), format != .html { throw Mistake("--predict needs --format html") }
+        if has(.tag), !sources.isEmpty { throw PromptError("give either --tag or a source, not both") }
+        if subcommand == .replay, let format, format != .html { throw PromptError("the file name must end in .html") }
+        if subcommand == .demo, has(.predict), format != .html { throw PromptError("--predict needs --format html") }
         if let mode, let other = DrawOption.allCases.first(where: { has($0) && !mode.options.contains($0) }) {
-            throw Mistake("`\(subcommand.name) \(mode.usage)` does not support \(other.flag)")
+            throw PromptError("`\(subcommand.name) \(mode.usage)` does not support \(other.flag)")
         }
     }
 
@@ -140,24 +140,24 @@ package struct DrawCommand {
     }
 
     /// Sets how much the diagram shows. Fails if an option doesn't suit the kind that `choose` returned.
-    package func setLevel(of request: inout DiagramRequest, for kind: DiagramKind) throws(Mistake) {
-        if let reason = kind.rejection(of: filter) { throw Mistake(reason) }
+    package func setLevel(of request: inout DiagramRequest, for kind: DiagramKind) throws(PromptError) {
+        if let reason = kind.rejection(of: filter) { throw PromptError(reason) }
         let needsDetails = kind.needsDetails(for: filter)
         if level == .lecture, needsDetails || kind == .timeline {
-            throw Mistake("--lecture draws a whole episode, not a timeline or a filtered part")
+            throw PromptError("--lecture draws a whole episode, not a timeline or a filtered part")
         }
         request.level = needsDetails ? .details : level
         request.isFigureOnly = has(.figure)
     }
 
     /// What a prompt should draw from its cluster's history.
-    package func request(in history: CausalHistory) throws(Mistake) -> (kind: DiagramKind, request: DiagramRequest) {
+    package func request(in history: CausalHistory) throws(PromptError) -> (kind: DiagramKind, request: DiagramRequest) {
         var request = DiagramRequest(history, filter: filter, title: title)
         request.isAtPrompt = true
         if filter.request == nil { request.filter.hiddenKeys = [LoadRequest.prefix] }
 
         let kind: DiagramKind
-        do { kind = try choose(in: &request, as: diagram ?? .timeline) } catch { throw Mistake(error.reason) }
+        do { kind = try choose(in: &request, as: diagram ?? .timeline) } catch { throw PromptError(error.reason) }
         try setLevel(of: &request, for: kind)
         return (kind, request)
     }
@@ -170,30 +170,30 @@ private struct OptionValue {
 
     var list: [String] { text.split(separator: ",").map { String($0) } }
 
-    func require<Value>(_ value: Value?, _ expected: String) throws(Mistake) -> Value {
-        guard let value else { throw Mistake("\(option.flag) needs \(expected), not `\(text)`") }
+    func require<Value>(_ value: Value?, _ expected: String) throws(PromptError) -> Value {
+        guard let value else { throw PromptError("\(option.flag) needs \(expected), not `\(text)`") }
         return value
     }
 
-    func choice<Value: RawRepresentable<String>>(among choices: [Value]) throws(Mistake) -> Value {
+    func choice<Value: RawRepresentable<String>>(among choices: [Value]) throws(PromptError) -> Value {
         try require(Value(rawValue: text), "one of " + choices.map(\.rawValue).joined(separator: ", "))
     }
 
-    func columns() throws(Mistake) -> Int {
+    func columns() throws(PromptError) -> Int {
         try require(Int(text).flatMap { (40...500).contains($0) ? $0 : nil }, "a number of columns from 40 to 500")
     }
 
     /// Parses `3`, `3-7`, or the open range `3-`.
-    func range() throws(Mistake) -> ClosedRange<UInt64> {
+    func range() throws(PromptError) -> ClosedRange<UInt64> {
         let parts = text.split(separator: "-", maxSplits: 1, omittingEmptySubsequences: false)
         let end = parts[parts.count - 1]
         guard let first = UInt64(parts[0]), let last = end.isEmpty ? UInt64.max : UInt64(end), first <= last else {
-            throw Mistake("\(option.flag) needs a number or a range such as 3-7, not `\(text)`")
+            throw PromptError("\(option.flag) needs a number or a range such as 3-7, not `\(text)`")
         }
         return first...last
     }
 
-    func positions() throws(Mistake) -> ClosedRange<Int> {
+    func positions() throws(PromptError) -> ClosedRange<Int> {
         let range = try range()
         return Int(clamping: range.lowerBound)...Int(clamping: range.upperBound)
     }

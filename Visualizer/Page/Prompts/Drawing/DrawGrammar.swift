@@ -23,7 +23,7 @@ package struct DrawGrammar {
 
     let tool: Tool
     /// Chooses the word that the user probably meant.
-    let closest: (String, [String]) -> String?
+    let closestMatch: (String, [String]) -> String?
     /// Whether a word names an existing file or directory.
     let isPath: (String) -> Bool
 
@@ -32,7 +32,7 @@ package struct DrawGrammar {
         isPath: @escaping (String) -> Bool = { _ in false }
     ) {
         self.tool = tool
-        self.closest = closest
+        self.closestMatch = closest
         self.isPath = isPath
     }
 
@@ -43,7 +43,7 @@ package struct DrawGrammar {
     }
 
     /// Parses the words that follow the tool's name.
-    package func parse(_ words: [String]) throws(Mistake) -> Action {
+    package func parse(_ words: [String]) throws(PromptError) -> Action {
         let line = try SplitLine(words)
         if line.has(.help) || line.arguments.first == "help" || tool == .visualizer && words.isEmpty {
             guard let topic = line.arguments.first(where: { $0 != "help" }) else { return .help(overview) }
@@ -61,42 +61,42 @@ package struct DrawGrammar {
         }
         try read(Array(line.arguments.dropFirst(named == nil ? 0 : 1)), into: &command)
         if line.arguments.first == "key", command.subject == nil {
-            throw Mistake("name a key, such as `\(tool.rawValue) key color`")
+            throw PromptError("name a key, such as `\(tool.rawValue) key color`")
         }
         try command.inferFormat()
         try command.checkCombination()
         return .run(command)
     }
 
-    private func subcommand(startingWith word: String?) throws(Mistake) -> DrawSubcommand {
+    private func subcommand(startingWith word: String?) throws(PromptError) -> DrawSubcommand {
         guard let word else { return .diagram(.timeline) }
         if let named = DrawSubcommand(named: word) {
             if subcommands.contains(named) { return named }
-            throw Mistake("`\(word)` isn't available here; run `visualizer \(word)` in a shell")
+            throw PromptError("`\(word)` isn't available here; run `visualizer \(word)` in a shell")
         }
         let isFile = isPath(word) || word.contains { $0 == "." || $0 == "/" }
         if isFile || Int(word) != nil || Filter.timeRange(word) != nil { return .diagram(.timeline) }
 
-        let question = closest(word, subcommands.map(\.name)).map { "did you mean `\($0)`? " } ?? ""
-        throw Mistake("unknown command `\(word)`; \(question)`\(tool.rawValue) --help` lists them all")
+        let question = closestMatch(word, subcommands.map(\.name)).map { "did you mean `\($0)`? " } ?? ""
+        throw PromptError("unknown command `\(word)`; \(question)`\(tool.rawValue) --help` lists them all")
     }
 
-    private func require(_ option: DrawOption, in subcommand: DrawSubcommand) throws(Mistake) {
+    private func require(_ option: DrawOption, in subcommand: DrawSubcommand) throws(PromptError) {
         if options(of: subcommand).contains(option) { return }
         let owners = subcommands.filter { options(of: $0).contains(option) }.map { "`\($0.name)`" }
         guard !owners.isEmpty else {
-            throw Mistake("\(option.flag) only works in `visualizer`; `draw` always shows this cluster")
+            throw PromptError("\(option.flag) only works in `visualizer`; `draw` always shows this cluster")
         }
-        throw Mistake(
+        throw PromptError(
             "`\(subcommand.name)` does not support \(option.flag), which belongs to \(owners.joined(separator: ", ")). "
                 + helpHint(for: subcommand))
     }
 
-    private func unknown(_ flag: String, in subcommand: DrawSubcommand) -> Mistake {
+    private func unknown(_ flag: String, in subcommand: DrawSubcommand) -> PromptError {
         let name = String(flag.drop { !$0.isLetter })
         let candidates = (options(of: subcommand) + [.help]).map(\.rawValue)
-        let question = closest(name, candidates).map { "did you mean `--\($0)`? " } ?? ""
-        return Mistake("unknown option `\(flag)`; \(question)\(helpHint(for: subcommand))")
+        let question = closestMatch(name, candidates).map { "did you mean `--\($0)`? " } ?? ""
+        return PromptError("unknown option `\(flag)`; \(question)\(helpHint(for: subcommand))")
     }
 
     func helpHint(for subcommand: DrawSubcommand) -> String {
@@ -112,10 +112,10 @@ private struct SplitLine {
     var unknownFlags: [String] = []
     private var rest: ArraySlice<String>
 
-    init(_ words: [String]) throws(Mistake) {
+    init(_ words: [String]) throws(PromptError) {
         rest = words[...]
         while let word = rest.popFirst(), word != "--" {
-            let parts = Grammar.halves(of: word)
+            let parts = Grammar.nameAndValue(of: word)
             if let option = DrawOption(typed: parts[0]) {
                 options += try takeValues(of: option, attached: Array(parts.dropFirst())).map { (option, $0) }
             } else if Grammar.isFlag(word) {
@@ -129,15 +129,15 @@ private struct SplitLine {
 
     func has(_ option: DrawOption) -> Bool { options.contains { $0.option == option } }
 
-    private mutating func takeValues(of option: DrawOption, attached: [String]) throws(Mistake) -> [String] {
+    private mutating func takeValues(of option: DrawOption, attached: [String]) throws(PromptError) -> [String] {
         guard let placeholder = option.syntax.value else {
-            guard attached.isEmpty else { throw Mistake("\(option.flag) takes no value") }
+            guard attached.isEmpty else { throw PromptError("\(option.flag) takes no value") }
             return [""]
         }
         let following = option == .from ? rest.prefix { !Grammar.isFlag($0) } : rest.prefix(1 - attached.count)
         rest.removeFirst(following.count)
         let values = attached + Array(following)
-        guard !values.isEmpty else { throw Mistake("\(option.flag) needs a value: \(option.flag) \(placeholder)") }
+        guard !values.isEmpty else { throw PromptError("\(option.flag) needs a value: \(option.flag) \(placeholder)") }
         return values
     }
 }

@@ -8,7 +8,7 @@ import Diagrams
 
 extension DrawGrammar {
     var overview: String {
-        let rows = subcommands.map { ($0.name, $0.about) } + [("EPISODE", "open a numbered episode of the timeline")]
+        let rows = subcommands.map { ($0.name, $0.helpText) } + [("EPISODE", "open a numbered episode of the timeline")]
         let ending = "`\(tool.rawValue) COMMAND --help` lists a command's arguments and options."
         let sections =
             switch tool {
@@ -20,18 +20,18 @@ extension DrawGrammar {
 
     func help(for subcommand: DrawSubcommand) -> String {
         let listed = options(of: subcommand).filter { subcommand != .demo || !DrawOption.drawing.contains($0) }
-        var sections = ["usage: \(usage(of: subcommand))\n    \(subcommand.about)"]
-        sections.append(columns(listed.map { (usage(of: $0), $0.about(in: subcommand)) }))
+        var sections = ["usage: \(usage(of: subcommand))\n    \(subcommand.helpText)"]
+        sections.append(columns(listed.map { (usage(of: $0), $0.helpText(in: subcommand)) }))
         if tool == .visualizer { sections.append(notes(on: subcommand)) }
         if tool == .draw, subcommand == .replay { sections.append("example: replay run.html") }
         return sections.joined(separator: "\n\n")
     }
 
     /// The row that Tab completes from, given the words typed after `draw` so far.
-    func syntax(after words: [String]) -> Syntax {
+    func syntax(after words: [String]) -> CommandSyntax {
         let subcommand = words.first.flatMap { DrawSubcommand(named: $0) } ?? .diagram(.timeline)
         let names = (subcommands.map(\.name) + ["key"]).joined(separator: "|")
-        var syntax = Syntax("draw \(names) \(subcommand.argument ?? "")", subcommand.about, "draw")
+        var syntax = CommandSyntax("draw \(names) \(subcommand.argument ?? "")", subcommand.helpText, "draw")
         syntax.flags = options(of: subcommand).map { $0.flag + ($0.syntax.value.map { "=" + $0 } ?? "") }
         return syntax
     }

@@ -36,9 +36,9 @@ package enum DrawSubcommand: Equatable, Sendable {
         }
     }
 
-    var about: String {
+    var helpText: String {
         switch self {
-        case .diagram(let kind): kind.about
+        case .diagram(let kind): kind.helpText
         case .kubernetes: "what did Kubernetes do in etcd?"
         case .replay: "write a web page that steps through the run"
         case .storage: "show the WAL and the B+tree, and what is using the space"
@@ -182,7 +182,7 @@ package enum DrawOption: String, CaseIterable, Sendable {
         }
     }
 
-    func about(in subcommand: DrawSubcommand) -> String {
+    func helpText(in subcommand: DrawSubcommand) -> String {
         switch (self, subcommand) {
         case (.key, .explain): "show who wrote, changed or deleted this key"
         case (.list, .explain): "list the messages it recognizes and what they mean"

@@ -1,6 +1,6 @@
 // ChapterFacts.js: the facts of one part of a history.
 //
-// Each fact holds from one step until another (Facts.swift). A view asks which facts hold now, and draws them. A linear
+// Each fact holds from one step until another (FactTable.swift). A view asks which facts hold now, and draws them. A linear
 // search through 100,000 rows takes about a millisecond, so there is no index.
 //
 // READ NEXT  Viewer.js

@@ -8,7 +8,7 @@
 // both. The animation slows down until the message can be followed, and speeds up while only heartbeats fly.
 //
 // A recorded trace, a live playground and the simulator in the browser all become animations. Only the simulator also knows
-// what its client has typed and printed (`sandbox`, from Film.swift).
+// what its client has typed and printed (`sandbox`, from Animation.swift).
 //
 // READ NEXT  Packets.js
 

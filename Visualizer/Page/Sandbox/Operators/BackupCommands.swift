@@ -1,10 +1,10 @@
 // BackupCommands.swift: `etcdctl snapshot save`, and `etcdutl snapshot status` and `restore`.
 //
 // A saved file is the copy of its database that a member sends, without the checksum that the server adds. The code
-// that reads and restores it is that of etcdutl (Restoring.swift). `--name` also says on which machine the tool runs,
+// that reads and restores it is that of etcdutl (SnapshotRestore.swift). `--name` also says on which machine the tool runs,
 // and that machine starts from the new directory from then on.
 //
-// READ NEXT  Survey.swift
+// READ NEXT  Inventory.swift
 
 import Backend
 import BoltFile
@@ -23,7 +23,7 @@ import Simulation
 struct Backup {
     let bytes: ByteSlice
     let status: SnapshotStatus
-    let store: Survey.Store
+    let store: Inventory.Store
 
     /// Nil if the database is damaged.
     init?(_ bytes: ByteSlice) {
@@ -35,39 +35,39 @@ struct Backup {
         else { return nil }
         self.bytes = bytes
         self.status = status
-        store = Survey.Store(revision: status.revision, writes: writes)
+        store = Inventory.Store(revision: status.revision, writes: writes)
     }
 }
 
 extension Sandbox {
-    func save(to file: String) throws(Mistake) -> Call {
-        guard backups.count < 3 || backups[file] != nil else { throw Mistake("this page can only hold three files") }
-        return Call(path: Call.snapshotPath, request: ByteSlice()) { [unowned self] bytes in
+    func snapshotSaveCall(to file: String) throws(PromptError) -> EtcdctlCall {
+        guard backups.count < 3 || backups[file] != nil else { throw PromptError("this page can only hold three files") }
+        return EtcdctlCall(path: EtcdctlCall.snapshotPath, request: ByteSlice()) { [unowned self] bytes in
             backups[file] = Backup(bytes)
             return backups[file] == nil ? "This member's database is corrupt." : "Snapshot saved at \(file)"
         }
     }
 
     /// `snapshot status` and `snapshot restore`.
-    func useBackup(_ command: TypedCommand) throws(Mistake) {
+    func runSnapshotCommand(_ command: PromptCommand) throws(PromptError) {
         let (file, flags) = (command.words[1], command.flags)
-        guard let backup = backups[file] else { throw Mistake("stat \(file): no such file or directory") }
+        guard let backup = backups[file] else { throw PromptError("stat \(file): no such file or directory") }
         if command.words[0] == "status" { return print(backup.status.cells.joined(separator: ", ")) }
         try checkRaftMayBeBypassed()
         let bump = Int64(flags["--bump-revision"] ?? "") ?? 0
-        if let objection = RestoredData.objection(toBump: bump, marksCompacted: flags["--mark-compacted"] != nil) {
-            throw Mistake(objection)
+        if let objection = RestoredData.validationError(toBump: bump, marksCompacted: flags["--mark-compacted"] != nil) {
+            throw PromptError(objection)
         }
         // The trace has revisions as `Int`, which has 32 bits in the browser.
         guard bump <= 2_000_000_000 - backup.status.revision.rawValue else {
-            throw Mistake("revisions are limited to 2000000000 here")
+            throw PromptError("revisions are limited to 2000000000 here")
         }
         guard let name = flags["--name"], let list = flags["--initial-cluster"] else {
-            throw Mistake("specify the member and its cluster: --name=n1 --initial-cluster=$CLUSTER")
+            throw PromptError("specify the member and its cluster: --name=n1 --initial-cluster=$CLUSTER")
         }
         let founder = try founder(name, of: list, token: flags["--initial-cluster-token"])
-        if cluster.occupant(of: name)?.isUp == true { throw Mistake("\(name) is running; stop it first") }
-        let hadData = cluster.occupant(of: name)?.hasData == true
+        if cluster.currentMember(of: name)?.isUp == true { throw PromptError("\(name) is running; stop it first") }
+        let hadData = cluster.currentMember(of: name)?.hasData == true
         let restored = try install(backup, for: founder, on: name, bump: bump)
         let directory = flags["--data-dir"] ?? "\(name).etcd"
         let loss = "This page deleted \(name)'s old files. The real etcdutl only writes to an empty directory."
@@ -75,35 +75,35 @@ extension Sandbox {
         print(report.joined(separator: "\n"))
     }
 
-    private func founder(_ name: String, of list: String, token: String?) throws(Mistake) -> Founder {
-        let list = list == "$CLUSTER" ? Machine.list(present.map(cluster.name)) : list
-        let founder: Founder
-        do { founder = try Founder(name, of: list, token: token ?? Setup.token, sha1: sha1) } catch {
-            throw Mistake(error.description)
+    private func founder(_ name: String, of list: String, token: String?) throws(PromptError) -> FoundingMember {
+        let list = list == "$CLUSTER" ? Machine.initialCluster(currentMembers.map(cluster.name)) : list
+        let founder: FoundingMember
+        do { founder = try FoundingMember(name, of: list, token: token ?? Setup.token, sha1: sha1) } catch {
+            throw PromptError(error.description)
         }
         for peer in founder.members.peers { try Machine.check(peer.name, peer.peerURLs) }
         return founder
     }
 
     private func install(
-        _ backup: Backup, for founder: Founder, on name: String, bump: Int64
-    ) throws(Mistake) -> RestoredData {
+        _ backup: Backup, for founder: FoundingMember, on name: String, bump: Int64
+    ) throws(PromptError) -> RestoredData {
         let disk = cluster.newDisk()
         let files = SimulatedMember.directory(on: disk)
         do throws(DiskError) {
             try files.prepare()
             try disk.replace(joinPath(SimulatedMember.dataPath, "member/snap/db"), with: backup.bytes.view)
-        } catch { throw Mistake(error.description) }
+        } catch { throw PromptError(error.description) }
         let restored: RestoredData
         do { restored = try founder.restore(in: files, at: backup.status.revision, bump: bump) } catch {
-            throw Mistake(error.description)
+            throw PromptError(error.description)
         }
         cluster.install(founder.bootstrap, on: name, with: disk)
         var store = backup.store
         store.revision = restored.revision
-        surveyor.noteRestore(of: founder.members.ownID, store)
+        inventoryRecorder.recordRestore(of: founder.members.ownID, store)
         // The new log uses the same terms and indexes for other entries.
-        (requests, referee) = ([:], Referee())
+        (requests, lostWriteDetector) = ([:], LostWriteDetector())
         return restored
     }
 }

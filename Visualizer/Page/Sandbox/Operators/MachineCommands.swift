@@ -20,28 +20,28 @@ enum Machine {
     static func name(at urls: [String]) -> String? { names.first { [url(of: $0)] == urls } }
 
     /// The value of `--initial-cluster` for these machines.
-    static func list(_ names: [String]) -> String { names.map { "\($0)=\(url(of: $0))" }.joined(separator: ",") }
+    static func initialCluster(_ names: [String]) -> String { names.map { "\($0)=\(url(of: $0))" }.joined(separator: ",") }
 
-    static func check(_ name: String, _ urls: [String]) throws(Mistake) {
+    static func check(_ name: String, _ urls: [String]) throws(PromptError) {
         guard Self.name(at: urls) != name else { return }
-        throw Mistake("the machines here are n1 at \(url(of: "n1")), n2 at \(url(of: "n2")), and so on up to n9")
+        throw PromptError("the machines here are n1 at \(url(of: "n1")), n2 at \(url(of: "n2")), and so on up to n9")
     }
 }
 
 extension Sandbox {
-    func memberCall(_ command: TypedCommand, at id: MemberID) throws(Mistake) -> Call {
+    func memberCall(_ command: PromptCommand, at id: MemberID) throws(PromptError) -> EtcdctlCall {
         var ids: [String: MemberID] = [:]
         for peer in cluster.member(id).membership?.peers ?? [] { ids[Machine.name(at: peer.peerURLs) ?? ""] = peer.id }
-        return try Call.member(command, ids: ids) { name throws(Mistake) in
+        return try EtcdctlCall.member(command, ids: ids) { name throws(PromptError) in
             try Machine.check(name, [Machine.url(of: name)])
             return Machine.url(of: name)
         }
     }
 
     /// `endpoint status` and `endpoint health`. Prints once every member has replied or timed out.
-    func askEndpoints(_ command: TypedCommand) {
+    func queryEndpoints(_ command: PromptCommand) {
         let line = lines.count - 1
-        let asked = command.endpoints.map { members(in: $0) } ?? present
+        let asked = command.endpoints.map { members(in: $0) } ?? currentMembers
         var report = EndpointReport(command)
         for id in asked {
             let name = cluster.name(of: id)
@@ -58,17 +58,17 @@ extension Sandbox {
     }
 
     /// Prepares a machine for each member that a leader expects, and forgets removed members that have no data.
-    func provideMachines() {
-        for leader in present where cluster.member(leader).role == .leader {
+    func provisionMachines() {
+        for leader in currentMembers where cluster.member(leader).role == .leader {
             guard let known = cluster.member(leader).membership else { continue }
-            for id in known.removed where cluster.members[id]?.hasData == false { cluster.dismiss(id) }
+            for id in known.removed where cluster.members[id]?.hasData == false { cluster.uninstall(id) }
             for peer in known.peers where cluster.members[peer.id] == nil {
                 guard let name = Machine.name(at: peer.peerURLs) else { continue }
-                cluster.note(name, of: peer.id, on: leader)
-                guard cluster.occupant(of: name)?.hasData != true else { continue }
+                cluster.traceName(name, of: peer.id, on: leader)
+                guard cluster.currentMember(of: name)?.hasData != true else { continue }
                 cluster.install(
                     Bootstrap(own: peer.id, of: known.clusterID, peers: []), on: name, with: cluster.newDisk())
-                surveyor.unstarted.insert(peer.id)
+                inventoryRecorder.unstarted.insert(peer.id)
             }
         }
     }
@@ -76,9 +76,9 @@ extension Sandbox {
     /// As a server does, a member rejects the messages of another cluster, and stops if a sender shows that it has lost
     /// its data.
     func isRefused(on link: Link) -> Bool {
-        guard surveyor.isOn else { return false }
+        guard inventoryRecorder.isEnabled else { return false }
         if cluster.members[link.from]?.clusterID != cluster.members[link.to]?.clusterID { return true }
-        guard let objection = cluster.objection(toContact: link) else { return false }
+        guard let objection = cluster.rejoinError(toContact: link) else { return false }
         cluster.stop(link.to)
         cluster.reportConnections()
         print("\(cluster.name(of: link.to)) has stopped: \(objection)", as: .error)
@@ -86,11 +86,11 @@ extension Sandbox {
     }
 
     /// `start n3 --force-new-cluster`. As in a server, the flag has no effect on a member without data.
-    func forceNewCluster(on id: MemberID) throws(Mistake) {
+    func forceNewCluster(on id: MemberID) throws(PromptError) {
         try checkRaftMayBeBypassed()
         let member = cluster.member(id)
-        if member.isUp { throw Mistake("\(cluster.name(of: id)) is running; stop it first") }
-        (member.forcesNewCluster, surveyor.isOn) = (member.hasData, true)
+        if member.isUp { throw PromptError("\(cluster.name(of: id)) is running; stop it first") }
+        (member.forcesNewCluster, inventoryRecorder.isEnabled) = (member.hasData, true)
         start(id)
     }
 }

@@ -3,7 +3,7 @@
 // The server and the tools take it from OpenSSL, which a browser tab does not have.
 //
 // SHOWN BY   test_operating_in_browser.py, which compares the IDs with those of etcd
-// READ NEXT  Looking.swift
+// READ NEXT  InspectionCommands.swift
 
 import Bytes
 

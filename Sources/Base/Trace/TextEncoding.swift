@@ -1,0 +1,93 @@
+// TextEncoding.swift: converts bytes and times to text, and back.
+//
+// JSON has no readable form for arbitrary bytes or for a time, so we define one for each:
+//
+//     value                       text                              in a line of JSON
+//     the bytes 66 6f 6f 00 5c    foo\x00\\                         "foo\\x00\\\\"
+//     1795169656000000250 ns      2026-11-20T10:14:16.000000250Z    "2026-11-20T10:14:16.000000250Z"
+//
+// JSON doubles each backslash of the text.
+//
+// THE CALENDAR. To convert days since 1970 to a date, we count in eras of 400 years (146,097 days). Years begin in
+// March here, so that the leap day is the last day of a year. Unix time has no leap seconds.
+//
+// READ NEXT  TraceLine.swift
+
+import Bytes
+
+/// Converts text to the bytes it represents. Bytes other than printable ASCII are written as `\xNN`, and a backslash is
+/// doubled. Returns nil if the text does not follow these rules.
+func unescape(_ text: String) -> ByteSlice? {
+    var bytes: [UInt8] = []
+    var rest = Array(text.utf8)[...]
+    while let byte = rest.popFirst() {
+        guard byte == UInt8(ascii: "\\") else {
+            guard (0x20..<0x7F).contains(byte) else { return nil }
+            bytes.append(byte)
+            continue
+        }
+        switch rest.popFirst() {
+        case UInt8(ascii: "\\"): bytes.append(byte)
+        case UInt8(ascii: "x"):
+            guard rest.count >= 2, let value = UInt8(String(decoding: rest.prefix(2), as: UTF8.self), radix: 16) else {
+                return nil
+            }
+            bytes.append(value)
+            rest = rest.dropFirst(2)
+        default: return nil
+        }
+    }
+    return ByteSlice(bytes)
+}
+
+let nanosecondsPerSecond: Int64 = 1_000_000_000
+private let secondsPerDay: Int64 = 86_400
+
+/// Nanoseconds since 1970 as RFC 3339 in UTC, such as `2026-11-20T10:14:16.000000250Z`.
+package func wallClockText(_ nanoseconds: Int64) -> String {
+    /// Adds leading zeros.
+    func pad(_ number: Int64, _ width: Int) -> String {
+        let digits = String(number)
+        return String(repeating: "0", count: max(0, width - digits.count)) + digits
+    }
+    let (seconds, fraction) = dividing(nanoseconds, by: nanosecondsPerSecond)
+    let (days, second) = dividing(seconds, by: secondsPerDay)
+    let (year, month, day) = date(daysSince1970: days)
+    return "\(pad(year, 4))-\(pad(month, 2))-\(pad(day, 2))T\(pad(second / 3600, 2)):\(pad(second / 60 % 60, 2)):"
+        + "\(pad(second % 60, 2)).\(pad(fraction, 9))Z"
+}
+
+/// Parses the format that `wallClockText` writes; returns nil for any other text.
+package func wallClock(parsing text: String) -> Int64? {
+    let numbers = text.split { !$0.isNumber }.compactMap { Int64($0) }
+    guard text.utf8.count == 30, numbers.count == 7 else { return nil }
+    // Out-of-range numbers, such as month 13, result in a time whose text is different. The comparison below detects
+    // that.
+    let minutes = (days(year: numbers[0], month: numbers[1], day: numbers[2]) &* 24 &+ numbers[3]) &* 60 &+ numbers[4]
+    let nanoseconds = (minutes &* 60 &+ numbers[5]) &* nanosecondsPerSecond &+ numbers[6]
+    return wallClockText(nanoseconds) == text ? nanoseconds : nil
+}
+
+/// Returns the quotient rounded down, and a remainder that is never negative.
+private func dividing(_ number: Int64, by divisor: Int64) -> (Int64, Int64) {
+    let (quotient, rest) = number.quotientAndRemainder(dividingBy: divisor)
+    return rest < 0 ? (quotient - 1, rest + divisor) : (quotient, rest)
+}
+
+private func date(daysSince1970: Int64) -> (Int64, Int64, Int64) {
+    // There are 719,468 days between 1 March of year 0 and 1 January 1970.
+    let (era, dayOfEra) = dividing(daysSince1970 + 719_468, by: 146_097)
+    let yearOfEra = (dayOfEra - dayOfEra / 1_460 + dayOfEra / 36_524 - dayOfEra / 146_096) / 365
+    let dayOfYear = dayOfEra - (365 * yearOfEra + yearOfEra / 4 - yearOfEra / 100)
+    // Starting in March, the lengths of the months repeat: 31, 30, 31, 30, 31 days, which is 153 days in five months.
+    let marchMonth = (5 * dayOfYear + 2) / 153
+    let day = dayOfYear - (153 * marchMonth + 2) / 5 + 1
+    let month = marchMonth < 10 ? marchMonth + 3 : marchMonth - 9
+    return (yearOfEra + era * 400 + (month <= 2 ? 1 : 0), month, day)
+}
+
+private func days(year: Int64, month: Int64, day: Int64) -> Int64 {
+    let (era, yearOfEra) = dividing(month <= 2 ? year &- 1 : year, by: 400)
+    let dayOfYear = (153 &* (month > 2 ? month &- 3 : month &+ 9) &+ 2) / 5 &+ day &- 1
+    return era &* 146_097 &+ yearOfEra * 365 + yearOfEra / 4 - yearOfEra / 100 &+ dayOfYear &- 719_468
+}

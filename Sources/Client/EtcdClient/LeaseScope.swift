@@ -1,0 +1,94 @@
+// LeaseScope.swift: runs a user's function until it returns, or until its lease or lock is lost.
+//
+// Swift runs tasks on a pool with one thread per core, and never interrupts a task. Functions that compute can occupy
+// the whole pool for longer than a lease lasts, so no task takes part in keeping the lease or in reporting its loss:
+//
+//     the client's thread                         the function's task
+//     renews the lease, from the grant on         computes
+//     watches the key of the lock                     |
+//     one of them fails ------- cancel --------->  sees `Task.isCancelled`
+//
+// A loss must cancel the function, but not its caller, so the function needs a task of its own. A task group would
+// demand a function that is `Sendable`, which could change neither an actor's state nor a local variable. This task
+// has the caller's isolation instead, and the caller waits for it, so the two never run at the same time.
+//
+// READ NEXT  LockWatch.swift
+
+internal import Synchronization
+
+/// Lends a function to a task. The task may outlive the loan, so it must not capture the function itself.
+private final class BorrowedClosure<Value> {
+    var body: (() async throws -> Value)?
+    var result: Result<Value, any Error>?
+
+    func run(isolation: isolated (any Actor)?) async {
+        do { result = .success(try await body!()) } catch { result = .failure(error) }
+        body = nil
+    }
+}
+
+/// The time during which one function holds a lease, and perhaps a lock.
+final class LeaseScope: Sendable {
+    private struct State {
+        /// The numbers of the renewal and of the watch on the client's thread.
+        var calls: [Int] = []
+        var work: Task<Void, Never>?
+        var loss: EtcdError?
+    }
+
+    private let thread: ClientThread
+    private let state = Mutex(State())
+
+    init(on thread: ClientThread) { self.thread = thread }
+
+    /// Starts a call that lasts until `run` returns. If the call fails or the client is closed, the tenure is lost.
+    func depend(on name: String, _ start: @escaping ClientThread.Start<Void>) {
+        let number = thread.nextNumber()
+        state.withLock { $0.calls.append(number) }
+        thread.begin(name, as: number, start) { [self] result in
+            guard case .failure(let error as EtcdError) = result else { return }
+            state.withLock { $0.loss = $0.loss ?? error }
+            cancelWorkIfLost()
+        }
+    }
+
+    /// Runs `body` until it returns. A loss cancels `body`, and replaces its result.
+    func run<Value>(isolation: isolated (any Actor)?, _ body: () async throws -> Value) async throws -> Value {
+        // The calls outlast a cancellation of the caller, because `body` may need time to stop.
+        defer { for number in state.withLock({ $0.calls }) { thread.cancel(number) } }
+        return try await withoutActuallyEscaping(body) { body in
+            let loan = BorrowedClosure<Value>()
+            loan.body = body
+            let work = Task { await loan.run(isolation: isolation) }
+            state.withLock { $0.work = work }
+            cancelWorkIfLost()
+            await withTaskCancellationHandler {
+                await work.value
+            } onCancel: {
+                work.cancel()
+            }
+            try throwIfLost()
+            return try loan.result!.get()
+        }
+    }
+
+    /// A task may have waited long for a thread, so it calls this before it starts the user's function.
+    func throwIfLost() throws {
+        if let loss = state.withLock({ $0.loss }) { throw loss }
+    }
+
+    private func cancelWorkIfLost() {
+        // Canceling runs the user's cancellation handlers, which must not run under the mutex.
+        let current = state.withLock { $0 }
+        if current.loss != nil { current.work?.cancel() }
+    }
+}
+
+/// Repeats a call that does no harm if it is executed twice, while the cluster is unavailable.
+func repeating<Value>(atMost attempts: Int = .max, _ call: @Sendable () async throws -> Value) async throws -> Value {
+    for _ in 1..<attempts {
+        do { return try await call() } catch let error as EtcdError where error.kind == .unavailable {}
+        try await Task.sleep(for: .milliseconds(100))
+    }
+    return try await call()
+}

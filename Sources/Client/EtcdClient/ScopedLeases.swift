@@ -1,0 +1,152 @@
+// ScopedLeases.swift: leases, which last as long as a function runs, or until they are revoked.
+//
+// LeaseKeeper.swift renews a lease, and decides when it counts as lost.
+//
+// READ NEXT  ScopedLocks.swift
+
+internal import Bytes
+internal import EtcdAPI
+internal import EtcdCaller
+internal import EventLoop
+internal import GRPC
+internal import Identifiers
+
+extension EtcdClient {
+    /// A lease, to which ``EtcdClient/put(_:_:lease:)`` can attach keys.
+    public struct Lease: Hashable, Sendable {
+        /// The number by which the cluster knows it.
+        public let id: Int64
+        /// In seconds. Known only if this value is the result of a grant.
+        var ttl: Int64?
+
+        /// The lease with this number, which any client may have been granted.
+        public init(id: Int64) { self.id = id }
+
+        init(_ granted: LeaseGrantResponse) {
+            id = granted.id.rawValue
+            ttl = granted.ttl
+        }
+
+        /// Leases with the same ``id`` are equal.
+        public static func == (left: Lease, right: Lease) -> Bool { left.id == right.id }
+
+        /// Hashes only the ``id``.
+        public func hash(into hasher: inout Hasher) { hasher.combine(id) }
+
+        var leaseID: LeaseID { LeaseID(rawValue: id) }
+
+        /// Renews the lease until it is lost. Until a member has replied, its TTL counts from `start`.
+        fileprivate func renewals(since start: UInt64) -> ClientThread.Start<Void> {
+            let expiry = ttl.map { start + UInt64(clamping: $0) * 1_000_000_000 }
+            return { caller, done in
+                caller.keepAlive(leaseID, until: expiry) { result in
+                    guard case .failure(let status) = result else { return }
+                    let error = status == .leaseNotRenewed ? EtcdError(.leaseLost, status.message) : EtcdError(status)
+                    done(.failure(error))
+                }.stopper
+            }
+        }
+    }
+
+    /// What the cluster knows about a lease.
+    public struct LeaseState: Hashable, Sendable {
+        /// The time until it ends, in whole seconds.
+        public let remaining: Duration
+        /// The time that each renewal gives it.
+        public let ttl: Duration
+        /// The keys that end with it.
+        public let keys: [[UInt8]]
+
+        /// For tests of your own code.
+        public init(remaining: Duration, ttl: Duration, keys: [[UInt8]] = []) {
+            (self.remaining, self.ttl, self.keys) = (remaining, ttl, keys)
+        }
+    }
+
+    /// Runs a function with a lease, which is renewed meanwhile and revoked afterwards, also after an error.
+    ///
+    /// If the lease is lost, the function is canceled, and this throws ``EtcdError/Kind/leaseLost`` when it has returned.
+    /// If the process dies, the lease ends after `ttl`, which is rounded up to seconds.
+    public func withLease<Value>(
+        ttl: Duration = .seconds(10), isolation: isolated (any Actor)? = #isolation,
+        _ body: (Lease) async throws -> Value
+    ) async throws -> Value {
+        try await withLeaseScope(ttl: ttl, isolation: isolation) { lease, tenure in
+            try tenure.throwIfLost()
+            return try await body(lease)
+        }
+    }
+
+    func withLeaseScope<Value>(
+        ttl: Duration, isolation: isolated (any Actor)?, _ body: (Lease, LeaseScope) async throws -> Value
+    ) async throws -> Value {
+        let tenure = LeaseScope(on: thread)
+        let lease = try await grant(ttl, for: tenure)
+        let result: Result<Value, any Error>
+        do {
+            result = .success(try await tenure.run(isolation: isolation) { try await body(lease, tenure) })
+        } catch { result = .failure(error) }
+        // A task of its own is not canceled with the caller. If it fails, the lease expires.
+        _ = await Task { try await repeating(atMost: 2) { try await self.revoke(lease) } }.result
+        return try result.get()
+    }
+
+    /// Creates a lease that ends after `ttl`, rounded up to seconds, unless some client renews it.
+    public func grantLease(ttl: Duration) async throws -> Lease { try await grant(ttl, for: nil) }
+
+    /// With a tenure, the renewals begin as soon as the reply arrives.
+    private func grant(_ ttl: Duration, for tenure: LeaseScope?) async throws -> Lease {
+        let seconds = ttl.components.seconds + (ttl.components.attoseconds > 0 ? 1 : 0)
+        // A lease whose reply was lost has no keys and expires, so asking again is harmless.
+        return try await repeating(atMost: 3) {
+            let sent = EventLoop.preciseNow
+            let granted = try await self.thread.call(LeaseGrantRequest(ttl: seconds), writes: false) { granted in
+                tenure?.depend(on: "LeaseKeepAlive", Lease(granted).renewals(since: sent))
+            }
+            return Lease(granted)
+        }
+    }
+
+    /// Renews a lease until the task is canceled, which does not revoke it. Throws ``EtcdError/Kind/leaseLost`` if the
+    /// lease has ended, or if no member has renewed it for a whole TTL during this call.
+    ///
+    /// A lease from ``grantLease(ttl:)`` knows its TTL. For a lease that you have only by its ID or from a read, the
+    /// client learns the TTL from the first reply, and waits for that reply without a limit.
+    public func keepAlive(_ lease: Lease) async throws -> Never {
+        try await thread.perform("LeaseKeepAlive", lease.renewals(since: EventLoop.preciseNow))
+        preconditionFailure("renewals end only with an error")
+    }
+
+    /// Renews a lease once, and returns its TTL. Throws ``EtcdError/Kind/leaseLost`` if the lease has ended, and
+    /// ``EtcdError/Kind/unavailable`` if no member has replied within the client's timeout.
+    @discardableResult
+    public func renew(_ lease: Lease) async throws -> Duration {
+        try await thread.perform("LeaseKeepAlive") { caller, done in
+            caller.keepAlive(lease.leaseID, until: caller.loop.now + caller.settings.requestTimeout) { result in
+                done(result.map { Duration.seconds($0.ttl) }.mapError { EtcdError($0) })
+            }.stopper
+        }
+    }
+
+    /// Ends a lease, and deletes its keys. Returns false if it had already ended.
+    @discardableResult
+    public func revoke(_ lease: Lease) async throws -> Bool {
+        do {
+            try await thread.call(LeaseRevokeRequest(id: lease.leaseID), writes: true)
+            return true
+        } catch let error as EtcdError where error.kind == .leaseLost { return false }
+    }
+
+    /// Returns nil if the lease has ended.
+    public func state(of lease: Lease) async throws -> LeaseState? {
+        let reply = try await thread.call(LeaseTimeToLiveRequest(id: lease.leaseID, keys: true), writes: false)
+        guard reply.ttl >= 0 else { return nil }
+        return LeaseState(
+            remaining: .seconds(reply.ttl), ttl: .seconds(reply.grantedTTL), keys: reply.keys.map(\.array))
+    }
+
+    /// The leases of all clients.
+    public func leases() async throws -> [Lease] {
+        try await thread.call(LeaseLeasesRequest(), writes: false).leases.map { Lease(id: $0.id.rawValue) }
+    }
+}

@@ -1,0 +1,170 @@
+// ScopedLocks.swift: locks and elections that last as long as a function runs.
+//
+// A lock is a lease with a key in a queue (LockQueue.swift). Its function is canceled when the lease is lost, or when a
+// watch reports that the key was deleted. An election is a lock whose key has a value. The keys are those of
+// `etcdctl lock` and of etcd's Go client, so all of them can share a lock.
+//
+// READ NEXT  LeaseScope.swift
+
+internal import Bytes
+internal import EtcdAPI
+internal import Identifiers
+
+extension EtcdClient {
+    /// A lock that this client has acquired, or an election that it has won.
+    ///
+    /// A process can be paused for longer than its lease without noticing. Protect writes to etcd with
+    /// ``EtcdClient/Condition/holds(_:)``, and let other systems reject a ``revision`` that is lower than one they have seen.
+    public struct Lock: Hashable, Sendable {
+        /// The lease that ends with the lock.
+        public let lease: Lease
+        /// A fencing token: each later owner has a higher one.
+        public let revision: Int64
+        /// The client's key in the queue.
+        public let key: [UInt8]
+
+        /// For tests of your own code.
+        public init(key: some EtcdBytes, lease: Lease, revision: Int64) {
+            (self.key, self.lease, self.revision) = (key.etcdBytes, lease, revision)
+        }
+    }
+
+    /// Waits for a lock, runs a function, and releases the lock. Clients get it in the order in which they asked.
+    ///
+    /// The lock is lost if its lease ends or its key is deleted. As soon as the client learns of that, it cancels the
+    /// function, and throws ``EtcdError/Kind/leaseLost`` when the function has returned. The next owner does not wait
+    /// for this; ``Lock`` says how to protect your writes.
+    ///
+    /// All keys that begin with `name` and a slash form the lock's queue, so store your own data elsewhere. A key
+    /// without a lease would block the queue forever, and this throws ``EtcdError/Kind/invalid`` instead of waiting.
+    public func withLock<Value>(
+        _ name: some EtcdBytes, ttl: Duration = .seconds(10), isolation: isolated (any Actor)? = #isolation,
+        _ body: (Lock) async throws -> Value
+    ) async throws -> Value {
+        try await withLeadership(of: name, as: "", ttl: ttl, body)
+    }
+
+    /// Like ``withLock(_:ttl:isolation:_:)``, but returns nil instead of waiting for another client.
+    public func withLockIfFree<Value>(
+        _ name: some EtcdBytes, ttl: Duration = .seconds(10), isolation: isolated (any Actor)? = #isolation,
+        _ body: (Lock) async throws -> Value
+    ) async throws -> Value? {
+        try await hold(ByteSlice(of: name), [], ttl: ttl, waits: false, isolation: isolation, body)
+    }
+
+    /// Campaigns in an election, and runs a function as the leader. Other clients see `value` as the leader's.
+    ///
+    /// The leadership is a lock, and all that ``withLock(_:ttl:isolation:_:)`` says applies to it.
+    public func withLeadership<Value>(
+        of election: some EtcdBytes, as value: some EtcdBytes, ttl: Duration = .seconds(10),
+        isolation: isolated (any Actor)? = #isolation, _ body: (Lock) async throws -> Value
+    ) async throws -> Value {
+        try await hold(
+            ByteSlice(of: election), ByteSlice(of: value), ttl: ttl, waits: true, isolation: isolation, body)!
+    }
+
+    /// Replaces the value that other clients see as the leader's.
+    public func proclaim(_ value: some EtcdBytes, as leader: Lock) async throws {
+        let outcome = try await transaction(if: [.holds(leader)], then: [.setValue(of: leader.key, to: value)])
+        guard outcome.succeeded else { throw EtcdError(.leaseLost, "the client is no longer the leader") }
+    }
+
+    /// Returns nil only if it may not wait. Revoking the lease deletes the key in either case.
+    private func hold<Value>(
+        _ name: ByteSlice, _ value: ByteSlice, ttl: Duration, waits: Bool, isolation: isolated (any Actor)?,
+        _ body: (Lock) async throws -> Value
+    ) async throws -> Value? {
+        try await withLeaseScope(ttl: ttl, isolation: isolation) { lease, tenure -> Value? in
+            guard let (lock, revision) = try await acquire(name, value, with: lease, waits: waits) else { return nil }
+            tenure.depend(on: "Watch") { caller, done in
+                let watch = LockWatch(lock, of: caller) { done(.failure($0)) }
+                watch.watch(after: revision)
+                return {
+                    watch.cancel()
+                    return false
+                }
+            }
+            try tenure.throwIfLost()
+            return try await body(lock)
+        }
+    }
+
+    /// The entry of the leader of an election, or nil if there is no candidate.
+    public func leader(of election: some EtcdBytes) async throws -> Entry? {
+        try await leader(in: Keys.prefix(election.etcdBytes + "/".utf8)).entry
+    }
+
+    /// The current leader of an election, and then each new one, or nil while no one leads. It can skip a leader
+    /// that has already gone.
+    public func leaders(of election: some EtcdBytes) -> Leaders {
+        Leaders(client: self, queue: .prefix(election.etcdBytes + "/".utf8))
+    }
+
+    /// The leaders of an election, one after another.
+    public struct Leaders: AsyncSequence, AsyncIteratorProtocol, Sendable {
+        let client: EtcdClient
+        let queue: Keys
+        var reported: Entry??
+
+        /// The sequence is its own iterator.
+        public func makeAsyncIterator() -> Leaders { self }
+
+        /// Waits until the leader is another one.
+        public mutating func next() async throws -> Entry?? {
+            while true {
+                let (client, queue) = (client, queue)
+                let (entry, revision) = try await repeating { try await client.leader(in: queue) }
+                if reported != .some(entry) {
+                    reported = .some(entry)
+                    return reported
+                }
+                try await client.waitForChange(of: queue, after: revision)
+            }
+        }
+    }
+
+    private func leader(in queue: Keys) async throws -> (entry: Entry?, revision: Int64) {
+        let oldest = RangeRequest(
+            key: queue.start, rangeEnd: queue.end, limit: 1, sortOrder: .ascend, sortTarget: .create)
+        let reply = try await thread.call(oldest, writes: false)
+        return (try reply.firstInQueue().map(Entry.init), reply.header.revision)
+    }
+
+    /// Joins the queue, and waits until no key is before this client's. Each request is safe to repeat.
+    private func acquire(_ name: ByteSlice, _ value: ByteSlice, with lease: Lease, waits: Bool) async throws
+        -> (lock: Lock, heldAt: Int64)?
+    {
+        var own = LeaderKey(in: name, of: lease.leaseID)
+        let join = own.join(value)
+        own.joined(try await repeating { try await thread.call(join, writes: false) })
+        let look = own.ifUnchanged(.requestRange(own.previous))
+        while true {
+            let reply = try await repeating { try await thread.call(look, writes: false) }
+            guard case .responseRange(let range) = reply.responses.first?.response else {
+                throw EtcdError(.leaseLost, "the client's key was deleted while it waited for the lock")
+            }
+            guard let before = try range.firstInQueue() else {
+                return (Lock(key: own.key.array, lease: lease, revision: own.rev.rawValue), reply.header.revision)
+            }
+            guard waits else { return nil }
+            try await waitForChange(of: .key(before.key.array), after: reply.header.revision)
+        }
+    }
+
+    /// Also returns after a compaction, which may hide a change.
+    private func waitForChange(of keys: Keys, after revision: Int64) async throws {
+        var changes = watch(keys, after: revision).makeAsyncIterator()
+        do { _ = try await changes.next() } catch let error as EtcdError where error.kind == .compacted {}
+    }
+}
+
+extension RangeResponse {
+    /// The key that a read of a queue has found. Every client joins with a lease, so a key without one is a mistake.
+    fileprivate func firstInQueue() throws -> KeyValue? {
+        guard let found = kvs.first, found.lease == .none else { return kvs.first }
+        throw EtcdError(
+            .invalid,
+            "the key \(found.key.lossyText) has no lease, and blocks the lock or election whose name it begins with: "
+                + "delete the key, or choose another name")
+    }
+}

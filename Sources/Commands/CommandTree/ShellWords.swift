@@ -1,0 +1,86 @@
+// ShellWords.swift: arguments that are not text, and lines that are split into words.
+//
+// A key of etcd may contain any bytes, but a `String` only valid characters. To carry them all, a byte that is not part
+// of a character is represented by one of the last 128 code points of Unicode, and so is each byte of these 128:
+//
+//     6B FF       "k\u{10FFFF}"       6B FF
+//     argument    word               key
+//
+// READ NEXT  StandardInput.swift
+
+package import Bytes
+internal import GoText
+internal import JSON
+
+package enum ShellWords {
+    /// Added to the byte. The last of these characters stands for 0xFF.
+    private static let privateUse: UInt32 = 0x10FF00
+
+    private static func isOrdinary(_ scalar: Unicode.Scalar) -> Bool { scalar.value < privateUse + 0x80 }
+
+    package static func text(_ bytes: ByteSlice) -> String {
+        if let text = bytes.utf8Text, text.unicodeScalars.allSatisfy(isOrdinary) { return text }
+        var text = String.UnicodeScalarView()
+        var position = 0
+        while position < bytes.count {
+            let scalar = bytes.view.scalar(at: position).flatMap { isOrdinary($0) ? $0 : nil }
+            text.append(scalar ?? Unicode.Scalar(privateUse + UInt32(bytes[position])) ?? "?")
+            position += scalar.map { UTF8.width($0) } ?? 1
+        }
+        return String(text)
+    }
+
+    package static func bytes(_ text: String) -> ByteSlice {
+        var bytes = ByteBuffer()
+        for scalar in text.unicodeScalars {
+            if !isOrdinary(scalar) {
+                bytes.append(UInt8(scalar.value - privateUse))
+            } else {
+                bytes.append(String(Character(scalar)))
+            }
+        }
+        return bytes.slice()
+    }
+
+    /// Splits a line into words. 'Single quotes' keep their content unchanged, and "double quotes" may contain Go's
+    /// escapes. Unlike in a shell, a quote within a word has no meaning. Nil if a quote is not closed or an escape is
+    /// invalid.
+    package static func split(_ line: String) -> [String]? {
+        // Other white space, such as a no-break space, is part of a word, as in the original tool.
+        let spaces: Set<Character> = [" ", "\t", "\r", "\n", "\r\n", "\u{C}"]
+        var words: [String] = []
+        var rest = line[...]
+        while let first = rest.first {
+            switch first {
+            case _ where spaces.contains(first): rest.removeFirst()
+            case "\"":
+                guard let word = GoText.takeQuoted(&rest) else { return nil }
+                words.append(text(word))
+            case "'":
+                let word = rest.dropFirst().prefix { $0 != "'" }
+                guard word.endIndex < rest.endIndex else { return nil }
+                words.append(String(word))
+                rest = rest[rest.index(after: word.endIndex)...]
+            default:
+                let word = rest.prefix { !spaces.contains($0) }
+                words.append(String(word))
+                rest = rest[word.endIndex...]
+            }
+        }
+        return words
+    }
+}
+
+extension Invocation {
+    /// An argument as a key or a value.
+    package func bytes(_ index: Int) -> ByteSlice { ShellWords.bytes(arguments[index]) }
+}
+
+/// Joins words into a command that can be pasted into a shell, quoting them where needed.
+package func commandLine(_ words: [String]) -> String { words.map(shellWord).joined(separator: " ") }
+
+private func shellWord(_ word: String) -> String {
+    let isPlain = word.allSatisfy { $0.isLetter || $0.isNumber || "-_./:,=@%+[]".contains($0) }
+    guard word.isEmpty || !isPlain else { return word }
+    return "'" + word.split(separator: "'", omittingEmptySubsequences: false).joined(separator: "'\\''") + "'"
+}

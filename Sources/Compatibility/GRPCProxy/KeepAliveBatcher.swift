@@ -1,0 +1,141 @@
+// KeepAliveBatcher.swift: renews the leases of many clients together.
+//
+// Keep-alives are sent like the writes of a group commit. While one ROUND is at a member, new ones collect. The next
+// round is a single call that names each of their leases once, and each reply goes to all clients that asked for it:
+//
+//     clients     7 | 7  9  7  7 |
+//     member      7 ------------>| 7, 9 ------->
+//
+// A keep-alive never takes the reply of a round that is already on its way. Its client counts the TTL from the moment
+// when it sent the request (LeaseKeeper.swift), so the renewal must not be earlier. And the proxy renews nothing by
+// itself: the lease of a client that has crashed expires as it does without a proxy.
+//
+// READ NEXT  Namespace.swift
+
+internal import Bytes
+internal import EtcdAPI
+internal import EtcdCaller
+internal import EventLoop
+internal import GRPC
+internal import HTTP2Session
+internal import Identifiers
+internal import Protobuf
+
+/// For each lease, the calls that wait for its renewal, once for each of their requests.
+private typealias Renewals = [LeaseID: [ProxiedKeepAliveCall]]
+
+final class KeepAliveBatcher {
+    static let path = "/etcdserverpb.Lease/LeaseKeepAlive"
+
+    private let client: EtcdCaller
+    /// The next round of each caller. There is an entry, which may be empty, while a round or a pause is in progress.
+    private var waiting: [Caller: Renewals] = [:]
+
+    init(_ client: EtcdCaller) { self.client = client }
+
+    fileprivate func renew(_ lease: LeaseID, for call: ProxiedKeepAliveCall) {
+        let isIdle = waiting[call.caller] == nil
+        waiting[call.caller, default: [:]][lease, default: []].append(call)
+        if isIdle { beginRound(of: call.caller, failures: 0) }
+    }
+
+    /// `failures` counts the rounds before this one that got no reply at all.
+    private func beginRound(of caller: Caller, failures: Int) {
+        let renewals = (waiting[caller] ?? [:]).mapValues { $0.filter { !$0.call.isEnded } }.filter { !$1.isEmpty }
+        guard !renewals.isEmpty else { return waiting[caller] = nil }
+        waiting[caller] = [:]
+        // A lease lasts at least two seconds, so there is time to try another member after one.
+        let timeout: UInt64 = 1_000_000_000 << min(failures, 3)
+        Round(renewals).send(for: caller, timeout: timeout, with: client) { [self] status, rest in
+            if rest.isEmpty { return beginRound(of: caller, failures: 0) }
+            guard status.isUnavailable || [.deadlineExceeded, .ok].contains(status.code) else {
+                renewSeparately(rest, of: caller)
+                return beginRound(of: caller, failures: 0)
+            }
+            let failures = rest.count < renewals.count ? 0 : failures + 1
+            if status.apiError == .noLeader, failures >= client.settings.endpoints.count {
+                for call in rest.values.joined() where call.call.requiresLeader { call.call.finish(status) }
+            }
+            waiting[caller]?.merge(rest, uniquingKeysWith: +)
+            let pause = UInt64(min(failures, 10)) * 25_000_000
+            client.loop.deadlines.arm(Deadline { self.beginRound(of: caller, failures: failures) }, after: pause)
+        }
+    }
+
+    /// A member has rejected a round, and does not say because of which lease. Only the clients of that one must fail.
+    private func renewSeparately(_ renewals: Renewals, of caller: Caller) {
+        for (lease, calls) in renewals {
+            Round([lease: calls]).send(for: caller, timeout: client.settings.requestTimeout, with: client) {
+                status, rest in
+                for call in rest.values.joined() { call.call.finish(status) }
+            }
+        }
+    }
+}
+
+/// One call to a member.
+private final class Round: GRPCClientHandler {
+    private var unanswered: Renewals
+    private var ended: ((GRPCStatus, Renewals) -> Void)?
+
+    init(_ renewals: Renewals) { unanswered = renewals }
+
+    /// `ended` receives the renewals that have no reply.
+    func send(
+        for caller: Caller, timeout: UInt64, with client: EtcdCaller, ended: @escaping (GRPCStatus, Renewals) -> Void
+    ) {
+        self.ended = ended
+        let fields = HeaderList(caller.fields + [("hasleader", "true")])
+        let call = client.channel.call(KeepAliveBatcher.path, metadata: fields, timeout: timeout, handler: self)
+        for lease in unanswered.keys { call.send(LeaseKeepAliveRequest(id: lease)) }
+        call.finishSending()
+    }
+
+    func call(_ call: GRPCClientCall, received message: ByteView) {
+        guard let reply = try? LeaseKeepAliveResponse(decoding: ByteSlice(copying: message)) else { return }
+        for waiting in unanswered.removeValue(forKey: reply.id) ?? [] { waiting.send(message) }
+    }
+
+    func callEnded(_ call: GRPCClientCall, _ status: GRPCStatus, trailers: HeaderList?) { ended?(status, unanswered) }
+}
+
+/// A client's stream of keep-alives.
+final class ProxiedKeepAliveCall: GRPCCallHandler {
+    fileprivate let call: GRPCServerCall
+    fileprivate let caller: Caller
+    private let rounds: KeepAliveBatcher
+    /// Each of these takes about 100 bytes in its round's table.
+    private var unanswered = 0 { didSet { call.queuedBytes = 100 * unanswered } }
+    private var isHalfClosed = false
+
+    /// While this is true, no further requests are read.
+    private var isFull: Bool { unanswered > 10_000 || call.outgoingBytes > 1 << 20 }
+
+    init(_ call: GRPCServerCall, _ rounds: KeepAliveBatcher) {
+        self.call = call
+        caller = Caller(call)
+        self.rounds = rounds
+    }
+
+    func call(_ call: GRPCServerCall, received message: ByteView) {
+        do throws(WireError) {
+            let lease = try LeaseKeepAliveRequest(decoding: message).id
+            unanswered += 1
+            if isFull { call.holdsMessages = true }
+            rounds.renew(lease, for: self)
+        } catch { call.finish(GRPCStatus(malformed: error)) }
+    }
+
+    fileprivate func send(_ reply: ByteView) {
+        unanswered -= 1
+        call.send(reply)
+        if isHalfClosed, unanswered == 0 { call.finish(.ok) }
+    }
+
+    func callDrained(_ call: GRPCServerCall) { if call.holdsMessages, !isFull { call.releaseMessages() } }
+
+    func callReceivedEnd(_ call: GRPCServerCall) {
+        isHalfClosed = true
+        if unanswered == 0 { call.finish(.ok) }
+    }
+}

@@ -1,0 +1,129 @@
+// ProxyDiscovery.swift: how clients find the proxies, and how a proxy finds the members.
+//
+// Many clients ask their endpoint for the list of members, and then connect to all of them. That would lead them past
+// the proxy, so it lists proxies instead. Without `--resolver-prefix`, it knows only itself. With it, each proxy writes
+// a key whose lease it keeps alive, and the list has all proxies that are running:
+//
+//     PREFIX/10.0.0.7:23790    {"Op":0,"Addr":"10.0.0.7:23790","Metadata":"{\"name\":\"host7\"}"}
+//
+// The format is that of the gRPC resolver in etcd's Go client.
+//
+// READ NEXT  ProxyPages.swift
+
+internal import Bytes
+internal import Disk
+internal import EtcdAPI
+internal import EtcdCaller
+internal import EtcdServer
+internal import EventLoop
+internal import Files
+internal import GRPC
+internal import Identifiers
+internal import JSON
+
+final class ProxyDiscovery {
+    private let client: EtcdCaller
+    private let log: ServerLog
+    /// What clients use to reach this proxy.
+    private let address: String
+    /// The beginning of the keys of all proxies, with the slash. Nil if they do not register.
+    private let prefix: ByteSlice?
+    private let hostName: String
+
+    /// With an empty address, clients get the list of the members.
+    var replacesMembers: Bool { !address.isEmpty }
+
+    init(_ client: EtcdCaller, address: String, prefix: ByteSlice?, _ log: ServerLog) {
+        self.client = client
+        self.address = address
+        self.prefix = prefix
+        self.log = log
+        var name = ByteBuffer()
+        _ = try? FileSystem().open("/proc/sys/kernel/hostname", .reading).read(256, at: 0, into: &name)
+        hostName = name.view.lossyText.filter { !$0.isNewline }
+    }
+
+    // MARK: The proxies
+
+    func list(_ done: @escaping (MemberListResponse) -> Void) {
+        let own = Self.member(hostName, at: address)
+        guard let prefix else { return done(MemberListResponse(header: ResponseHeader(), members: [own])) }
+        client.call(RangeRequest(key: prefix, rangeEnd: prefixRange(prefix).end, serializable: true)) { result in
+            let reply = try? result.get()
+            let proxies = reply?.kvs.compactMap { Self.member(in: $0.value) } ?? []
+            done(
+                MemberListResponse(
+                    header: reply?.header ?? ResponseHeader(), members: proxies.isEmpty ? [own] : proxies))
+        }
+    }
+
+    private static func member(in value: ByteSlice) -> ClusterMember? {
+        guard let json = try? JSONValue(parsing: value.view), let address = json["Addr"]?.string else { return nil }
+        let metadata = json["Metadata"]?.string.flatMap { try? JSONValue(parsing: $0) }
+        return member(metadata?["name"]?.string ?? "", at: address)
+    }
+
+    private static func member(_ name: String, at address: String) -> ClusterMember {
+        ClusterMember(name: name, clientURLs: [address])
+    }
+
+    /// Writes the key of this proxy, and writes it again whenever its lease is lost.
+    func register(seconds: Int64) {
+        guard let prefix else { return }
+        func failed(_ status: GRPCStatus) {
+            log.warn("failed to register this proxy; trying again") { $0.error(status) }
+            client.loop.deadlines.arm(Deadline { self.register(seconds: seconds) }, after: 1_000_000_000)
+        }
+        client.call(LeaseGrantRequest(ttl: seconds)) { [self] result in
+            guard case .success(let lease) = result else { return result.ifFailed(failed) }
+            let key = ByteSlice(prefix.array + Array(address.utf8))
+            client.call(PutRequest(key: key, value: entry, lease: lease.id)) { [self] result in
+                guard case .success = result else { return result.ifFailed(failed) }
+                log.info("registered session with lease") {
+                    $0.text("addr", address)
+                    $0.number("lease-ttl", seconds)
+                }
+                client.keepAlive(lease.id) { $0.ifFailed(failed) }
+            }
+        }
+    }
+
+    private var entry: ByteSlice {
+        func text(_ members: [JSONValue.Member]) -> String {
+            var writer = JSONWriter(escaping: .asGo)
+            writer.value(.object(members))
+            return writer.buffer.view.lossyText
+        }
+        let metadata = text([.init("name", .string(hostName))])
+        return ByteSlice(
+            utf8: text([
+                .init("Op", .number("0")), .init("Addr", .string(address)), .init("Metadata", .string(metadata)),
+            ]))
+    }
+
+    // MARK: The members
+
+    /// Replaces the endpoints by the URLs of the voting members, again and again. `interval` is in nanoseconds.
+    func followMembers(every interval: UInt64) {
+        let next = Deadline { [self] in
+            client.call(MemberListRequest()) { [self] result in
+                do { try use(result.get().members) } catch {
+                    log.warn("failed to update the endpoints") { $0.error(error) }
+                }
+                followMembers(every: interval)
+            }
+        }
+        client.loop.deadlines.arm(next, after: interval)
+    }
+
+    private func use(_ members: [ClusterMember]) throws {
+        let urls = members.filter { !$0.isLearner }.flatMap(\.clientURLs).sortedExactly()
+        guard urls.exact != client.settings.endpoints.exact else { return }
+        try client.setEndpoints(urls)
+        log.info("updated the endpoints") { $0.texts("endpoints", urls) }
+    }
+}
+
+extension Result {
+    fileprivate func ifFailed(_ body: (Failure) -> Void) { if case .failure(let error) = self { body(error) } }
+}

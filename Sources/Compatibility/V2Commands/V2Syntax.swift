@@ -1,0 +1,56 @@
+// V2Syntax.swift: the syntax of the old commands, which differs a little from that of the new ones.
+//
+//     etcdctl -o json set a -3 -ttl 5      as it is typed
+//     --output json set --ttl 5 -- a -3    as CommandTree reads it
+//
+// One dash means the same as two. Flags of the tool come before the command. After the first argument, a word that is
+// not a flag of the command is another argument, even if it begins with a dash.
+//
+// READ NEXT  V2Connection.swift
+
+internal import CommandTree
+
+struct UnknownCommand: Error { let name: String }
+
+extension Tool {
+    /// Rewrites a command line of the old syntax.
+    func sorted(_ words: [String]) throws(UnknownCommand) -> [String] {
+        var (rest, sorted) = (words[...], [String]())
+        var (known, choices) = (flags, commands)
+        while !choices.isEmpty, let word = rest.popFirst() {
+            if word.hasPrefix("-") {
+                sorted += word == "-v" ? ["--version"] : flag(word, of: known, takingValueFrom: &rest) ?? [word]
+            } else if word == "help" || word == "h" {
+                sorted.append("--help")
+            } else {
+                guard let command = choices.first(where: { $0.name == word }) else { throw UnknownCommand(name: word) }
+                sorted.append(word)
+                (known, choices) = (command.flags + flags.filter { $0.name == "help" }, command.subcommands)
+            }
+        }
+        var arguments: [String] = []
+        while let word = rest.popFirst(), word != "--" {
+            if let flag = flag(word, of: known, takingValueFrom: &rest) {
+                sorted += flag
+            } else if arguments.isEmpty, word.hasPrefix("-"), word != "-" {
+                // CommandTree explains the mistake.
+                sorted.append("--" + word.drop { $0 == "-" })
+            } else {
+                arguments.append(word)
+            }
+        }
+        return sorted + ["--"] + arguments + rest
+    }
+
+    /// The flag with its long name and its value. Nil if the word is not one of these flags.
+    private func flag(_ word: String, of known: [Flag], takingValueFrom rest: inout ArraySlice<String>) -> [String]? {
+        guard word.hasPrefix("-") else { return nil }
+        let text = word.dropFirst(word.hasPrefix("--") ? 2 : 1)
+        let name = text.prefix { $0 != "=" }
+        let flag = known.first { $0.name == name || name.count == 1 && $0.short == name.first }
+        guard let flag else { return nil }
+        let value = text[name.endIndex...]
+        let takesNext = value.isEmpty && flag.kind != .boolean
+        return ["--" + flag.name + value] + (takesNext ? rest.popFirst().map { [$0] } ?? [] : [])
+    }
+}

@@ -1,0 +1,137 @@
+// V2Compactor.swift: compacts the history before the writes of the v2 API fill the quota.
+//
+// etcd's v2 store has no history, so its clients overwrite a key forever and never compact. Here each write is a
+// revision that stays. v3 clients share this history and may need it, so it is kept until the quota comes near:
+//
+//     pages in use     0 ----------------------------- 3/4 ------- 7/8 ------- quota
+//                                                       |           |
+//                      compact the older half of the revisions,     v2 writes wait for
+//                      and the other half if that is not enough     the compaction
+//
+// If the keys that exist need most of the quota, compacting at every write would only take the history from v3 clients.
+// The first mark is therefore at least halfway between the quota and what the last compaction has left.
+//
+// A compaction frees pages but does not shorten the file, so only the pages in use count for the quota (Quota.swift).
+// None of this happens if the operator has chosen a retention.
+//
+// READ NEXT  V2Feed.swift
+// SHOWN BY   Tests/Processes/Compatibility/test_v2_api.py
+
+internal import Bytes
+internal import EtcdAPI
+internal import EtcdServer
+internal import EventLoop
+internal import GRPC
+internal import Identifiers
+internal import MVCC
+internal import Member
+internal import ServerSettings
+
+final class V2Compactor {
+    /// Of a compaction. `orElse` is the revision for a second one, if the first does not free enough.
+    private enum Stage: Equatable {
+        case idle
+        /// The feed has not reached the revision yet. A compaction that overtook it would disconnect watchers.
+        case planned(Revision, orElse: Revision)
+        case proposed
+    }
+
+    /// In nanoseconds. Writes of v3 clients and of other members bypass `reserve`, so a timer notices them.
+    private static let interval: UInt64 = 100_000_000
+
+    private unowned let server: EtcdServer
+    private let feed: V2Feed
+    private lazy var timer = Timer(on: server.loop) { [unowned self] in tick() }
+    private var waiting: [(bytes: Int, deadline: Int64, write: () -> Void)] = []
+    /// The size of the writes in progress, which the database does not have yet.
+    private var reserved = 0
+    /// The lowest number of bytes in use since the last compaction.
+    private var remainder = 0
+    private var stage = Stage.idle
+    /// A write can end at once. The next one must not begin deeper in the stack.
+    private var isAdmitting = false
+
+    /// Also if another member has asked for it.
+    private var isCompacting: Bool { stage != .idle || server.member.isCompacting }
+    private var quota: Int { server.member.options.quotaBytes }
+    private var used: Int { server.member.backendBytesInUse }
+    private var compactionMark: Int { max(quota / 4 * 3, quota / 2 + remainder / 2) }
+    private var waitingMark: Int { compactionMark / 2 + quota / 2 }
+
+    /// Nil if the operator has chosen a retention.
+    init?(of server: EtcdServer, _ feed: V2Feed) {
+        guard server.settings.compactsNearQuota else { return nil }
+        self.server = server
+        self.feed = feed
+        timer.start(after: Self.interval, repeating: Self.interval)
+    }
+
+    /// Calls `write` when the database has space for it, when waiting would not help, or at the deadline. Call
+    /// `release` after the write.
+    func reserve(_ bytes: Int, until deadline: Int64, then write: @escaping () -> Void) {
+        waiting.append((bytes, deadline, write))
+        proceed()
+    }
+
+    func release(_ bytes: Int) {
+        reserved -= bytes
+        proceed()
+    }
+
+    private func tick() {
+        if case .planned = stage { feed.requestProgress() }
+        proceed()
+    }
+
+    private func proceed() {
+        guard server.shutdown.signal == nil else { return admit() }
+        remainder = min(remainder, used)
+        let isFull = server.member.alarms.contains { $0.alarm == .nospace }
+        let needsSpace = isFull || used + (waiting.first?.bytes ?? 0) > compactionMark
+        let (compacted, newest) = (max(.zero, server.member.compacted), server.member.revision)
+        if needsSpace, !isCompacting, compacted < newest {
+            stage = .planned(Revision(rawValue: (compacted.rawValue + newest.rawValue + 1) / 2), orElse: newest)
+        }
+        if case .planned(let revision, let last) = stage, feed.position >= revision {
+            compact(to: revision, orElse: last)
+        }
+        admit()
+    }
+
+    private func admit() {
+        guard !isAdmitting else { return }
+        isAdmitting = true
+        defer { isAdmitting = false }
+        while let next = waiting.first {
+            let fits = used + reserved + next.bytes <= waitingMark
+            guard fits || reserved == 0 && !isCompacting || server.now >= next.deadline else { return }
+            waiting.removeFirst()
+            reserved += next.bytes
+            next.write()
+        }
+    }
+
+    private func compact(to revision: Revision, orElse newest: Revision) {
+        stage = .proposed
+        let before = used
+        server.callMember(.compact, CompactionRequest(revision: revision, physical: true), as: .server, for: self) {
+            [self] result in
+            stage = .idle
+            // After an error, the next call of `proceed` tries again. Another member may have compacted first.
+            guard case .success = result else { return admit() }
+            server.log.warn("compacted the history, because the database is near its quota") {
+                $0.number("compact-revision", revision.rawValue)
+                $0.number("bytes-in-use-before", before)
+                $0.number("bytes-in-use", used)
+                $0.text("advice", "--enable-v2 causes this. To choose what is kept, set --auto-compaction-retention")
+            }
+            // Just below the mark, the next compaction would follow at once.
+            if used > quota / 8 * 5, revision < newest {
+                stage = .planned(newest, orElse: newest)
+            } else {
+                remainder = used
+            }
+            admit()
+        }
+    }
+}

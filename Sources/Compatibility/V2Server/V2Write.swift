@@ -1,0 +1,175 @@
+// V2Write.swift: one write of the v2 API, from its lookup to its response.
+//
+//     look up --> decide --> grant a lease, once --> guarded transaction --> respond
+//        ^           |                                      |
+//        +-----------+-- rejected, but on old data          |
+//        +--------------------------------------------------+-- the guard has failed
+//
+// The first lookup reads this member's data, which may be old. That is safe, because the guard is checked in the log.
+// A rejection has no guard, so it counts only after a linearizable lookup. Otherwise a client could read that a key
+// does not exist, after it has created the key at another member.
+//
+// Writes to one path take turns on each member, because all but one of them would fail their guards. At most one write
+// for each member then competes for a node, however many clients there are.
+//
+// READ NEXT  V2Compactor.swift
+
+internal import Bytes
+import Containers
+internal import EtcdAPI
+internal import EtcdServer
+internal import Files
+internal import GRPC
+internal import HTTP
+internal import Identifiers
+internal import Member
+internal import Protobuf
+internal import ServerSettings
+internal import V2API
+
+final class V2Write {
+    /// An estimate for the key and the metadata of a node.
+    private static let overheadBytes = 512
+
+    private let request: KeyRequest
+    private let call: V2Call
+    private var server: EtcdServer { call.server }
+    /// No attempt begins after this time, in milliseconds of `now`.
+    private let deadline: Int64
+    private var lease: (id: LeaseID, expiration: Int64)?
+    private var hasConflicted = false
+    /// Whether the alarm NOSPACE has rejected an attempt.
+    private var isFull = false
+    /// The bytes to release in `V2Compactor`.
+    private var reserved = 0
+
+    init(_ request: KeyRequest, for call: V2Call) {
+        self.request = request
+        self.call = call
+        deadline = call.server.now + Int64(call.server.settings.requestMilliseconds)
+    }
+
+    func begin() {
+        guard !request.isBlind else { return takeTurn() }
+        guard call.service.waitingWrites[request.path] == nil else {
+            call.service.waitingWrites[request.path]?.append(self)
+            return
+        }
+        call.service.waitingWrites[request.path] = Queue()
+        takeTurn()
+    }
+
+    private func takeTurn() {
+        // A deletion must not wait for space, because it may be what frees some.
+        guard let space = call.service.space, !request.action.removes else { return lookUp(isLocal: true) }
+        let bytes = request.value.count + Self.overheadBytes
+        space.reserve(bytes, until: deadline) { [self] in
+            reserved = bytes
+            if server.now < deadline { lookUp(isLocal: true) } else { fail(APIError.timeout.status) }
+        }
+    }
+
+    /// Lets the next write to the same path begin.
+    private func end() {
+        if reserved > 0 { call.service.space?.release(reserved) }
+        guard !request.isBlind else { return }
+        while let next = call.service.waitingWrites[request.path]?.popFirst() {
+            if next.call.exchange.isEnded { continue }
+            if server.now < next.deadline { return next.takeTurn() }
+            next.call.fail(APIError.timeout.status)
+        }
+        call.service.waitingWrites[request.path] = nil
+    }
+
+    private func lookUp(isLocal: Bool) {
+        ask(.txn, NodeLookup.reading(for: request, isLocal: isLocal)) { [self] reply in
+            let lookup = NodeLookup(request.path, reply.decoded(as: TxnResponse.self))
+            do throws(KeyError) {
+                commit(try NodeChange(request, after: lookup))
+            } catch {
+                // After a conflict, this member has applied an entry that was proposed after the request arrived.
+                if isLocal, !hasConflicted { return lookUp(isLocal: false) }
+                revoke(lease?.id)
+                respond(isLong: reply.isLong || request.previousValue.count > InternalReply.longBytes) {
+                    error.response(at: lookup.index)
+                }
+            }
+        }
+    }
+
+    private func commit(_ decided: NodeChange) {
+        var change = decided
+        if let ttl = request.ttl, !request.action.removes {
+            guard let lease else { return grantLease(ttl, for: change) }
+            (change.node.lease, change.node.expiration) = lease
+        }
+        ask(.txn, change.transaction(isRepeated: hasConflicted, isFull: isFull)) { [self, change] reply in
+            guard let event = change.event(after: reply.decoded(as: TxnResponse.self)) else { return repeatAttempt() }
+            // Each lease belongs to one version of one node.
+            revoke(event.previous?.lease)
+            let bytes = (event.node.value?.count ?? 0) + (event.previous?.value?.count ?? 0)
+            respond(isLong: bytes > InternalReply.longBytes) { [request] in
+                event.response(omittingNodes: request.omitsNodes, at: SystemClock.wallNanoseconds)
+            }
+        }
+    }
+
+    private func repeatAttempt() {
+        hasConflicted = true
+        guard server.now >= deadline else { return lookUp(isLocal: true) }
+        revoke(lease?.id)
+        fail(APIError.timeout.status)
+    }
+
+    // MARK: Leases
+
+    private func grantLease(_ ttl: Int64, for change: NodeChange) {
+        ask(.leaseGrant, LeaseGrantRequest(ttl: ttl)) { [self] reply in
+            let granted = reply.decoded(as: LeaseGrantResponse.self)
+            lease = (granted.id, SystemClock.wallNanoseconds + granted.ttl * 1_000_000_000)
+            commit(change)
+        }
+    }
+
+    /// Ends a lease that has no key. If this fails, the lease expires by itself.
+    private func revoke(_ id: LeaseID?) {
+        guard let id, id != .none else { return }
+        server.callMember(.leaseRevoke, LeaseRevokeRequest(id: id), as: call.credentials, for: call.exchange.connection) { _ in
+        }
+    }
+
+    // MARK: Calls and responses
+
+    private func ask(_ method: Member.Method, _ message: some WireMessage, then done: @escaping (InternalReply) -> Void)
+    {
+        server.callMember(method, message, as: call.credentials, for: call.exchange.connection) { [self] result in
+            switch result {
+            case .success(let reply): done(reply)
+            case .failure(let status) where status.message == APIError.leaseNotFound.rawValue:
+                // The attempts have taken longer than the TTL.
+                lease = nil
+                repeatAttempt()
+            case .failure(let status)
+            where status.message == APIError.noSpace.rawValue && request.action.removes && !isFull:
+                isFull = true
+                lookUp(isLocal: true)
+            case .failure(let status):
+                // After most errors the transaction may still be applied, so it is not repeated and its lease is kept.
+                if status.code == .invalidArgument { revoke(lease?.id) }
+                fail(status)
+            }
+        }
+    }
+
+    private func fail(_ status: GRPCStatus) {
+        call.fail(status)
+        end()
+    }
+
+    private func respond(isLong: Bool, _ response: @escaping @Sendable () -> V2Response) {
+        server.convert(isLong: isLong, for: call.exchange.connection, response) { [self] in
+            call.respond(to: request, with: $0)
+        }
+        end()
+    }
+}

@@ -1,0 +1,217 @@
+// FlagParser.swift: parses the command line, with the syntax of Go's package `flag`.
+//
+//     -x   and   --x           the same
+//     --x v   or   --x=v       a value; a Boolean flag accepts only the form with `=`
+//     a word without a dash    ends the flags; etcd treats any remaining word as an error
+//
+// EXIT CODES, which supervisors and tests rely on:
+//
+//     unknown flag, invalid value      a message and the usage on standard error     exit code 2
+//     unknown log level                a message on standard error                   2
+//     -h, --help                       usage and flags                               0
+//     --version                        the versions                                  0
+//     extra word, invalid setting      an error in the log                           1
+//
+// A lone `\` and a flag without dashes are common mistakes, so their errors say what to write instead.
+//
+// READ NEXT  ConfigFile.swift
+// SHOWN BY  FlagTests, ProcessTests (side by side with etcd)
+
+internal import GoText
+internal import Membership
+
+/// What the program should do for a given command line.
+package enum CommandLineAction: Sendable {
+    case start(Settings)
+    case help
+    case version
+    /// Print this message and the usage, then exit with code 2.
+    case misused(String)
+    /// Log the error and exit with code 1.
+    case rejected(SettingsError)
+}
+
+package enum FlagParser {
+    /// `warnings` receives messages that should be logged.
+    package static func read(
+        arguments: [String], environment: [(name: String, value: String)], warnings: inout [String]
+    ) -> CommandLineAction {
+        var settings = Settings()
+        var rest = arguments[...]
+        do throws(FlagFailure) {
+            while let word = rest.first, word.hasPrefix("-"), word != "-" {
+                rest = rest.dropFirst()
+                if word == "--" { break }
+                try take(word, &rest, into: &settings)
+            }
+        } catch {
+            switch error {
+            case .help: return .help
+            case .text(let text): return .misused(text)
+            }
+        }
+        if settings.showsVersion { return .version }
+        do throws(SettingsError) {
+            if let extra = rest.first { throw SettingsError("'\(extra)' is not a valid flag\(advice(about: extra))") }
+            let inVariable = environment.first { $0.name == "ETCD_CONFIG_FILE" }?.value ?? ""
+            let file = settings.configFile.isEmpty ? inVariable : settings.configFile
+            if file.isEmpty {
+                try take(environment, into: &settings, warnings: &warnings)
+            } else {
+                settings = Settings()
+                try ConfigFile(file).read(into: &settings, warnings: &warnings)
+            }
+            if let missing = settings.missingFlag { return .misused(missing) }
+            warnings += settings.named.sorted().compactMap(RemovedFlags.warning)
+            settings.warnAboutFlagsWithoutEffect(&warnings)
+            try settings.validate(warnings: &warnings)
+        } catch { return .rejected(error) }
+        return .start(settings)
+    }
+
+    private static func advice(about word: String) -> String {
+        switch word {
+        case "\\": ": a line of your unit file or script ends with two backslashes. Write only one"
+        case _ where FlagTable.all[word] != nil: ": write --\(word)"
+        default: ""
+        }
+    }
+
+    private enum FlagFailure: Error {
+        case help
+        case text(String)
+    }
+
+    private static func take(
+        _ word: String, _ rest: inout ArraySlice<String>, into settings: inout Settings
+    ) throws(FlagFailure) {
+        let body = word.hasPrefix("--") ? word.dropFirst(2) : word.dropFirst()
+        guard let first = body.first, first != "-", first != "=" else { throw .text("bad flag syntax: \(word)") }
+        let parts = body.split(separator: "=", maxSplits: 1, omittingEmptySubsequences: false)
+        let name = String(parts[0])
+        guard let flag = FlagTable.all[name] else {
+            if name == "h" || name == "help" { throw .help }
+            throw .text("flag provided but not defined: -\(name)")
+        }
+        var value = parts.count == 2 ? String(parts[1]) : nil
+        if value == nil, flag.isBoolean { value = "true" }
+        if value == nil {
+            guard let next = rest.popFirst() else { throw .text("flag needs an argument: -\(name)") }
+            value = next
+        }
+        let text = value ?? ""
+        do throws(SettingsError) {
+            try settings.set(flag, to: text)
+        } catch {
+            if flag.isBoolean { throw .text("invalid boolean value \"\(text)\" for -\(name): \(error)") }
+            throw .text("invalid value \"\(text)\" for flag -\(name): \(error)")
+        }
+        settings.given.insert(name)
+    }
+
+    private static func take(
+        _ environment: [(name: String, value: String)], into settings: inout Settings, warnings: inout [String]
+    ) throws(SettingsError) {
+        var known: [String: Flag] = [:]
+        for flag in FlagTable.all.values { known[flag.variable] = flag }
+        for (name, text) in environment where name.hasPrefix("ETCD_") && !text.isEmpty {
+            guard let flag = known[name], flag.name != "version" else {
+                // etcd also reads this variable, which allows it to run on processors that it does not officially
+                // support.
+                if name != "ETCD_UNSUPPORTED_ARCH" {
+                    let problem = name == "ETCD_VERSION" ? "cannot set special" : "unrecognized"
+                    warnings.append("\(problem) environment variable: \(name)=\(text)")
+                }
+                continue
+            }
+            guard !settings.given.contains(flag.name) else {
+                throw SettingsError(
+                    "conflicting environment variable is shadowed by corresponding command-line flag (either unset "
+                        + "environment variable or disable flag)): \(name)")
+            }
+            do throws(SettingsError) {
+                try settings.set(flag, to: text)
+            } catch { throw SettingsError("invalid value \"\(text)\" for \(name): \(error)") }
+            settings.given.insert(flag.name)
+        }
+    }
+}
+
+extension Settings {
+    private static let parseError = SettingsError("parse error")
+    private static let deprecationStages = [
+        "not-yet", "write-only", "write-only-skip-check", "write-only-drop-data", "gone",
+    ]
+
+    mutating func set(_ flag: Flag, to text: String) throws(SettingsError) {
+        func need<Value>(_ value: Value?) throws(SettingsError) -> Value {
+            guard let value else { throw Settings.parseError }
+            return value
+        }
+        named.insert(flag.name)
+        switch flag.value {
+        case .string(let keyPath):
+            if flag.name == "initial-cluster-state", !["new", "existing"].contains(text) {
+                throw SettingsError("invalid value")
+            }
+            if flag.name == "v2-deprecation", !Self.deprecationStages.contains(text) {
+                throw SettingsError("invalid value \"\(text)\"")
+            }
+            self[keyPath: keyPath] = text
+        case .integer(let keyPath): self[keyPath: keyPath] = try need(GoValues.integer(text))
+        case .unsigned(let keyPath): self[keyPath: keyPath] = try need(GoValues.unsigned(text))
+        case .boolean(let keyPath): self[keyPath: keyPath] = try need(GoValues.boolean(text))
+        case .duration(let keyPath): self[keyPath: keyPath] = try need(GoValues.duration(text))
+        case .urls(let keyPath):
+            self[keyPath: keyPath] = text.isEmpty && flag.defaultValue.isEmpty ? [] : try Self.urls(text)
+        case .list(let keyPath):
+            self[keyPath: keyPath] = text.split(separator: ",").map { String($0.drop { $0 == " " }) }
+        case .gates: try setGates(text)
+        case .gate(let gate): gates[gate] = try need(GoValues.boolean(text))
+        case .anyString: unusedValues[flag.name] = text
+        case .anyInteger: unusedValues[flag.name] = String(try need(GoValues.integer(text)))
+        case .anyBoolean: unusedValues[flag.name] = String(try need(GoValues.boolean(text)))
+        case .anyDuration:
+            _ = try need(GoValues.duration(text))
+            unusedValues[flag.name] = text
+        }
+    }
+
+    private static func urls(_ text: String) throws(SettingsError) -> [MemberURL] {
+        do throws(MemberURLError) {
+            return try MemberURL.list(
+                text.split(separator: ",", omittingEmptySubsequences: false).map { String($0) })
+        } catch { throw SettingsError(error.description) }
+    }
+
+    /// The flags that no property of `Settings` stores, if their value is not the default. Sorted by name.
+    private var unusualFlags: [(flag: Flag, text: String)] {
+        unusedValues.sorted { $0.key < $1.key }.compactMap { name, text in
+            guard let flag = FlagTable.all[name] else { return nil }
+            let isDefault: Bool =
+                switch flag.value {
+                case .anyDuration: GoValues.duration(text) == GoValues.duration(flag.defaultValue)
+                default: text == flag.defaultValue
+                }
+            return isDefault ? nil : (flag, text)
+        }
+    }
+
+    /// The error if a flag asks for a feature that this version does not have. Its first line is
+    /// the error of an etcd that does not know the flag.
+    var missingFlag: String? {
+        for (flag, text) in unusualFlags {
+            guard case .missing(let why) = flag.support else { continue }
+            return "flag provided but not defined: -\(flag.name)\n--\(flag.name)=\(text): \(why)"
+        }
+        return nil
+    }
+
+    func warnAboutFlagsWithoutEffect(_ warnings: inout [String]) {
+        for (flag, text) in unusualFlags {
+            guard case .noEffect(let why) = flag.support else { continue }
+            warnings.append("--\(flag.name)=\(text) has no effect. \(why)")
+        }
+        warnings += warningsAboutGates
+    }
+}

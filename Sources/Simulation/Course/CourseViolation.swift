@@ -1,0 +1,80 @@
+// CourseViolation.swift: a rule that a student's program has broken.
+//
+// Most rules are those of our own Raft (RaftInvariants.swift) and of the simulator (RuleViolation.swift), under the
+// same names. The rules here are needed only for a program that we did not write.
+//
+// READ NEXT  RaftChecker.swift
+
+import Raft
+import Simulation
+
+package struct CourseViolation: Error {
+    package enum Rule: String {
+        /// Each input is answered by one line of the protocol.
+        case answersFollowTheProtocol = "Course-P1"
+        /// The answer comes within a few seconds.
+        case everyInputIsAnswered = "Course-P2"
+        /// The effects depend only on the inputs since the last `start`.
+        case sameInputsSameEffects = "Course-P3"
+        /// The program does not end while it has inputs.
+        case programKeepsRunning = "Course-P4"
+        /// A member accepts no entries from the leader of an earlier term.
+        case oldLeadersAreRejected = "Course-R1"
+        /// A member applies only committed entries, and skips none.
+        case committedIsAppliedInOrder = "Course-R2"
+        /// A follower removes no entry that it has acknowledged to its leader.
+        case onlyConflictsAreRemoved = "Course-R3"
+        /// A member that sees a higher term adopts it.
+        case higherTermsAreAdopted = "Course-R4"
+        /// A get is answered only when no other member can have been elected before it arrived.
+        case readsAreConfirmed = "Course-R5"
+        /// After `compact`, a snapshot has replaced the applied entries.
+        case logsAreCompacted = "Course-R6"
+        /// A snapshot has nothing from the entries after its index.
+        case snapshotsEndAtTheirIndex = "Course-R7"
+        /// Without faults, a leader stays in office.
+        case workingLeaderStays = "Course-T1"
+        /// Without a timer or a request, the members stop sending.
+        case messagesComeToAnEnd = "Course-T2"
+        /// The election timer restarts for the current leader and for a vote, and for no member that is refused.
+        case timersFollowTheLeader = "Course-T3"
+        /// A majority that is connected elects a leader and serves clients, without the other members.
+        case bareMajorityIsEnough = "Course-T4"
+        /// A write that was refused never takes effect.
+        case refusedWritesHaveNoEffect = "Course-K1"
+    }
+
+    /// Such as "Raft-E2".
+    let label: String
+    /// Such as "Raft-E2 (one vote per term)".
+    package let rule: String
+    /// What was observed, and what to look at.
+    package let explanation: String
+    private var own: Rule?
+
+    package init(_ rule: Rule, _ what: String) {
+        self.init(named: rule, what)
+        own = rule
+    }
+
+    init(raft rule: Raft.Rule, _ what: String) { self.init(named: rule, what) }
+    init(cluster rule: RuleViolation.Rule, _ what: String) { self.init(named: rule, what) }
+
+    private init(named rule: some RawRepresentable<String>, _ what: String) {
+        let words = "\(rule)".map { $0.isUppercase ? " \($0.lowercased())" : "\($0)" }.joined()
+        label = rule.rawValue
+        self.rule = "\(rule.rawValue) (\(words))"
+        self.explanation = what
+    }
+
+    /// False if repeating the run would take long, or would be another run.
+    package var isReproducible: Bool { own != .everyInputIsAnswered && own != .sameInputsSameEffects }
+    /// Whether the cluster has failed to make progress, so that no single input is to blame.
+    package var isLivenessFailure: Bool {
+        own == .messagesComeToAnEnd || own == .bareMajorityIsEnough
+            || label == RuleViolation.Rule.clusterRecovers.rawValue
+    }
+    /// Whether the processes must be restarted: one has ended, or has written an invalid line, after which its real
+    /// answer may still be in the pipe.
+    var needsNewProcesses: Bool { own == .programKeepsRunning || own == .answersFollowTheProtocol }
+}

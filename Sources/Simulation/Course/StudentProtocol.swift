@@ -1,0 +1,201 @@
+// StudentProtocol.swift: reading the line with which a student's program answers an input.
+//
+// Nothing in that line is trusted. A missing field or a wrong type becomes a finding that names the field, and numbers
+// are limited so that no later arithmetic can overflow. Unknown fields are kept: messages, entries and snapshots reach
+// their receiver as they were written.
+//
+// READ NEXT  StudentCluster.swift
+
+import Bytes
+import JSON
+
+struct StudentAnswer {
+    enum Role: String, CaseIterable { case follower, candidate, leader }
+
+    enum Effect {
+        case resetTimer
+        case send(StudentMessage)
+        /// `start` returns all fields of the last one.
+        case save(term: Int, vote: Int, JSONValue)
+        case write(index: Int, [StudentEntry])
+        case saveSnapshot(StudentSnapshot)
+        case apply(Int)
+        case reply(id: Int, ok: Bool, value: String, revision: Int)
+        case event(id: Int, value: String, revision: Int)
+    }
+
+    let role: Role
+    let term: Int
+    var effects: [Effect] = []
+
+    init(_ line: String, of member: Int) throws(CourseViolation) {
+        guard let json = try? JSONValue(parsing: line), json.members != nil else {
+            throw CourseViolation(
+                .answersFollowTheProtocol,
+                "n\(member) printed `\(line.prefix(200))`, which is not a JSON object. Standard output is only for "
+                    + "answers: print everything else to standard error.")
+        }
+        role = try json.field("role", "follower, candidate or leader") {
+            $0.string == "preCandidate" ? .follower : $0.string.flatMap(Role.init)
+        }
+        term = try json.number("term")
+        for effect in try json.field("effects", "a list", \.elements) {
+            effects.append(try Self.effect(effect, of: member))
+        }
+    }
+
+    private static func effect(_ json: JSONValue, of member: Int) throws(CourseViolation) -> Effect {
+        let type = try json.field("type", "a string", \.string)
+        let (value, revision) = (json["value"]?.string ?? "", Int(json["revision"]?.integer(UInt32.self) ?? 0))
+        switch type {
+        case "resetTimer": return .resetTimer
+        case "save": return .save(term: try json.number("term"), vote: try json.number("vote"), json)
+        case "write": return .write(index: try json.number("index"), try json.entries())
+        case "saveSnapshot": return .saveSnapshot(try StudentSnapshot(in: json))
+        case "apply": return .apply(try json.number("index"))
+        case "reply":
+            return .reply(id: try json.number("id"), ok: try json.flag("ok"), value: value, revision: revision)
+        case "event": return .event(id: try json.number("id"), value: value, revision: revision)
+        default:
+            let kind = try json.field("type", "an effect or a message from the Protocol section of the course README") {
+                _ in StudentMessage.Kind(rawValue: type)
+            }
+            return .send(try StudentMessage(kind, json, from: member))
+        }
+    }
+}
+
+/// Two entries are equal if their terms and requests are.
+struct StudentEntry: Equatable {
+    let term: Int
+    /// The id of the client's request, or 0 in an empty entry.
+    let request: Int
+    let json: JSONValue
+
+    static func == (left: Self, right: Self) -> Bool { left.term == right.term && left.request == right.request }
+}
+
+struct StudentSnapshot {
+    let index: Int
+    let term: Int
+    let members: [Int]
+    let json: JSONValue
+
+    /// What a member has before its first entry.
+    init(members: [Int]) {
+        index = 0
+        term = 0
+        self.members = members
+        json = .fields(["index": .int(0), "term": .int(0), "members": .array(members.map(JSONValue.int))])
+    }
+
+    init(in effect: JSONValue) throws(CourseViolation) {
+        json = try effect.field("snapshot", "an object") { $0.members == nil ? nil : $0 }
+        index = try json.number("index")
+        term = try json.number("term")
+        members = try json.field("members", "a list") { $0.elements?.compactMap { $0.integer() } }
+    }
+}
+
+/// A message between members.
+struct StudentMessage {
+    enum Kind: String, CaseIterable {
+        case vote, voteReply, append, appendReply, snapshot, preVote, preVoteReply, other
+
+        /// The other messages promise nothing, so a program can use them as it likes.
+        var isChecked: Bool { ![.preVote, .preVoteReply, .other].contains(self) }
+    }
+
+    let kind: Kind
+    let from: Int
+    let to: Int
+    let term: Int
+    /// The entry that the message refers to: the last one, the one before `entries`, or the one that matches.
+    var (index, logTerm) = (0, 0)
+    var entries: [StudentEntry] = []
+    var snapshot: StudentSnapshot?
+    var commit = 0
+    var ok = true
+    /// For diagrams: the index of the message that a rejection answers.
+    var rejectedIndex = 0
+    let json: JSONValue
+
+    init(_ kind: Kind, _ json: JSONValue, from: Int) throws(CourseViolation) {
+        let isPre = json["pre"]?.bool ?? json["preVote"]?.bool ?? false
+        self.kind = isPre && kind == .vote ? .preVote : isPre && kind == .voteReply ? .preVoteReply : kind
+        self.from = from
+        self.json = json
+        to = try json.number("to")
+        term = try json.number("term")
+        switch self.kind {
+        case .preVote: (index, logTerm) = ((try? json.number("lastIndex")) ?? 0, (try? json.number("lastTerm")) ?? 0)
+        case .preVoteReply: ok = json["granted"]?.bool ?? false
+        case .other: break
+        case .vote: (index, logTerm) = (try json.number("lastIndex"), try json.number("lastTerm"))
+        case .voteReply: ok = try json.flag("granted")
+        case .append:
+            index = try json.number("prevIndex")
+            logTerm = try json.number("prevTerm")
+            entries = try json.entries()
+            commit = try json.number("commit")
+        case .appendReply: (ok, index) = (try json.flag("ok"), try json.number("index"))
+        case .snapshot:
+            let snapshot = try StudentSnapshot(in: json)
+            self.snapshot = snapshot
+            index = snapshot.index
+            logTerm = snapshot.term
+        }
+    }
+
+    /// The message as its receiver reads it.
+    var input: JSONValue {
+        let rest = (json.members ?? []).filter { $0.name != "type" && $0.name != "to" && $0.name != "from" }
+        return .object([.init("type", json["type"]!), .init("from", .int(from))] + rest)
+    }
+}
+
+extension JSONValue {
+    static func int(_ number: Int) -> JSONValue { .number(String(number)) }
+
+    static func fields(_ fields: KeyValuePairs<String, JSONValue?>) -> JSONValue {
+        .object(fields.compactMap { name, value in value.map { Member(name, $0) } })
+    }
+
+    var line: String {
+        var writer = JSONWriter()
+        writer.value(self)
+        let buffer = writer.finish()
+        return buffer.view.lossyText
+    }
+
+    /// The same value with the fields of all objects in alphabetical order.
+    var sorted: JSONValue {
+        if let members { return .object(members.map { Member($0.name, $0.value.sorted) }.sorted { $0.name < $1.name }) }
+        return elements.map { .array($0.map(\.sorted)) } ?? self
+    }
+
+    /// All strings in this value, at any depth.
+    var strings: [String] { string.map { [$0] } ?? (elements ?? members?.map(\.value) ?? []).flatMap(\.strings) }
+
+    fileprivate func field<Value>(_ name: String, _ expected: String, _ read: (JSONValue) -> Value?)
+        throws(CourseViolation) -> Value
+    {
+        if let value = self[name].flatMap(read) { return value }
+        throw CourseViolation(.answersFollowTheProtocol, "`\(name)` must be \(expected) in \(line.prefix(300))")
+    }
+
+    fileprivate func number(_ name: String) throws(CourseViolation) -> Int {
+        try field(name, "a whole number, 0 or more,") { $0.integer(UInt32.self).map(Int.init) }
+    }
+
+    fileprivate func flag(_ name: String) throws(CourseViolation) -> Bool { try field(name, "true or false", \.bool) }
+
+    fileprivate func entries() throws(CourseViolation) -> [StudentEntry] {
+        // Go writes an empty list as null.
+        try field("entries", "a list") { $0 == .null ? [] : $0.elements }.map { json throws(CourseViolation) in
+            let command = json["command"] ?? .null
+            return StudentEntry(
+                term: try json.number("term"), request: command == .null ? 0 : try command.number("id"), json: json)
+        }
+    }
+}

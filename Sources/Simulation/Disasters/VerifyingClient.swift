@@ -1,0 +1,172 @@
+// VerifyingClient.swift: a client that believes every reply, and notices when one was false.
+//
+// The state inside a member is not evidence here. A run counts as a disaster only if a client can tell:
+//
+//     it was promised                            and then
+//     OK for a put                               a later get does not find the key, or finds it written twice
+//     OK for a lease or its renewal              a get does not find the key, although the time is not over
+//     a watch that begins after revision 7       the next event is not that of revision 8
+//     service while a majority works             a put to the leader gets no reply
+//
+// READ NEXT  Adversary.swift
+
+import Bytes
+import EtcdAPI
+import Identifiers
+import Member
+import Protobuf
+
+/// Something that a member has told the client.
+struct ClientReply: Equatable {
+    enum Content: Equatable {
+        case written(String)
+        case renewed(String)
+        /// The keys that a get has found, with the number of writes to each.
+        case found([String: Int64])
+        case event(String, revision: Revision)
+        /// The last get of a run has no reply.
+        case noReply
+    }
+
+    let member: MemberID
+    let content: Content
+
+    var isForGet: Bool { if case .found = content { true } else { false } }
+}
+
+/// The proof that a promise was false.
+struct ClientAnomaly: Equatable {
+    enum Kind: Equatable {
+        case missing, leaseEnded, writtenTwice, unanswered
+        case skipped(Revision)
+    }
+
+    let kind: Kind
+    let key: String
+    /// The member whose reply, or lack of one, is the proof.
+    let member: MemberID
+    /// The steps of the promise and of the proof.
+    let promisedAt: Int
+    let detectedAt: Int
+}
+
+final class VerifyingClient {
+    static let leaseSeconds = 5
+
+    /// The current step, and the time in milliseconds.
+    var (step, now) = (0, 0)
+    /// The replies that the cluster has not taken yet.
+    var replies: [ClientReply] = []
+    /// The first false promise.
+    private(set) var anomaly: ClientAnomaly?
+    /// The member that has the client's watch.
+    var watchedMember: MemberID?
+
+    private struct Promise {
+        let key: String
+        let step: Int
+        /// For a key with a lease: until when it must exist.
+        let until: Int?
+    }
+
+    private struct OpenRequest {
+        let call: RunStep.Call
+        let key: String
+        let member: MemberID
+        let time: Int
+        /// What the client had been promised when it sent the request.
+        let promises: [Promise]
+    }
+
+    private var promises: [Promise] = []
+    private var requests: [RequestID: OpenRequest] = [:]
+    private var requestCount: UInt64 = 0
+    private var leasedKey: String?
+    /// The revision up to which the watch is complete, and the step in which it began.
+    private var watch: (revision: Revision, since: Int)?
+
+    var hasAcknowledgedWrite: Bool { !promises.isEmpty }
+    var hasLease: Bool { leasedKey != nil }
+
+    func wasAcknowledged(_ key: String) -> Bool { promises.contains { $0.key == key } }
+
+    // MARK: Requests
+
+    /// Sends a put, a get, a lease or a renewal.
+    func send(_ call: RunStep.Call, key: String, to member: inout Member, into output: inout Member.Output) {
+        func request(_ method: Member.Method, _ message: some WireMessage) -> RequestID {
+            requestCount += 1
+            let (bytes, id) = (message.encoded(), RequestID(rawValue: requestCount))
+            member.request(method, bytes.view, as: id, into: &output)
+            withExtendedLifetime(bytes) {}
+            return id
+        }
+        let id: RequestID
+        switch call {
+        case .put: id = request(.put, PutRequest(key: ByteSlice(utf8: key)))
+        case .lease:
+            leasedKey = key
+            _ = request(.leaseGrant, LeaseGrantRequest(ttl: Int64(Self.leaseSeconds), id: 1))
+            id = request(.put, PutRequest(key: ByteSlice(utf8: key), lease: 1))
+        case .renew: id = request(.leaseKeepAlive, LeaseKeepAliveRequest(id: 1))
+        default: id = request(.range, RangeRequest(key: [0], rangeEnd: [0]))
+        }
+        requests[id] = OpenRequest(call: call, key: key, member: member.id, time: now, promises: promises)
+    }
+
+    /// The request that begins the watch, or continues it after its last event.
+    var watchRequest: ByteSlice {
+        let create = WatchCreateRequest(key: [0], rangeEnd: [0], startRevision: watch?.revision.next ?? .zero)
+        return WatchRequest(requestUnion: .createRequest(create)).encoded()
+    }
+
+    // MARK: Replies
+
+    func receive(_ bytes: ByteView, for id: RequestID) {
+        guard let request = requests.removeValue(forKey: id) else { return }
+        let leaseEnd = request.time + Self.leaseSeconds * 1000
+        switch request.call {
+        case .put, .lease:
+            promises.append(Promise(key: request.key, step: step, until: request.call == .lease ? leaseEnd : nil))
+            replies.append(ClientReply(member: request.member, content: .written(request.key)))
+        case .renew:
+            guard (try? LeaseKeepAliveResponse(decoding: bytes))?.ttl ?? 0 > 0, let key = leasedKey,
+                let position = promises.firstIndex(where: { $0.key == key })
+            else { return }
+            promises[position] = Promise(key: key, step: step, until: leaseEnd)
+            replies.append(ClientReply(member: request.member, content: .renewed(key)))
+        default:
+            let keyValues = (try? RangeResponse(decoding: bytes))?.kvs ?? []
+            let versions = Dictionary(uniqueKeysWithValues: keyValues.map { ($0.key.lossyText, $0.version) })
+            replies.append(ClientReply(member: request.member, content: .found(versions)))
+            for promise in request.promises where now < promise.until ?? .max && versions[promise.key] != 1 {
+                let absence: ClientAnomaly.Kind = promise.until == nil ? .missing : .leaseEnded
+                let kind = versions[promise.key] == nil ? absence : .writtenTwice
+                note(kind, promise.key, by: request.member, promisedAt: promise.step)
+            }
+        }
+    }
+
+    func receiveEvents(_ bytes: ByteSlice, of member: MemberID) {
+        guard let response = try? WatchResponse(decoding: bytes) else { return }
+        var current = watch ?? (revision: response.header?.revision ?? .zero, since: step)
+        for keyValue in response.events.compactMap(\.kv) {
+            let key = keyValue.key.lossyText
+            replies.append(ClientReply(member: member, content: .event(key, revision: keyValue.modRevision)))
+            if keyValue.modRevision > current.revision.next {
+                note(.skipped(current.revision.next), key, by: member, promisedAt: current.since)
+            }
+            current.revision = keyValue.modRevision
+        }
+        watch = current
+    }
+
+    /// The put of this key should have its reply by now.
+    func expectReply(for key: String, from member: MemberID) {
+        if !wasAcknowledged(key) { note(.unanswered, key, by: member, promisedAt: 0) }
+    }
+
+    private func note(_ kind: ClientAnomaly.Kind, _ key: String, by member: MemberID, promisedAt: Int) {
+        anomaly = anomaly ?? ClientAnomaly(kind: kind, key: key, member: member, promisedAt: promisedAt, detectedAt: step)
+    }
+}

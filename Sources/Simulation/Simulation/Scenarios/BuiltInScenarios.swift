@@ -1,0 +1,252 @@
+// BuiltInScenarios.swift: the scenarios that `visualizer demo` can draw.
+//
+// Each one has a name, a title, and the kind of diagram that shows it best. A scenario runs whenever its diagram is
+// requested; no results are stored. The same seed leads to the same run, and so to the same diagram, byte for byte.
+//
+// THE TLA+ SPECIFICATION of Raft has neither pre-votes nor CheckQuorum, which etcd and most of these scenarios use.
+// Only traces of scenarios that switch both off can be exported as `tla`.
+//
+// READ NEXT  ClusterTrace.swift
+
+/// A scenario that comes with the program.
+package struct BuiltInScenario: Hashable, Sendable {
+    /// Its name on the command line.
+    package let name: String
+    /// Its title, in the list of scenarios and above the diagram.
+    package let title: String
+    /// The name of the diagram that shows it best.
+    package let diagram: String
+    /// Its commands (ScenarioCommands.swift).
+    package let script: String
+
+    /// The commands with another seed.
+    package func script(seed: UInt64) -> String { "seed \(seed)\n" + script }
+
+    package static func named(_ name: String) -> BuiltInScenario? { all.first { $0.name == name } }
+
+    /// All scenarios, in the order in which a newcomer should see them.
+    package static let all: [BuiltInScenario] = [
+        BuiltInScenario(
+            name: "election", title: "Election: one of three members becomes leader", diagram: "election",
+            script: """
+                members n1 n2 n3
+                elect n1
+                run 20
+                expect leader n1
+                """),
+        BuiltInScenario(
+            name: "plain-election", title: "Election without pre-votes, as in the Raft paper", diagram: "election",
+            script: """
+                option prevote off
+                option checkquorum off
+                members n1 n2 n3
+                elect n1
+                run 20
+                expect leader n1
+                """),
+        BuiltInScenario(
+            name: "leader-dies", title: "The leader crashes and another member is elected", diagram: "election",
+            script: """
+                members n1 n2 n3
+                elect n1
+                put n1 x=1
+                run 20
+                crash n1
+                tick 40
+                expect x=1 on n2 n3
+                restart n1
+                tick 5
+                expect follower n1
+                expect x=1 on n1
+                """),
+        BuiltInScenario(
+            name: "split-vote", title: "A split vote: two candidates, two votes each, then a second election",
+            diagram: "election",
+            script: """
+                option prevote off
+                option checkquorum off
+                members n1 n2 n3 n4
+                campaign n1
+                campaign n4
+                lose 1 vote n1 -> n3
+                lose 1 vote n4 -> n2
+                run 50
+                expect no leader
+                tick 60
+                """),
+        BuiltInScenario(
+            name: "vote-survives-crash", title: "A vote survives a crash: no member votes twice in a term",
+            diagram: "election",
+            script: """
+                option prevote off
+                option checkquorum off
+                members n1 n2 n3
+                lose 1 vote n1 -> n2
+                lose 9 vote-response n3 -> n1
+                campaign n1
+                run 10
+                crash n3
+                restart n3
+                campaign n2
+                run 10
+                expect no leader
+                """),
+        BuiltInScenario(
+            name: "prevote", title: "Pre-vote: a member that reconnects does not disrupt the leader",
+            diagram: "election",
+            script: """
+                members n1 n2 n3
+                elect n1
+                run 20
+                partition n3 | n1 n2
+                tick 25
+                heal
+                tick 5
+                expect leader n1
+                """),
+        BuiltInScenario(
+            name: "minority-leader", title: "A partition: the leader in the minority commits nothing and steps down",
+            diagram: "election",
+            script: """
+                members n1 n2 n3 n4 n5
+                elect n1
+                run 20
+                partition n1 n2 | n3 n4 n5
+                put n1 x=never
+                tick 10
+                elect n3
+                tick 12
+                expect follower n1
+                heal
+                tick 3
+                expect leader n3
+                """),
+        BuiltInScenario(
+            name: "transfer", title: "Leadership transfer: the leader chooses its successor", diagram: "election",
+            script: """
+                members n1 n2 n3
+                elect n1
+                put n1 x=1
+                run 20
+                transfer n1 -> n3
+                run 30
+                expect leader n3
+                put n3 x=2
+                run 20
+                """),
+        BuiltInScenario(
+            name: "replication", title: "Log replication: three writes reach all three logs", diagram: "replication",
+            script: """
+                option prevote off
+                option checkquorum off
+                members n1 n2 n3
+                elect n1
+                run 20
+                put n1 x=1
+                put n1 y=2
+                put n1 x=3
+                run 20
+                tick 1
+                expect x=3 on n1 n2 n3
+                """),
+        BuiltInScenario(
+            name: "follower-repair", title: "Log replication: repairing a log that diverged", diagram: "replication",
+            script: """
+                option checkquorum off
+                members n1 n2 n3
+                elect n1
+                put n1 x=1
+                run 20
+                partition n1 | n2 n3
+                put n1 x=7
+                put n1 y=8
+                put n1 z=1
+                elect n2
+                put n2 x=2
+                run 20
+                elect n3
+                run 20
+                heal
+                tick 3
+                expect leader n3
+                expect x=2 on n1 n2 n3
+                """),
+        BuiltInScenario(
+            name: "slow-disk", title: "A slow disk: the leader commits an entry before its own disk has it",
+            diagram: "write",
+            script: """
+                members n1 n2 n3
+                elect n1
+                run 20
+                disk n1 slow 500
+                put n1 x=1
+                run 20
+                expect commit 5 on n1 n2 n3
+                expect x=1 on n1 n2 n3
+                run 500
+                """),
+        BuiltInScenario(
+            name: "snapshot", title: "A snapshot for a follower that needs entries no longer in the log",
+            diagram: "replication",
+            script: """
+                snapshots every 5
+                members n1 n2 n3
+                elect n1
+                run 20
+                crash n3
+                put n1 x=1
+                put n1 x=2
+                put n1 y=3
+                run 50
+                restart n3
+                tick 4
+                expect x=2 on n3
+                """),
+        BuiltInScenario(
+            name: "add-and-remove", title: "Single membership changes: one member joins, another leaves",
+            diagram: "election",
+            script: """
+                members n1 n2 n3
+                elect n1
+                put n1 x=1
+                run 20
+                change n1 ~n4
+                tick 2
+                expect learner n4
+                change n1 +n4
+                run 20
+                change n1 -n2
+                run 20
+                expect voters n1 n3 n4
+                """),
+        BuiltInScenario(
+            name: "joint-consensus", title: "Joint consensus: two members are replaced at once", diagram: "election",
+            script: """
+                members n1 n2 n3
+                elect n1
+                put n1 x=1
+                run 20
+                change n1 +n4 +n5 -n2 -n3 explicit
+                run 20
+                tick 1
+                leave n1
+                tick 3
+                expect voters n1 n4 n5
+                """),
+        BuiltInScenario(
+            name: "read-index", title: "ReadIndex: a linearizable read through a follower", diagram: "read",
+            script: """
+                members n1 n2 n3
+                elect n1
+                put n1 x=1
+                run 20
+                partition n2 | n1 n3
+                read n2 x
+                run 50
+                heal
+                run 5
+                read n3 x
+                run 20
+                """),
+    ]
+}

@@ -1,0 +1,65 @@
+// SourceWriter.swift: collects lines of Swift code and indents them.
+//
+// READ NEXT  MessageCode.swift
+
+struct SourceWriter {
+    private var lines: [String] = []
+    private var depth = 0
+    /// The maximum length of a line that `swift format` accepts.
+    private let width = 120
+
+    var text: String { lines.joined(separator: "\n") + "\n" }
+
+    /// Begins a generated file with a comment. `change` names what to change instead of this file.
+    init(_ name: String, _ about: String, change: String) {
+        line("// \(name).swift: \(about)")
+        line("//")
+        line("// Made by MessageGenerator\(change)")
+        line()
+    }
+
+    mutating func line(_ text: String = "") {
+        lines.append(text.isEmpty ? "" : String(repeating: "    ", count: depth) + text)
+    }
+
+    /// Writes `head`, an indented body, and `end`.
+    mutating func block<Failure: Error>(
+        _ head: String, end: String = "}", _ body: (inout SourceWriter) throws(Failure) -> Void
+    ) throws(Failure) {
+        line(head)
+        try indented(body)
+        line(end)
+    }
+
+    /// Writes `body` with one more level of indentation.
+    mutating func indented<Failure: Error>(
+        _ body: (inout SourceWriter) throws(Failure) -> Void
+    ) throws(Failure) {
+        depth += 1
+        try body(&self)
+        depth -= 1
+    }
+
+    /// Writes the declaration of a type. If the type is nested in others, the declaration goes into an extension.
+    mutating func declaration(in outerTypes: String, _ body: (inout SourceWriter) -> Void) {
+        if outerTypes.isEmpty { body(&self) } else { block("extension \(outerTypes) {", body) }
+    }
+
+    /// Writes a comment from a `.proto` file as a documentation comment. Line breaks stay as they are, so that drawings
+    /// and tables remain intact; only lines that would be too long are wrapped.
+    mutating func document(_ comment: String) {
+        var rows = comment.split(separator: "\n", omittingEmptySubsequences: false).map { row in
+            String(row.first == " " ? row.dropFirst() : row)
+        }
+        while rows.last == "" { rows.removeLast() }
+        for row in rows {
+            var rest = Substring(row)
+            let limit = width - depth * 4 - 4
+            while rest.count > limit, let blank = rest.prefix(limit).lastIndex(of: " "), blank > rest.startIndex {
+                line("/// " + rest[..<blank])
+                rest = rest[rest.index(after: blank)...]
+            }
+            line(rest.isEmpty ? "///" : "/// " + rest)
+        }
+    }
+}

@@ -1,0 +1,101 @@
+// TextOverlaps.swift: finds text that covers something else in a diagram.
+//
+// The check reads the DOT text and does not use the code that placed the text:
+//
+//     node   pos, width, height, class                 a note or a label
+//     edge   from a node to a node, class "message"    an arrow
+//
+// Graphviz draws exactly what the DOT text contains, so this measures the diagram itself.
+
+import Diagrams
+import Testing
+
+/// What the text in a diagram covers.
+struct TextOverlaps {
+    struct Shape {
+        var area: Rectangle
+        var words: String
+    }
+
+    private(set) var words: [Shape] = []
+    private(set) var arrows: [(from: Point, to: Point)] = []
+
+    init(_ dot: String) {
+        var positions: [Int: Point] = [:]
+        for line in dot.split(separator: "\n") {
+            if let node = line.firstMatch(
+                of: /^ *n(\d+) \[pos="(-?[\d.]+),(-?[\d.]+)", width=([\d.]+), height=([\d.]+)/)
+            {
+                let center = Point(Double(node.2)!, -Double(node.3)!)
+                let (width, height) = (Double(node.4)! * 72, Double(node.5)! * 72)
+                positions[Int(node.1)!] = center
+                // The box of a text is slightly larger than the letters.
+                let letters = Rectangle(center: center, width: width - 4, height: height - 3)
+                let isWord = line.contains("shape=plaintext")
+                if isWord, line.contains("class=\"note") || line.contains("class=\"message") {
+                    words.append(Shape(area: letters, words: Self.label(line)))
+                }
+            } else if let edge = line.firstMatch(of: /^ *n(\d+) -> n(\d+) .*class="message/),
+                let from = positions[Int(edge.1)!], let to = positions[Int(edge.2)!]
+            {
+                arrows.append((from, to))
+            }
+        }
+        #expect(!positions.isEmpty, "found no node in the DOT source")
+    }
+
+    private static func label(_ line: Substring) -> String {
+        if let text = line.firstMatch(of: /label="([^"]*)"/) { return String(text.1).replacing("\\l", with: "") }
+        guard let html = line.firstMatch(of: #/label=<(.*)>, class/#) else { return "" }
+        return String(html.1).replacing(/<[^>]*>/, with: "")
+    }
+
+    /// Text that an arrow crosses.
+    var onArrows: [String] {
+        words.filter { word in arrows.contains { word.area.isCrossed(from: $0.from, to: $0.to) } }.map(\.words)
+    }
+    /// Text that overlaps other text.
+    var onWords: [String] {
+        words.enumerated().flatMap { number, word in
+            words.dropFirst(number + 1).filter { $0.area.overlaps(word.area) }.map { "\(word.words) / \($0.words)" }
+        }
+    }
+}
+
+/// An area of the canvas. y grows downwards.
+struct Rectangle: Hashable, Sendable {
+    var left: Double
+    var top: Double
+    var right: Double
+    var bottom: Double
+
+    init(center: Point, width: Double, height: Double) {
+        left = center.x - width / 2
+        right = center.x + width / 2
+        top = center.y - height / 2
+        bottom = center.y + height / 2
+    }
+
+    func overlaps(_ other: Rectangle) -> Bool {
+        left < other.right && other.left < right && top < other.bottom && other.top < bottom
+    }
+
+    /// Whether a straight line passes through the rectangle.
+    func isCrossed(from: Point, to: Point) -> Bool {
+        // Clip the line at each edge in turn (Liang-Barsky). If anything remains, it is inside.
+        var (first, last) = (0.0, 1.0)
+        let (dx, dy) = (to.x - from.x, to.y - from.y)
+        for (slope, distance) in [
+            (-dx, from.x - left), (dx, right - from.x), (-dy, from.y - top), (dy, bottom - from.y),
+        ] {
+            if slope == 0 {
+                if distance < 0 { return false }
+            } else if slope < 0 {
+                first = max(first, distance / slope)
+            } else {
+                last = min(last, distance / slope)
+            }
+        }
+        return first <= last
+    }
+}

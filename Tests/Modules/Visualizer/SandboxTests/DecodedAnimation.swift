@@ -1,0 +1,109 @@
+// DecodedAnimation.swift: a film of the sandbox, read as the page reads it (ChapterFacts.js, ClusterAnimation.js).
+
+import Foundation
+import Sandbox
+import Testing
+
+/// One row of a table.
+struct Fact {
+    var numbers: [String: Int] = [:]
+    var texts: [String: String] = [:]
+
+    subscript(column: String) -> Int { numbers[column] ?? -1 }
+}
+
+struct DecodedAnimation {
+    /// What each line of the prompt has printed.
+    let outputs: [String]
+    /// Whether each line has printed an error.
+    let failures: [Bool]
+    private let names: [String]
+    private var tables: [String: [Fact]] = [:]
+
+    /// Enters a line every `gap` milliseconds into a cluster that n1 has led for six seconds.
+    init(_ lines: [String], members: Int = 3, gap: Int = 700, rest: Int = 1000) throws {
+        let sandbox = Sandbox(try Setup(["\(members)", "1", "etcd"]))
+        sandbox.perform("timeout n1")
+        for (number, line) in lines.enumerated() {
+            sandbox.run(until: 6000 + gap * number)
+            sandbox.perform(line)
+        }
+        sandbox.run(until: 6000 + gap * (lines.count - 1) + rest)
+        try self.init(sandbox)
+    }
+
+    init(_ sandbox: Sandbox) throws {
+        let json = try JSONSerialization.jsonObject(with: Data(sandbox.animation.utf8))
+        let film = try #require(json as? [String: Any])
+        let printed = try #require(film["lines"] as? [[String: Any]]).map { $0["outputs"] as? [[String: Any]] ?? [] }
+        outputs = printed.map { $0.compactMap { $0["text"] as? String }.joined(separator: "\n") }
+        failures = printed.map { $0.contains { $0["isError"] as? Int == 1 } }
+        let replay = try #require(film["replay"] as? [[String: Any]])
+        names = try #require((replay[0]["recordings"] as? [[String: Any]])?.first?["members"] as? [String])
+        let texts = try #require(replay[1]["texts"] as? [String])
+        let all = try #require(replay[1]["tables"] as? [String: [String: Any]])
+        for name in ["steps", "roles", "cuts", "entries", "headlines"] {
+            let columns = try #require(all[name]?["columns"] as? [String])
+            let textColumns = try #require(all[name]?["textColumns"] as? [String])
+            tables[name] = try #require(all[name]?["rows"] as? [[Any]]).map { row in
+                var fact = Fact()
+                for case (let column, let number as Int) in zip(columns, row) {
+                    if textColumns.contains(column) { fact.texts[column] = texts[number] }
+                    fact.numbers[column] = number
+                }
+                return fact
+            }
+        }
+    }
+
+    private var steps: [Fact] { tables["steps", default: []] }
+    var lastStep: Int { steps.count - 1 }
+    var sentences: [String] { tables["headlines", default: []].compactMap { $0.texts["words"] } }
+
+    private func facts(_ table: String, at step: Int) -> [Fact] {
+        tables[table, default: []].filter { $0["from"] <= step && step < $0["until"] }
+    }
+
+    /// The role of each member.
+    func roles(at step: Int) -> [String: String] {
+        Dictionary(uniqueKeysWithValues: facts("roles", at: step).map { (names[$0["member"]], $0.texts["role"] ?? "") })
+    }
+
+    func peers(cutFrom name: String, at step: Int) -> [String] {
+        facts("cuts", at: step).filter { names[$0["member"]] == name }.map { names[$0["peer"]] }.sorted()
+    }
+
+    /// The term of each entry in a member's log that is drawn with a crown.
+    func crowns(of name: String) -> [Int] {
+        facts("entries", at: lastStep)
+            .filter { names[$0["member"]] == name && $0.texts["command"] == "empty" && $0["beginsTerm"] == 1 }
+            .map { $0["term"] }
+    }
+
+    /// The sentences that the diagram contradicts at the beginning or at the end of the time for which they are shown.
+    var contradictions: [String] {
+        let (steps, headlines) = (steps, tables["headlines", default: []])
+        if headlines.isEmpty { return ["there are no sentences to check"] }
+        return headlines.indices.flatMap { number -> [String] in
+            let (step, words) = (headlines[number]["from"], headlines[number].texts["words"] ?? "")
+            let next = number + 1 < headlines.count ? steps[headlines[number + 1]["from"]]["time"] : Int.max
+            let first = steps[step...].prefix { $0["time"] == steps[step]["time"] }.endIndex - 1
+            let last = steps[step...].prefix { $0["time"] < next }.endIndex - 1
+            return [first, last].filter { !agrees(words, at: $0) }.map { "\(words), but \(roles(at: $0))" }
+        }
+    }
+
+    private func agrees(_ sentence: String, at step: Int) -> Bool {
+        if sentence == "All links are restored" { return facts("cuts", at: step).isEmpty }
+        let words = sentence.split(separator: " ").map(String.init)
+        let (subjects, objects) = (words.prefix { names.contains($0) }, words.drop { $0 != "from" }.dropFirst())
+        let (verb, role) = (words.dropFirst(subjects.count).joined(separator: " "), roles(at: step)[words[0]])
+        if verb.hasPrefix("is no longer") { return Set(peers(cutFrom: words[0], at: step)).isDisjoint(with: objects) }
+        if verb.contains("partitioned") {
+            return subjects.allSatisfy { peers(cutFrom: $0, at: step) == Array(objects) }
+        }
+        let said = ["crashes": "down", "stops": "down", "is paused": "paused", "becomes leader": "leader"]
+        if let expected = said.first(where: { verb.hasPrefix($0.key) }) { return role == expected.value }
+        return role != nil && role != "down" && role != "paused"
+    }
+}

@@ -1,0 +1,167 @@
+// Failpoints.swift: the points at which etcd's robustness tests stop or delay a member, in the terms of this server.
+//
+// etcd compiles such points into its code. Here they are recognized from the outside, by the system calls and the state
+// of the member, so the server contains nothing for them. A point is a list of steps that must happen in this order;
+// the last one stops or delays the member. Tests/robustness.md explains each row.
+//
+// READ NEXT  FailpointTriggers.swift
+
+import Backend
+import Identifiers
+import MVCC
+import Member
+import Raft
+import RaftMessages
+import SimulatedKernel
+
+struct Failpoint {
+    /// What the operator must do, so that a member comes to the point.
+    enum Cause {
+        case write, leaderWrite, followerWrite, compaction, defragmentation, snapshot, membershipChange, watch,
+            slowWatch
+    }
+
+    typealias Condition = (Step, Server) -> Bool
+
+    let name: String
+    let cause: Cause
+    let steps: [Condition]
+
+    init(_ name: String, _ cause: Cause, _ steps: Condition...) {
+        self.name = name
+        self.cause = cause
+        self.steps = steps
+    }
+
+    var delays: Bool { name.hasPrefix("Sleep") || name.hasSuffix("Sleep") }
+
+    static var all: [Failpoint] { commits + compactions + raft + snapshots + watches }
+
+    private static var commits: [Failpoint] {
+        [
+            Failpoint(
+                "BackendBeforePreCommitHookPanic", .write,
+                turn { $0.applied > $0.durableApplied }),
+            Failpoint("BackendAfterPreCommitHookPanic", .write, before(.size, database)),
+            Failpoint("BeforeCommitPanic", .write, writesPages),
+            Failpoint("BackendBeforeStartDBTxnPanic", .write, writesPages, before(.sync, database)),
+            Failpoint("BackendAfterStartDBTxnPanic", .write, writesMetaPage),
+            Failpoint("BackendBeforeWritebackBufPanic", .write, writesMetaPage, before(.sync, database)),
+            Failpoint("AfterCommitPanic", .write, writesMetaPage, after(.sync, database)),
+            Failpoint("BackendAfterWritebackBufPanic", .write, writesMetaPage, after(.sync, database), turn { _ in true }),
+            Failpoint("DefragBeforeCopyPanic", .defragmentation, turn { $0.isDefragmenting }),
+            Failpoint(
+                "DefragBeforeRenamePanic", .defragmentation, turn { $0.isDefragmenting },
+                before(.truncate(shortens: true), database)),
+        ]
+    }
+
+    private static var compactions: [Failpoint] {
+        let (begun, commit) = (turn { $0.isCompacting }, after(.sync, database))
+        let finished = logs("finished scheduled compaction")
+        return [
+            Failpoint("CompactBeforeCommitScheduledCompactPanic", .compaction, begun),
+            Failpoint("CompactAfterCommitScheduledCompactPanic", .compaction, begun, writesPages, writesMetaPage, commit),
+            Failpoint("CompactBeforeCommitBatchPanic", .compaction, begun, begun, writesPages),
+            Failpoint("CompactAfterCommitBatchPanic", .compaction, begun, begun, writesPages, writesMetaPage, commit),
+            Failpoint("CompactBeforeSetFinishedCompactPanic", .compaction, begun, begun),
+            Failpoint("CompactAfterSetFinishedCompactPanic", .compaction, finished, writesPages, writesMetaPage, commit),
+        ]
+    }
+
+    private static var raft: [Failpoint] {
+        let writesLog: Condition = { step, _ in
+            if case .before(.write, let path) = step { path.hasSuffix(".wal") } else { false }
+        }
+        return [
+            Failpoint("RaftBeforeSavePanic", .write, writesLog),
+            Failpoint("RaftBeforeSaveSleep", .write, writesLog),
+            Failpoint("RaftAfterSavePanic", .write, after(.sync, ".wal")),
+            Failpoint("RaftAfterSaveSleep", .write, after(.sync, ".wal")),
+            Failpoint(
+                "RaftBeforeLeaderSendPanic", .leaderWrite,
+                sends(on: Server.peerPort) { $0.isLeader && $0.lastEntry > $0.committed }),
+            Failpoint(
+                "RaftBeforeFollowerSendPanic", .followerWrite, after(.sync, ".wal"),
+                sends(on: Server.peerPort) { !$0.isLeader }),
+            Failpoint("BeforeApplyOneConfChangeSleep", .membershipChange, turn { $0.hasUnappliedChange }),
+        ]
+    }
+
+    private static var snapshots: [Failpoint] {
+        let received: Condition = { step, _ in
+            if case .after(.rename(let new), _) = step { new.hasSuffix(".snap.db") } else { false }
+        }
+        let replacing = FileOperation.rename(to: "/data/member/snap/db")
+        let applied = logs("applied the leader's snapshot")
+        return [
+            Failpoint("RaftBeforeSaveSnapPanic", .snapshot, received, before(.create, "")),
+            Failpoint("RaftAfterSaveSnapPanic", .snapshot, received, after(.create, ""), after(.sync, ".wal")),
+            Failpoint("RaftBeforeApplySnapPanic", .snapshot, before(replacing, ".snap.db")),
+            Failpoint("ApplyBeforeOpenSnapshot", .snapshot, after(replacing, ".snap.db"), before(.open, database)),
+            Failpoint("RaftAfterApplySnapPanic", .snapshot, applied),
+            Failpoint("RaftAfterWALReleasePanic", .snapshot, applied, after(.remove, "")),
+        ]
+    }
+
+    private static var watches: [Failpoint] {
+        let receives: Condition = { step, _ in
+            if case .receiving(let socket) = step { socket.local.port == Server.clientPort } else { false }
+        }
+        return [
+            Failpoint("SleepBeforeSendWatchResponse", .watch, sends(on: Server.clientPort) { $0.watchers.all > 0 }),
+            Failpoint("SleepBeforeSyncWatchers", .slowWatch, turn { $0.watchers.unsynced > 0 }),
+            Failpoint(
+                "SleepBeforeMoveVictims", .slowWatch, turn { $0.watchers.unsynced > 0 },
+                turn { $0.watchers.unsynced > 0 }),
+            Failpoint("SleepBeforeProgressIfSync", .watch, turn { $0.watchers.all > 0 }, receives),
+        ]
+    }
+
+    // MARK: Conditions
+
+    private static let database = "/snap/db"
+
+    /// The first two pages of the database are its meta pages.
+    private static func writesDatabase(_ step: Step, meta: Bool) -> Bool {
+        if case .before(.write(let offset), let path) = step {
+            path.hasSuffix(database) && (offset < 8192) == meta
+        } else {
+            false
+        }
+    }
+
+    private static var writesPages: Condition { { step, _ in writesDatabase(step, meta: false) } }
+    private static var writesMetaPage: Condition { { step, _ in writesDatabase(step, meta: true) } }
+
+    private static func before(_ operation: FileOperation, _ suffix: String) -> Condition {
+        { step, _ in if case .before(operation, let path) = step { path.hasSuffix(suffix) } else { false } }
+    }
+
+    private static func after(_ operation: FileOperation, _ suffix: String) -> Condition {
+        { step, _ in if case .after(operation, let path) = step { path.hasSuffix(suffix) } else { false } }
+    }
+
+    private static func turn(_ isTrue: @escaping (borrowing Member) -> Bool) -> Condition {
+        { step, server in if case .turn = step { server.has(isTrue) } else { false } }
+    }
+
+    private static func logs(_ text: String) -> Condition {
+        { step, _ in if case .logged(let line) = step { line.contains(text) } else { false } }
+    }
+
+    private static func sends(on port: Int, if isTrue: @escaping (borrowing Member) -> Bool) -> Condition {
+        { step, server in
+            if case .sending(let socket) = step { socket.local.port == port && server.has(isTrue) } else { false }
+        }
+    }
+}
+
+extension Member {
+    fileprivate var hasUnappliedChange: Bool {
+        let first = max(raft.log.applied, raft.log.base.index).rawValue + 1
+        return stride(from: first, through: lastEntry.rawValue, by: 1).contains {
+            raft.log[LogIndex(rawValue: $0)].type == .confChange
+        }
+    }
+}

@@ -1,0 +1,95 @@
+// StrictChecker.swift: one client alone in a healthy cluster, where each call has exactly one right answer.
+//
+// During faults, almost any call may time out or be refused, and the checks have to allow that. A server that refused
+// too much would pass them all. The inspection allows nothing: each call must have the expected result at the first
+// attempt, and most of them within a second.
+//
+// Unlike a unit test, it meets members that have been through the faults of this run, with its flags and thresholds.
+// The seed chooses some of the subjects, and for each one a member, which may lead or follow.
+//
+// READ NEXT  StrictDataChecks.swift
+
+import Bytes
+import EtcdAPI
+import EtcdCaller
+import Identifiers
+import Member
+import Protobuf
+import SimulatedKernel
+
+extension Operator {
+    func inspect() {
+        let subjects: KeyValuePairs<String, (StrictChecker) -> () -> Void> = [
+            "invalid requests": StrictChecker.invalidRequests, "leases": StrictChecker.leases, "watches": StrictChecker.watches,
+            "space": StrictChecker.space, "quota": StrictChecker.quota, "status": StrictChecker.status,
+            "metrics": StrictChecker.metrics, "members": StrictChecker.members, "leadership": StrictChecker.leadership,
+            "users": StrictChecker.users,
+        ]
+        for (name, subject) in subjects.shuffled(using: &kernel.random).prefix(3) {
+            let server = pick(servers)
+            kernel.log("inspection of \(name): \(server.name)")
+            run.count("inspections of \(name)")
+            subject(StrictChecker(of: server, by: self))()
+        }
+        if run.hasLargeValues { StrictChecker(of: pick(servers), by: self).fragments() }
+        waitUntilIdle()
+    }
+}
+
+final class StrictChecker {
+    let person: Operator
+    let server: Server
+    private(set) var client: Client
+    var run: Run { person.run }
+    var model: Model { run.history.model }
+
+    init(of server: Server, by person: Operator, as user: String = "root", token: String? = nil) {
+        self.server = server
+        self.person = person
+        client = Client(person.run, of: [server], as: user, token: token)
+    }
+
+    deinit { client.etcd.close() }
+
+    @discardableResult
+    func expect<Request: UnaryRequest>(_ request: Request, within limit: Int = second) -> Request.Response {
+        guard let response = call(request, within: limit) else {
+            fail("without a fault, \(request) fails: \(client.error?.text ?? "no response")")
+        }
+        if let header = Mirror(reflecting: response).descendant("header") as? ResponseHeader {
+            let isOwn = server.has {
+                ($0.id, $0.cluster, $0.term) == (header.memberID, header.clusterID, header.raftTerm)
+            }
+            require(isOwn, "the response to \(request) has \(header)")
+        }
+        return response
+    }
+
+    func expect(_ request: some UnaryRequest, fails error: APIError, within limit: Int = second) {
+        let response = call(request, within: limit)
+        require(client.error == error, "instead of \(error), \(request) has \(response ?? client.error as Any)")
+    }
+
+    func expect(_ what: String, within limit: Int = second, _ isTrue: () -> Bool) {
+        require(client.pause(limit, until: isTrue), "without a fault, it is not true that \(what)")
+    }
+
+    /// A follower can respond before the leader has applied the entry. Until it has, the leader drops a further change of
+    /// the members, or a proposal beyond its limit.
+    private func call<Request: UnaryRequest>(_ request: Request, within limit: Int) -> Request.Response? {
+        kernel.poll(upTo: second, every: millisecond) {
+            !run.servers.contains { $0.has { $0.isLeader && $0.applied < $0.committed } }
+        }
+        return client.call(request, within: limit)
+    }
+
+    /// Crashes the member, and waits until the cluster is healthy again.
+    func restart() {
+        client.etcd.close()
+        kernel.kill(server.process)
+        person.waitForCluster()
+        kernel.sleep(second)
+        client = Client(run, of: [server])
+        client.insist(DeleteRangeRequest(key: "nothing"))
+    }
+}

@@ -1,0 +1,179 @@
+// StrictDataChecks.swift: the inspection of keys, leases, watches, and the space that they take.
+//
+// READ NEXT  StrictClusterChecks.swift
+
+import Bytes
+import EtcdAPI
+import GRPC
+import Identifiers
+import MVCC
+import Member
+import Protobuf
+import SimulatedKernel
+import Simulation
+import StateMachine
+
+extension StrictChecker {
+    /// An invalid request that reached the log could stop every member.
+    func invalidRequests() {
+        let invalid: [(RequestOp.Request, APIError)] = [
+            (.requestRange(.init()), .emptyKey), (.requestPut(.init()), .emptyKey),
+            (.requestDeleteRange(.init()), .emptyKey),
+            (.requestRange(.init(key: "a", sortOrder: .unrecognized(9))), .invalidSortOption),
+            (.requestRange(.init(key: "a", sortTarget: .unrecognized(9))), .invalidSortOption),
+            (.requestPut(.init(key: "a", value: "b", ignoreValue: true)), .valueProvided),
+            (.requestPut(.init(key: "a", lease: run.someLease(), ignoreLease: true)), .leaseProvided),
+            (.requestTxn(.init(compare: [Compare()])), .emptyKey),
+            (.requestTxn(.init(compare: .init(repeating: Compare(key: "a"), count: 129))), .tooManyOperations),
+        ]
+        for (operation, error) in invalid {
+            expect(TxnRequest(failure: [RequestOp(request: operation)]), fails: error)
+            switch operation {
+            case .requestRange(let request): expect(request, fails: error)
+            case .requestPut(let request): expect(request, fails: error)
+            case .requestDeleteRange(let request): expect(request, fails: error)
+            case .requestTxn(let request): expect(request, fails: error)
+            }
+        }
+        expect(PutRequest(key: "a", value: .dots(300_000)), fails: .requestTooLarge)
+        let future = RequestOp(request: .requestRange(.init(key: "a", revision: 1_000_000)))
+        expect(TxnRequest(success: [client.putting("a"), future]), fails: .futureRevision)
+        expect(TxnRequest(success: [client.putting("a")], failure: [future]))
+        expect(LeaseGrantRequest(ttl: .max), fails: .leaseTTLTooLarge)
+        expect(AlarmRequest(action: .unrecognized(9)), fails: .unknownAlarm)
+        expect(AlarmRequest(action: .activate, alarm: .unrecognized(9)), fails: .unknownAlarm)
+        expect(AuthRoleAddRequest(name: ByteSlice.dots(40_000).lossyText), fails: .requestTooLarge)
+        expect(AuthUserAddRequest(name: ByteSlice.dots(40_000).lossyText), fails: .requestTooLarge)
+        for _ in 0..<8 { overlappingWrites() }
+    }
+
+    /// A transaction may delete a key twice, or put it in both branches. It must not put a key that it changes otherwise.
+    private func overlappingWrites() {
+        let deletions = (0..<roll(0...3)).map { _ in run.someKeys() }
+        let keys = (0..<roll(1...2)).map { _ in run.someKey() }
+        let writes =
+            deletions.map { RequestOp(request: .requestDeleteRange(.init(key: $0.key, rangeEnd: $0.end))) }
+            + keys.map { RequestOp(request: .requestPut(.init(key: $0))) }
+        let request = TxnRequest(
+            failure: writes.map { write in
+                let nested: TxnRequest = pick([
+                    .init(success: [write]), .init(failure: [write]), .init(success: [write], failure: [write]),
+                ])
+                return pick([write, RequestOp(request: .requestTxn(nested))])
+            })
+        let overlaps =
+            Set(keys).count < keys.count || deletions.contains { start, end in keys.contains { $0.isIn(start, end) } }
+        if overlaps { expect(request, fails: .duplicateKey) } else { expect(request) }
+    }
+
+    /// The other checks show that no lease ends too early. This one shows that it ends on time.
+    func leases() {
+        let (long, short) = (expect(LeaseGrantRequest(ttl: 60)).id, expect(LeaseGrantRequest(ttl: 3)).id)
+        expect(PutRequest(key: "short", lease: short))
+        let listed = expect(LeaseLeasesRequest()).leases.map(\.id)
+        require(
+            listed == (server.isLeader ? [short, long] : [short, long].sorted()), "the leases are listed as \(listed)")
+        client.pause(1_100 * millisecond)
+        require(expect(LeaseTimeToLiveRequest(id: long)).ttl == 58, "a lease does not age")
+        let renewed = kernel.now
+        require(client.renew(short) == 3 && client.renew(long) == 60, "a lease cannot be renewed")
+        run.history.promise(short, until: renewed + 3 * second)
+        require(expect(LeaseTimeToLiveRequest(id: long)).ttl == 59, "a renewal has no effect")
+        expect("a lease expires on time", within: 3_500 * millisecond) { model.leases[short] == nil }
+        require(
+            client.renew(short) == 0 && expect(LeaseTimeToLiveRequest(id: short)).ttl == -1, "a lease has not ended")
+        expect(LeaseRevokeRequest(id: long))
+    }
+
+    /// The other checks judge the responses that arrive. This one notices those that do not.
+    func watches() {
+        var responses: [WatchResponse] = []
+        let first = WatchCreateRequest(key: "watched", watchID: 1)
+        let stream = OpenStream(
+            "/etcdserverpb.Watch/Watch", WatchRequest(requestUnion: .createRequest(first)), of: client
+        ) {
+            responses.append(try! WatchResponse(decoding: ByteSlice(copying: $0)))
+        }
+        func next(after request: WatchRequest.RequestUnion? = nil, _ what: String, _ isRight: (WatchResponse) -> Bool) {
+            if let request { stream.call.send(WatchRequest(requestUnion: request)) }
+            expect(what, within: 2 * second) { responses.first.map(isRight) ?? false }
+            responses.removeFirst()
+        }
+        next("a watcher is created") { $0.created && $0.watchID == 1 }
+        for invalid in [first, .init(key: "b", rangeEnd: "a"), .init(key: "a", startRevision: -1)] {
+            next(after: .createRequest(invalid), "an invalid watcher is refused") { $0.created && $0.canceled }
+        }
+        next(after: .createRequest(.init(key: "a")), "IDs begin at 0") { $0.created && $0.watchID == 0 }
+        expect(PutRequest(key: "watched"))
+        next("an event arrives") { $0.events.count == 1 }
+        next(after: .progressRequest(.init()), "progress is reported") { $0.watchID == -1 && !$0.created }
+        next(after: .createRequest(.init(key: "a", progressNotify: true)), "a used ID is skipped") { $0.watchID == 2 }
+        for _ in 0..<2 { next("progress is reported regularly") { $0.watchID == 2 && $0.events.isEmpty } }
+        next(after: .cancelRequest(.init(watchID: 2)), "a watcher is cancelled") { $0.canceled && $0.watchID == 2 }
+        stream.call.cancel()
+    }
+
+    /// A response of 880 KB is split, but only for a client that has allowed it.
+    func fragments() {
+        var counts: [Int] = []
+        let request = WatchCreateRequest(
+            key: "f/", rangeEnd: "f0", filters: [.noput], prevKV: true, fragment: chance(700))
+        let stream = OpenStream(
+            "/etcdserverpb.Watch/Watch", WatchRequest(requestUnion: .createRequest(request)), of: client
+        ) {
+            counts.append(try! WatchResponse(decoding: $0).events.count)
+        }
+        expect("a watcher is created") { counts.popLast() == 0 }
+        for number in 0..<4 { expect(PutRequest(key: ByteSlice(utf8: "f/\(number)"), value: .dots(220_000))) }
+        expect(DeleteRangeRequest(key: "f/", rangeEnd: "f0"))
+        expect("large events arrive", within: 3 * second) { counts.reduce(0, +) == 4 }
+        require((counts.count > 1) == request.fragment, "\(request) has responses with \(counts) events")
+        stream.call.cancel()
+    }
+
+    func space() {
+        for _ in 0..<3 { expect(PutRequest(key: "waste", value: .dots(60_000))) }
+        expect(PutRequest(key: "waste"))
+        let revision = model.keys.revision
+        if run.history.compactsByTime {
+            expect("old history is compacted", within: 3 * Server.retentionTime) { model.keys.compacted >= revision }
+            expect(PutRequest(key: "waste"))
+        }
+        expect(CompactionRequest(revision: model.keys.revision, physical: true), within: 10 * second)
+        let hasHistory = server.has { $0.isCompacting || !$0.isBusyWithJob && $0.state.store.olderChangeCount > 0 }
+        require(!hasHistory, "a physical compaction has left old revisions")
+        expect(DefragmentRequest(), within: 20 * second)
+        let status = expect(StatusRequest())
+        require(
+            status.dbSize < status.dbSizeInUse * 5 / 4 + 100_000, "after a defragmentation, the status is \(status)")
+        expect(HashRequest())
+    }
+
+    func quota() {
+        // The v2 API clears the alarm by itself (V2Compactor.swift).
+        guard !run.hasV2 else { return }
+        run.history.expectedAlarms.insert(.nospace)
+        server.quota = 1
+        restart()
+        let nested = RequestOp(request: .requestTxn(TxnRequest(failure: [client.putting("a")])))
+        let writes: [any UnaryRequest] = [
+            PutRequest(key: "a"), LeaseGrantRequest(ttl: 5), TxnRequest(success: [nested]),
+        ]
+        if let other = run.servers.first(where: { $0 !== server }), chance(500) {
+            let writer = StrictChecker(of: other, by: person)
+            expect("writes of another member raise the alarm") { !writer.client.put("a") }
+        }
+        for write in writes.shuffled(using: &kernel.random) { expect(write, fails: .noSpace) }
+        require(expect(AlarmRequest()).alarms == [.init(memberID: server.id, alarm: .nospace)], "no alarm is raised")
+        require(expect(StatusRequest()).errors.count == 1, "the status lacks the alarm")
+        expect(TxnRequest(success: [RequestOp(request: .requestDeleteRange(.init(key: "a")))]))
+        server.quota = 0
+        restart()
+        if !run.optionalFlags.contains("--experimental-quota-counts-pages-in-use") {
+            expect(PutRequest(key: "a"), fails: .noSpace)
+            expect(AlarmRequest(action: .deactivate, memberID: server.id, alarm: .nospace))
+        }
+        expect("the alarm ends", within: 8 * second) { model.alarms.isEmpty }
+        expect(AlarmRequest())
+    }
+}

@@ -1,0 +1,115 @@
+// FaultCaptions.swift: one sentence for each way in which a fault can begin, last or end.
+//
+// An observed fault is described by what was observed. "Stalled" doesn't say whether a signal, a hypervisor or swapping
+// stopped the process, because the traces don't either.
+//
+// READ NEXT  RequestFigures.swift
+
+import Identifiers
+import TraceModel
+
+extension CaptionFormatter {
+    func sentence(about change: PhaseChange) -> String {
+        let name = names[change.member]
+        let subject = change.affectsLeader ? "The leader \(name)" : name
+        return switch change.kind {
+        case .added: "\(name) was added."
+        case .promoted: "\(name) became a voting member."
+        case .removed: "\(name) was removed."
+        case .started: "\(name) started."
+        case .crashed: "\(subject) crashed."
+        case .stopped: "\(subject) stopped."
+        case .restarted: "\(name) restarted."
+        case .paused: "\(subject) was paused."
+        case .resumed: "\(name) resumed."
+        case .becameUnknown: "\(name)'s trace breaks off."
+        case .becameKnown: "\(name)'s trace continues."
+        case .impaired(.stalled): "\(subject) stalled."
+        case .impaired(.waitingForDisk): "\(subject) began a long wait for its disk."
+        case .impaired(.notApplying): "\(subject) stopped applying entries."
+
+        case .impaired(.silent): sentence(aboutSilenceOf: subject, change)
+        case .impaired(.unanswered): "\(subject) stopped getting replies."
+        case .recovered(.stalled): "\(name) ran again."
+        case .recovered(.waitingForDisk): "\(name)'s disk finished its write."
+        case .recovered(.notApplying): "\(name) applied entries again."
+        case .recovered(.silent), .recovered(.unanswered): "\(name) was back in contact."
+        case .won(let term): "\(name) won the election for term \(term)."
+        case .leads(let term): "\(name) was leader in term \(term)."
+        case .steppedDown: "\(name) stepped down."
+        case .diskSlowed(let milliseconds): "\(subject)'s disk slowed by \(milliseconds) ms."
+        case .diskHung: "\(subject)'s disk started hanging."
+        case .diskRecovered: "\(name)'s disk recovered."
+        case .delayed(milliseconds: 0): "\(name)'s network delay ended."
+        case .delayed(let milliseconds): "\(subject)'s network slowed by \(milliseconds) ms."
+        case .cut(let links): sentence(aboutCutting: links, change)
+        case .restored where change.after.value.cutLinks(among: names.members).isEmpty: "The network healed."
+        case .restored(let links): "The network restored the \(names.list(links))."
+        }
+    }
+
+    /// A fault needs no mark, because the member's new state names it.
+    func shortLabel(of change: PhaseChange) -> String {
+        switch change.kind {
+        case .steppedDown: "steps down"
+        case .restarted: "restarts"
+        case .resumed, .recovered(.stalled): "runs again"
+        case .diskRecovered, .recovered(.waitingForDisk): "disk recovers"
+        case .restored, .recovered(.silent), .recovered(.unanswered): "rejoins"
+        case .delayed(milliseconds: 0): "delay ends"
+        default: ""
+        }
+    }
+
+    private func sentence(aboutSilenceOf subject: String, _ change: PhaseChange) -> String {
+        let peers = history.peersOutOfContact(with: change.member, since: change.moment)
+        guard !peers.isEmpty, change.after.value.members[change.member]?.presence == .running else {
+            return "\(subject) went silent."
+        }
+        return "\(subject) \(change.isLateDiscovery ? "turned out to have no" : "lost") contact with \(list(peers))."
+    }
+
+    func explanation(about change: PhaseChange) -> String {
+        switch change.kind {
+        case .impaired(.stalled), .paused: "Its process was frozen, but had not crashed."
+
+        default: ""
+        }
+    }
+
+    private func sentence(aboutCutting links: [MemberLink], _ change: PhaseChange) -> String {
+        let phase = change.after.value
+        let title = { (member: MemberID) in
+            member == phase.newestLeader ? "\(names[member]) (the leader)" : names[member]
+        }
+        if let sender = history.onlySender(affectedBy: change) {
+            return
+                "The network began to drop messages from \(title(sender)) to \(list(change.members.filter { $0 != sender }))."
+        }
+        guard let sides = phase.sides(among: names.members)?.sorted(by: { $0.count < $1.count }), sides.count > 1 else {
+            return "The network lost the \(names.list(links))."
+        }
+        guard sides.count == 2 else {
+            return "The network split into \(sides.map(names.list).joined(separator: " | "))."
+        }
+        return "The network partitioned \(Self.list(sides[0].map(title))) from \(list(sides[1]))."
+    }
+
+    func sentence(about obstacle: Obstacle, of member: MemberID) -> String {
+        let name = names[member]
+        return switch obstacle {
+        case .down: "\(name) was down."
+        case .paused: "\(name) was paused."
+        case .removed: "\(name) had been removed."
+        case .notStarted: "\(name) had not joined yet."
+        case .frozenOrDown: "\(name) was frozen or down."
+        case .observed(.silent): "\(name) was out of contact."
+        case .observed(.unanswered): "\(name) got no replies."
+        case .observed(let impairment): "\(name) was \(impairment.label)."
+        case .isolated: "\(name) was isolated."
+        case .inMinority: "\(name) was cut off from the majority."
+        case .noLink(let peers): "\(name) had no link to \(list(peers))."
+        case .hangingDisk: "\(name) had a hanging disk."
+        }
+    }
+}

@@ -1,0 +1,390 @@
+// EventFormatter.swift: one sentence for each event, for the event list, the replay and the detailed logs.
+//
+// All sentences are short and have the same structure, so that a page of them can be scanned quickly. The name of the
+// member is put in front of them. Each sentence has a sign for the member's column, which shows the kind of event
+// without colour.
+//
+// READ NEXT  ReasonFormatter.swift
+
+import Bytes
+package import Identifiers
+package import Trace
+import TraceModel
+
+/// The kind of an event. The raw value draws it in a terminal.
+enum EventGlyph: Character {
+    case failure = "✕"
+    case campaign = "◆"
+    case leadership = "★"
+    case storage = "▪"
+    case entries = "+"
+    case success = "✓"
+    case receipt = "○"
+    case loss = "●"
+    case start = "▸"
+    case question = "?"
+    case other = "·"
+
+    var mark: Mark { [.leadership: .star, .campaign: .diamond, .failure: .cross][self] ?? .square }
+}
+
+/// The description of an event.
+struct EventDescription: Hashable, Sendable {
+    /// The sign in the member's column.
+    var glyph: EventGlyph
+    /// What happened, without the name of the member.
+    var text: String
+    var color: TextColor
+    /// Whether the event gets a line of its own in the event list. Minor events are only counted.
+    var isMajor = true
+
+    init(_ sign: EventGlyph, _ words: String, _ ink: TextColor = .plain) {
+        self.glyph = sign
+        self.text = words
+        self.color = ink
+    }
+
+    static func minor(_ words: String, _ ink: TextColor = .muted, sign: EventGlyph = .other) -> EventDescription {
+        var sentence = EventDescription(sign, words, ink)
+        sentence.isMajor = false
+        return sentence
+    }
+}
+
+struct EventFormatter: Sendable {
+    let names: MemberNames
+
+    /// Describes an event that is not a message.
+    func sentence(_ record: TraceRecord, refusal: VoteRejection? = nil) -> EventDescription {
+        var why: String { (refusal ?? VoteRejection(record.event, by: nil)).map(clause) ?? "" }
+
+        // This switch has no `default`, so a new event doesn't compile until it has a description.
+        return switch record.event {
+        // The trace itself, the member's process and its role.
+        case .gap(let gap):
+            EventDescription(.question, "events \(gap.first.rawValue) to \(gap.last.rawValue) were not recorded", .failure)
+        case .idleRemoved: .minor("was idle; its heartbeats were removed from the trace")
+        case .memberStarted(let started):
+            EventDescription(.start, "starts" + (started.version.isEmpty ? "" : " (\(started.version))"), .muted)
+        case .memberStopped(let stopped): EventDescription(.failure, "stops: \(stopped.reason)", .failure)
+        case .faultInjected(let injected): fault(injected)
+        case .symptomObserved(let report): .minor(symptom(report))
+        case .raftStarted(let started):
+            EventDescription(
+                .start, "restores term \(started.term), log up to \(started.last), commit \(started.commit)", .muted)
+        case .roleChanged(let changed): role(changed)
+        case .leaderKnown(let known):
+            known.leader == .none
+                ? .minor("has no leader")
+                : EventDescription(.other, "follows \(names[known.leader]) in term \(known.term)", .entry)
+        case .timeoutDrawn(let drawn): .minor("sets its election timeout to \(drawn.ticks) ticks")
+        case .timeoutFired(let fired):
+            EventDescription(
+                .campaign, "reaches its election timeout in term \(fired.term)", .vote)
+        case .quorumLost:
+            EventDescription(
+                .failure, "has not heard from a majority for an election timeout", .failure)
+        case .diskOverdue: EventDescription(.failure, "has waited too long for its disk", .failure)
+
+        // Votes.
+        case .voteDecided(let reply) where reply.candidate == record.member: .minor("votes for itself", .vote)
+        case .voteDecided(let reply) where reply.granted:
+            EventDescription(.storage, "grants \(names[reply.candidate]) its \(reply.pre ? "pre-" : "")vote", .vote)
+        case .voteDecided(let reply):
+            EventDescription(.failure, "rejects \(names[reply.candidate]): \(why)", .failure)
+        case .voteIgnored(let ignored):
+            EventDescription(
+                .failure, "ignores the vote request from \(names[ignored.candidate]): \(why)", .failure)
+        case .voteCounted(let counted):
+            EventDescription(
+                .other,
+                "counts \(ballot(counted, at: record.member)): \(counted.yes) granted, \(counted.no) rejected", .vote)
+
+        // The Raft log.
+        case .entriesAppended(let appended):
+            EventDescription(.entries, "appends \(range(appended.first, appended.last)) of term \(terms(of: appended))", .entry)
+        case .entriesTruncated(let cut):
+            EventDescription(.failure, "truncates its log from entry \(cut.first) on", .failure)
+        case .commitAdvanced(let commit): EventDescription(.success, "commits up to \(commit.commit)", .success)
+        case .writeIssued(let write) where write.first == .zero: .minor("writes its term and vote", sign: .storage)
+        case .writeIssued(let write): .minor("writes \(range(write.first, write.last))", sign: .storage)
+        case .writeDurable(let write):
+            .minor("learns that its log is durable up to \(write.index)", .vote, sign: .storage)
+        case .logSynced(let synced):
+            .minor("has fsynced its WAL up to \(synced.index)", .vote, sign: .storage)
+        case .applyIssued: .minor("passes entries to the state machine")
+        case .entriesApplied(let applied): .minor("has applied up to \(applied.applied)")
+        case .snapshotRestored(let snapshot):
+            EventDescription(.storage, "replaces its log with the snapshot at \(snapshot.index)", .success)
+        case .logCompacted(let log):
+            EventDescription(.storage, "compacts its log: it now starts at \(log.first)", .muted)
+
+        // Membership, replication progress, read indexes and leadership transfers.
+        case .changeProposed(let change):
+            EventDescription(.entries, "proposes entry \(change.index): \(changes(change))", .entry)
+        case .configurationChanged(let changed):
+            EventDescription(.success, "has the configuration: \(configuration(changed.configuration))", .success)
+        case .progressChanged(let progress):
+            .minor(
+                "tracks \(names[progress.peer]): match \(progress.match), next \(progress.next), \(progress.mode)"
+            )
+        case .raftMessageTransmitted: .minor("writes a message to its connection")
+        case .memberNamed(let named): .minor("learns that \(named.peer) is \(Typography.printable(named.name))")
+        case .proposalRejected(let rejected): EventDescription(.failure, "rejects a proposal: \(rejected.why)", .failure)
+        case .readRoundStarted(let round):
+            EventDescription(
+                .other, "confirms its leadership for \(Typography.pluralized(round.reads, "read")): round \(round.round)",
+                .read)
+        case .readRoundConfirmed(let round):
+            EventDescription(.success, "is still the leader: a majority replied to round \(round.round)", .read)
+        case .readConfirmed(let read):
+            EventDescription(
+                .success,
+                read.peer == record.member
+                    ? "has the read index \(read.index)" : "gives \(names[read.peer]) the read index \(read.index)",
+                .read)
+        case .transferChanged(let transfer):
+            transfer.target == .none
+                ? .minor("ends the leadership transfer")
+                : EventDescription(.leadership, "transfers leadership to \(names[transfer.target])", .success)
+
+        // Watchers, each named by its stream and its number on that stream.
+        case .watcherCreated(let new):
+            .minor(
+                "creates watcher \(new.stream).\(new.watcher) on "
+                    + RequestFormatter.keys(new.key.slice, new.rangeEnd.slice, limit: KeyNames.sentenceLimit), .read)
+        case .watchEventsSent(let sent):
+            .minor(
+                "sends watcher \(sent.stream).\(sent.watcher) a response with "
+                    + "\(Typography.pluralized(sent.events, "change")), up to revision \(sent.revision)", .read)
+        case .watchProgressSent(let sent):
+            .minor(
+                "tells watcher \(sent.stream).\(sent.watcher) that it has all changes up to revision \(sent.revision)",
+                .read)
+        case .watcherFellBehind(let slow):
+            .minor(
+                "cannot send to watcher \(slow.stream).\(slow.watcher), which needs revision \(slow.next) next", .read)
+        case .watcherCaughtUp(let fast):
+            .minor(
+                "has sent watcher \(fast.stream).\(fast.watcher) all it missed, up to revision \(fast.revision)", .read)
+        case .watcherCancelled(let old): .minor("cancels watcher \(old.stream).\(old.watcher)", .read)
+        case .watchStreamBlocked(let full):
+            .minor("waits until the client reads from watch stream \(full.stream)", .read)
+        case .watchStreamDrained(let free): .minor("can send on watch stream \(free.stream) again", .read)
+
+        // Reads.
+        case .readQueued(let queued):
+            .minor("queues read \(queued.request.rawValue) to wait for the current commit index", .read)
+        case .readIndexRequested(let batch):
+            .minor("needs the current commit index for \(Typography.pluralized(batch.reads, "read"))", .read)
+        case .readIndexKnown(let known):
+            .minor("knows that its reads must see the log up to entry \(known.index)", .read)
+        case .rangeEvaluated(let range):
+            .minor(
+                "reads \(RequestFormatter.keys(range.key.slice, range.rangeEnd.slice, limit: KeyNames.sentenceLimit)) "
+                    + "at revision \(range.revision): " + Typography.pluralized(range.found, "key"), .read)
+        case .comparisonEvaluated(let compared): .minor("checks " + RequestFormatter.comparison(compared), .read)
+        case .hashComputed(let hash): .minor("computes the hash of its keys up to revision \(hash.revision)", .read)
+
+        // Keys, leases and the database file.
+        case .revisionWritten(let written):
+            .minor(
+                "\(written.change == .put ? "writes" : "deletes") \(RequestFormatter.key(written.key)) at revision "
+                    + "\(written.main).\(written.sub)", .entry)
+        case .txnDecided(let decided): .minor("takes the transaction's branch " + RequestFormatter.branch(decided), .entry)
+        case .storeRestored(let store):
+            .minor(
+                "finds \(Typography.pluralized(store.keys, "key")) in its database, at revision \(store.revision)", .entry)
+        case .pagesIssued(let pages): .minor("writes its database up to entry \(pages.applied)", .entry)
+        case .pagesDurable(let pages): .minor("has fsynced batch \(pages.transaction) of its database", .entry)
+        case .snapshotStored(let snapshot): .minor("stores a snapshot up to entry \(snapshot.index)", .entry)
+        case .compactionScheduled(let compaction):
+            .minor("schedules a compaction up to revision \(compaction.revision)", .entry)
+        case .compactionIndexDone(let index):
+            .minor("has compacted its index: \(Typography.pluralized(index.keys, "key")) left", .entry)
+        case .compactionStep(let step):
+            .minor("removes \(Typography.pluralized(step.removed.count, "old revision"))", .entry)
+        case .compactionDone(let done): .minor("has compacted up to revision \(done.revision)", .entry)
+        case .alarmChanged(let alarm):
+            .minor("\(alarm.active ? "raises" : "clears") the \("\(alarm.alarm)".uppercased()) alarm", .entry)
+        case .authChanged(let auth):
+            .minor("changes users or roles; authentication is \(auth.enabled ? "on" : "off")", .entry)
+        case .leaseGranted(let granted): .minor("grants \(lease(granted.lease)) for \(granted.ttl) s", .entry)
+        case .leaseRenewed(let renewed): .minor("renews \(lease(renewed.lease))", .entry)
+        case .leaseRevoked(let revoked): .minor("revokes \(lease(revoked.lease))", .entry)
+
+        // Clients.
+        case .connectionOpened(let opened): .minor("accepts connection \(opened.connection)")
+        case .connectionClosed(let closed): .minor("sees connection \(closed.connection) end: \(closed.why)")
+        case .requestReceived(let request): EventDescription(.question, RequestFormatter.received(request), .read)
+        case .requestProposed(let proposed) where proposed.index == .zero:
+            .minor("forwards request \(proposed.request.rawValue) to the leader", .entry)
+        case .requestProposed(let proposed):
+            .minor("proposes request \(proposed.request.rawValue) as entry \(proposed.term)/\(proposed.index)", .entry)
+        case .entryApplied(let applied): .minor("applies entry \(applied.term)/\(applied.index)")
+        case .responsesSent(let sent): .minor("sends \(Typography.pluralized(sent.responses, "response"))")
+        case .requestCompleted(let replied) where replied.code != 0:
+            EventDescription(.failure, "replies to request \(replied.request.rawValue) with error \(replied.code)", .failure)
+        case .requestCompleted(let replied):
+            EventDescription(.success, "replies to request \(replied.request.rawValue)", .success)
+        case .requestRejected(let rejected):
+            EventDescription(.failure, "rejects request \(rejected.request.rawValue): \(rejected.why)", .failure)
+        case .requestCancelled(let cancelled):
+            .minor("learns that the client has given up on request \(cancelled.request.rawValue)")
+
+        // Messages are drawn as arrows, and `ReasonWords` describes their purpose.
+        case .raftMessageSent, .raftMessageReceived: .minor("\(record.event.kind.name)")
+        }
+    }
+
+    func sentence(at event: Int, in history: CausalHistory) -> EventDescription { sentence(history.record(at: event)) }
+
+    private func fault(_ fault: FaultInjected) -> EventDescription {
+        // The examiner's remarks about a student's program (StudentTrace.swift).
+        if fault.fault == .messagesDisturbed, case .remark(let remark) = fault.detail {
+            return EventDescription(.failure, remark, .failure)
+        }
+        let others = names.sortedList(fault.unreachable)
+        let words =
+            switch fault.fault {
+            case .crash: "crashes"
+            case .tornWrite: "crashes in the middle of a write"
+            case .pause: "is paused"
+            case .resume: "resumes after a pause"
+            case .linksCut: "is partitioned from \(others)"
+            case .linksHealed: "reaches all members again"
+            case .diskSlow:
+                "gets a slow disk: \(fault.syncTime) ms per fsync"
+            case .diskNormal: "has a working disk again"
+            case .diskHangs: "gets a hanging disk: fsync never returns"
+            case .diskFails: "gets a disk that fails at the next fsync"
+            case .messagesDisturbed:
+                if case .delay(_, let milliseconds) = fault.detail, milliseconds == fault.delay {
+                    "is delayed by \(milliseconds) ms each way"
+                } else {
+                    "gets a bad network: \(fault.what)"
+                }
+            case .messagesNormal:
+                if case .delay(_, let milliseconds) = fault.detail {
+                    "is no longer delayed by \(milliseconds) ms"
+                } else {
+                    "no longer has this fault: \(fault.what)"
+                }
+            }
+        return EventDescription(
+            fault.fault.isEnd ? .start : .failure, words, fault.fault.isEnd ? .success : .failure)
+    }
+
+    private func symptom(_ report: SymptomObserved) -> String {
+        let time = "\(report.milliseconds) ms"
+        let waited = report.active ? "has been waiting \(time) for" : "stops waiting, after \(time), for"
+        let has = report.active ? "has" : "no longer has"
+        return switch report.symptom {
+        case .peerSilent: "\(waited) a reply from \(names[report.peer])"
+        case .leaderSilent: "\(waited) a heartbeat from \(names[report.peer])"
+        case .connectionLost: "has lost its connections to \(names[report.peer])"
+        case .processStalled: "runs again after stalling for \(time)"
+        case .diskStalled: "\(waited) an fsync"
+        case .commitsStalled: "\(waited) an entry to commit"
+        case .applyStalled: "\(waited) an entry to be applied"
+        case .transferStalled: "\(waited) its successor"
+        case .nospaceAlarm: "\(has) a NOSPACE alarm"
+        case .corruptAlarm: "\(has) a CORRUPT alarm"
+        }
+    }
+
+    private func role(_ changed: RoleChanged) -> EventDescription {
+        switch changed.role {
+        case .leader where !changed.isElection: .minor("leads term \(changed.term)", .success)
+        case .leader: EventDescription(.leadership, "becomes leader in term \(changed.term)", .success)
+        case .candidate: EventDescription(.campaign, "becomes candidate in term \(changed.term) and votes for itself", .vote)
+        case .preCandidate: EventDescription(.campaign, "becomes pre-candidate, still in term \(changed.term)", .vote)
+        case .follower:
+            changed.leader == .none
+                ? EventDescription(.other, "becomes follower in term \(changed.term)", .entry)
+                : EventDescription(.other, "follows \(names[changed.leader]) in term \(changed.term)", .entry)
+        }
+    }
+
+    private func ballot(_ counted: VoteCounted, at candidate: MemberID) -> String {
+        let kind = !counted.granted ? "rejection" : counted.pre ? "pre-vote" : "vote"
+        return counted.peer == candidate ? "its own \(kind)" : "the \(kind) from \(names[counted.peer])"
+    }
+
+    func clause(_ refusal: VoteRejection) -> String {
+        switch refusal {
+        case .votedFor(let other, let term): "it voted for \(names[other]) in term \(term)"
+        case .follows(let leader, let term): "it follows \(names[leader]) in term \(term)"
+        case .staleLog(let term, let index): "its log, which ends at \(term)/\(index), is not up to date"
+        case .unexplained: "the trace shows no reason"
+        case .leads: "it is the leader"
+        case .hearsLeader: "it heard from its leader recently"
+        case .timerRestarted: "it waits for its leader once more"
+        }
+    }
+
+    /// Describes a membership change that was made before the member's start, or that a later one has replaced.
+    func catchingUp(with changed: ConfigurationChanged) -> EventDescription {
+        .minor("applies the earlier change in entry \(changed.index): \(configuration(changed.configuration))")
+    }
+
+    // MARK: Details
+
+    /// `entry 5` or `entries 5 to 7`.
+    func range(_ first: LogIndex, _ last: LogIndex) -> String {
+        first == last ? "entry \(first)" : "entries \(first) to \(last)"
+    }
+
+    /// The distinct terms of the appended entries, such as `2, 3`.
+    private func terms(of appended: EntriesAppended) -> String {
+        Set(appended.entries.map(\.term)).sorted().map { "\($0)" }.joined(separator: ", ")
+    }
+
+    private func lease(_ id: LeaseID) -> String { "lease \(String(id.rawValue, radix: 16))" }
+
+    /// The voters and learners of a configuration.
+    func configuration(_ configuration: TraceConfiguration) -> String {
+        var text =
+            configuration.outgoing.isEmpty
+            ? "voters \(names.list(configuration.voters))"
+            : "joint: majorities of \(names.list(configuration.outgoing)) AND of \(names.list(configuration.voters))"
+        if !configuration.learners.isEmpty { text += ", learners \(names.list(configuration.learners))" }
+        if !configuration.learnersNext.isEmpty { text += ", future learners \(names.list(configuration.learnersNext))" }
+        return text
+    }
+
+    /// A membership change, such as `add n4, remove n2`.
+    private func changes(_ change: ChangeProposed) -> String {
+        if change.changes.isEmpty { return "leave the joint configuration" }
+        let list = change.changes.map { change in
+            switch change.kind {
+            case .addVoter: "add \(names[change.member])"
+            case .addLearner: "add learner \(names[change.member])"
+            case .remove: "remove \(names[change.member])"
+            case .update: "new peer URL for \(names[change.member])"
+            }
+        }
+        return list.joined(separator: ", ") + (change.joint ? ", by joint consensus" : "")
+    }
+}
+
+extension RaftStarted {
+    /// The last entry that was recovered.
+    var last: LogIndex { LogIndex(rawValue: first.rawValue &+ UInt64(entries.count) &- 1) }
+}
+
+extension TraceRecord {
+    /// The line of the event list, for a run that has no history yet. Nil for a minor event.
+    package func sentence(naming names: [MemberID: String]) -> String? {
+        let words = EventFormatter(names: MemberNames(names))
+        let sentence = words.sentence(self)
+        return sentence.isMajor ? "\(words.names[member]) \(sentence.text)" : nil
+    }
+
+    /// The same for any event, and without the subject. That of a received message is its sender.
+    package func text(naming names: [MemberID: String]) -> String {
+        let names = MemberNames(names)
+        if case .raftMessageReceived(let received) = event { return ReasonFormatter.purpose(of: received.message, names) }
+        return EventFormatter(names: names).sentence(self).text
+    }
+}

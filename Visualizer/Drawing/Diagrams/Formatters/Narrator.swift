@@ -1,0 +1,136 @@
+// Narrator.swift: one line of words for each occurrence of a chronicle.
+//
+// The event list and the replay show the same history, and must not contradict each other, so both take their words from here.
+//
+// READ NEXT  Excerpt.swift
+
+import Bytes
+package import Identifiers
+package import Trace
+package import TraceModel
+
+/// One event in words.
+package struct Narration: Sendable {
+    let glyph: EventGlyph
+    /// Begins with the name of the member.
+    package let text: String
+    package let color: TextColor
+    /// Whether the event list gives it a line without `--all`.
+    package var isMajor: Bool
+
+    package var symbol: String { String(glyph.rawValue) }
+}
+
+/// Describes the events, messages and requests of one history.
+package struct Narrator: Sendable {
+    private let history: CausalHistory
+    private let names: MemberNames
+
+    package init(_ request: DiagramRequest) {
+        history = request.history
+        names = request.names
+    }
+
+    /// Why an event happened. Nil if the traces do not show it.
+    package func reason(for event: Int) -> Reason? {
+        ReasonFormatter(history: history, names: names).reason(for: event)
+    }
+
+    /// What the diagrams print below themselves: missing traces, and members that are inferred.
+    package var footnotes: [String] { Footnotes(history, names).lines.map(\.text) }
+
+    /// Describes the last occurrence of a chronicle.
+    package func narration(of occurrence: AnnotatedEvent, in chronicle: HistoryCursor) -> Narration {
+        let record = occurrence.record
+        let words = EventFormatter(names: names)
+        var sentence: EventDescription
+        switch chronicle.context(of: occurrence) {
+        case .message(let message): return narration(of: message, from: chronicle.replicas[message.content.from])
+        case .unmatchedReceive(let message, let isDuplicate):
+            let note = isDuplicate ? "duplicate" : "not in the sender's trace"
+            let words = "\(names[message.from]) -> \(names[record.member])  \(label(message, from: nil)) (\(note))"
+            return Narration(glyph: .receipt, text: words, color: .muted, isMajor: true)
+        case .departure(let message):
+            let label =
+                label(message.content, from: chronicle.replicas[record.member]) + MessageFormatter.outcome(message.delivery)
+            sentence = .minor(
+                "sends to \(names[message.content.to]): \(label)", MessageFormatter.arrowStyle(message.content).color.terminalColor)
+        case .refusal(let refusal): sentence = words.sentence(record, refusal: refusal)
+        case .outdatedConfiguration(let change): sentence = words.catchingUp(with: change)
+        case .statusRequest:
+            sentence = words.sentence(record)
+            sentence.isMajor = false
+        case .transmission, nil: sentence = words.sentence(record)
+        }
+        return Narration(
+            glyph: sentence.glyph, text: "\(names[record.member]) \(sentence.text)", color: sentence.color,
+            isMajor: sentence.isMajor)
+    }
+
+    private func narration(of message: SentMessage, from sender: Replica?) -> Narration {
+        let content = message.content
+        let isLost = message.delivery == .lost || message.delivery == .neverSent
+        let isUntraced = history.isInferred(content.to) && message.delivery == .notRecorded
+        let outcome = isUntraced ? " (perhaps received)" : MessageFormatter.outcome(message.delivery)
+        return Narration(
+            glyph: isLost ? .loss : .receipt,
+            text: "\(names[content.from]) -> \(names[content.to])  \(label(content, from: sender))\(outcome)",
+            color: isLost ? .failure : MessageFormatter.arrowStyle(content).color.terminalColor, isMajor: content.isMajor)
+    }
+
+    package func sentence(_ change: CutLinks.Change) -> String {
+        switch change {
+        case .allHealed: "All links are restored"
+        case .healed(let member, let peers): "\(names[member]) is no longer partitioned from \(names.sortedList(peers))"
+        case .cut(let side, let peers):
+            "\(names.sortedList(side)) \(side.count == 1 ? "is" : "are") partitioned from \(names.sortedList(peers))"
+        }
+    }
+
+    /// What an entry contains, in a few letters. The first entry of a new leader is `empty`.
+    package func command(_ entry: TraceEntry, at index: LogIndex, in logs: LogHistory) -> String {
+        if entry.kind != .normal { return "conf" }
+        if let request = logs.arrival(of: index, entry.term).flatMap(history.request(at:)) {
+            return RequestFormatter.shortLabel(request)
+        }
+        return entry.sizeBytes == 0 ? "empty" : "\(entry.sizeBytes) B"
+    }
+
+    /// What the ring writes in an entry's box, such as `x=1`. Empty if no event says what the entry contains.
+    package func label(at index: LogIndex, in log: Replica, _ logs: LogHistory) -> String {
+        let content = logs.content(at: index, in: log)
+        var hidingLoad = Filter()
+        hidingLoad.hiddenKeys = [LoadRequest.prefix]
+        if content.isHidden(by: hidingLoad) { return "load" }
+        switch content {
+        case .changes(let changes, let isTransaction):
+            guard let change = changes.first, !isTransaction else { return isTransaction ? "txn" : "write" }
+            let key = RequestFormatter.key(change.key, limit: 24)
+            return change.change == .put ? "\(key)=\(RequestFormatter.value(change, limit: 24))" : "del \(key)"
+        case .request(let request, _): return RequestFormatter.shortLabel(request)
+        case .lease: return "lease"
+        case .expiry: return "revoke"
+        case .compaction: return "compact"
+        // Most of these are a member publishing its client URLs, or the leader setting the cluster version.
+        case .other: return "admin"
+        case .election, .members, .notRecorded: return ""
+        }
+    }
+
+    package func label(_ message: TraceMessage, from sender: Replica?) -> String {
+        MessageFormatter.label(message) { sender?.term(at: $0) }
+    }
+
+    /// `append`, `vote`, `heartbeat`, `snapshot`, `read` or `other`.
+    package func group(of message: TraceMessage) -> String { MessageFormatter.group(message.type).name }
+    package func isResponse(_ message: TraceMessage) -> Bool { MessageFormatter.arrowStyle(message).head == .vee }
+    package func role(of replica: Replica) -> String { replica.roleName }
+    package func command(_ request: RequestReceived) -> String {
+        RequestFormatter.commandLine(request, limit: KeyNames.sentenceLimit)
+    }
+    package func value(_ written: RevisionWritten) -> String { RequestFormatter.value(written, limit: 48) }
+
+    package func keys(of watcher: WatcherCreated) -> String {
+        RequestFormatter.keys(watcher.key.slice, watcher.rangeEnd.slice, limit: KeyNames.sentenceLimit)
+    }
+}

@@ -1,0 +1,133 @@
+// ReasonFormatter.swift: why something happened, as a teacher would say it.
+//
+//     n2 reaches its election timeout    Because n2 heard nothing from its leader n1 for 1.2 s: n1 was paused
+//     n2 -> n3  PreVote t3               Because n2 becomes pre-candidate, still in term 2
+//
+// `TraceModel` decides what the cause is (Causes.swift). A line of the event list names a message or a write, but a reason
+// must say what it means to the member. This file has those clauses, and uses the line for all other events.
+//
+// READ NEXT  RequestFormatter.swift
+
+import Identifiers
+import Trace
+import TraceModel
+
+/// The explanation of one event.
+package struct Reason: Sendable {
+    /// The event that the clause is about.
+    package let cause: Int
+    /// Such as `Because` or `It is lost because`.
+    package let opening: String
+    package let clause: String
+    /// Whether only the order of the events shows the cause.
+    package let isInferred: Bool
+}
+
+struct ReasonFormatter {
+    let history: CausalHistory
+    let names: MemberNames
+
+    /// Nil if no cause is known.
+    func reason(for event: Int) -> Reason? {
+        guard let cause = history.cause(of: event) else { return nil }
+        var (opening, clause) = ("Because", clause(cause.event))
+        switch cause.link {
+        case .recorded, .inferred: clause = rule(behind: event, after: cause.event) ?? clause
+        case .loss: opening = "It is lost because"
+        case .delay: opening = "It is delayed because"
+        case .recovery: opening = "It gets through because"
+        case .silence(let leader, let nanoseconds):
+            let isFault = history.content(cause.event) == nil
+            let time = nanoseconds.map { Typography.decimal(Double($0) / 1e9, $0 < 1_000_000_000 ? 2 : 1) + " s" }
+            clause =
+                "\(name(event)) heard nothing from its leader \(names[leader]) for \(time ?? "too long")"
+                + (isFault ? ": \(clause)" : "")
+        }
+        return Reason(cause: cause.event, opening: opening, clause: clause, isInferred: cause.link == .inferred)
+    }
+
+    /// For the decisions of Raft, the message alone is no reason. The clause must name the rule that it fulfils.
+    private func rule(behind event: Int, after cause: Int) -> String? {
+        guard let rule = history.rule(behind: event, after: cause), let message = history.content(cause) else {
+            return nil
+        }
+        let sender = names[message.from]
+        let name = name(event)
+        return switch rule {
+        case .majority(let index): "with \(sender)'s acknowledgment, a majority has stored entry \(index)"
+        case .leaderCommit(let index): "\(sender) tells \(name) that the log is committed up to entry \(index)"
+        case .upToDateLog: "\(clause(cause)), and \(sender)'s log is at least as up to date as \(name)'s"
+        case .laterTerm(let term): "a message from \(sender) shows \(name) that term \(term) has started"
+        case .conflict(let index): "the leader \(sender) has a different entry at index \(index)"
+        }
+    }
+
+    private func name(_ event: Int) -> String { names[history.member(at: event)] }
+
+    /// An event as a clause with a subject and a verb.
+    func clause(_ event: Int) -> String {
+        let (record, name) = (history.record(at: event), name(event))
+        return switch record.event {
+        case .faultInjected(let fault): clause(fault, name)
+        case .memberStarted: "\(name) was started"
+        case .memberStopped: "\(name) was stopped"
+        case .timeoutFired: "\(name)'s election timeout has expired"
+        case .writeDurable(let write): "\(name)'s disk has stored \(stored(upTo: write.index))"
+        case .logSynced(let sync): "\(name)'s disk has stored \(stored(upTo: sync.index))"
+        case .commitAdvanced(let advanced): "\(name) knows that its log is committed up to entry \(advanced.commit)"
+        case .requestProposed(let proposed): "\(name) has proposed request \(proposed.request.rawValue)"
+        case .raftMessageReceived(let received):
+            "\(names[received.message.from]) \(Self.purpose(of: received.message, names))"
+        default: "\(name) \(EventFormatter(names: names).sentence(record).text)"
+        }
+    }
+
+    /// A write has the term and the vote, too, and often nothing else.
+    private func stored(upTo index: LogIndex) -> String {
+        "its term and vote" + (index == .zero ? "" : ", and its log up to entry \(index)")
+    }
+
+    private func clause(_ fault: FaultInjected, _ name: String) -> String {
+        switch fault.fault {
+        case .crash, .tornWrite: "\(name) has crashed"
+        case .pause: "\(name) was paused"
+        case .resume: "\(name) has resumed"
+        case .linksCut: "\(name) was partitioned from \(names.sortedList(fault.unreachable))"
+        case .linksHealed: "\(name)'s links were restored"
+        case .diskSlow: "\(name)'s disk was slowed to \(fault.syncTime) ms per fsync"
+        case .diskNormal: "\(name)'s disk works again"
+        case .diskHangs: "\(name)'s disk was made to hang"
+        case .diskFails: "\(name)'s disk was made to fail"
+        case .messagesDisturbed: "at \(name), \(fault.what)"
+        case .messagesNormal: "\(name)'s messages are no longer disrupted"
+        }
+    }
+
+    /// What the sender of a message wants from its receiver.
+    static func purpose(of message: TraceMessage, _ names: MemberNames) -> String {
+        let name = names[message.to]
+        return switch message.type {
+        case .preVote: "asks whether \(name) would vote for it in term \(message.term)"
+        case .preVoteResp: "would \(message.reject ? "not " : "")vote for \(name)"
+        case .vote: "asks \(name) for its vote in term \(message.term)"
+        case .voteResp: message.reject ? "refuses to vote for \(name)" : "has voted for \(name)"
+        case .app:
+            message.indexBounds.map { "has sent \(name) \(EventFormatter(names: names).range($0, $1))" }
+                ?? "tells \(name) that it is leader in term \(message.term) and has committed up to \(message.commit)"
+        case .appResp where message.hasOnlyTerm: "tells \(name) that it is in term \(message.term)"
+        case .appResp:
+            message.reject
+                ? "tells \(name) that their logs differ at entry \(message.index)"
+                : "has acknowledged \(name)'s log up to entry \(message.index)"
+        case .heartbeat: "tells \(name) with a heartbeat that it is leader in term \(message.term)"
+        case .heartbeatResp: "has answered a heartbeat from \(name)"
+        case .snap: "has sent \(name) a snapshot up to entry \(message.snapshotIndex)"
+        case .prop: "has forwarded a proposal to \(name)"
+        case .transferLeader: "asks \(name) to transfer leadership"
+        case .timeoutNow: "tells \(name) to start an election immediately"
+        case .readIndex: "asks \(name) for the current commit index"
+        case .readIndexResp: "tells \(name) that the commit index is \(message.index)"
+        case .other: "has sent \(name) a message"
+        }
+    }
+}

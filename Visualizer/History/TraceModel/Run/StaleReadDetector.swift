@@ -1,0 +1,111 @@
+// StaleReadDetector.swift: finds reads that missed an acknowledged write.
+//
+// A read is stale if one of its keys was changed, that write was acknowledged before the read began, and the result
+// doesn't include it:
+//
+//     n1   |-- put x 2 --| revision 3
+//     n3                       |-- get x --| revision 2
+//
+// A serializable read is allowed to do that. For a linearizable read it would be a bug. In general, checking a history
+// means searching for a valid order of its operations, but etcd's revisions already give us the order.
+//
+// We only see the members' side, so a write counts as acknowledged when its reply is ready, and a read begins when it
+// reaches its member. If a trace is missing or the clocks can't tell which came first, we say nothing.
+//
+// SHOWN BY   StaleReadTests
+// READ NEXT  StoreActivity.swift
+
+import Bytes
+package import Identifiers
+package import Trace
+
+/// An acknowledged change that a later read didn't see.
+package struct MissedWrite: Sendable {
+    package let change: RevisionWritten
+    /// The member that acknowledged it, and the event at which it did.
+    package let member: MemberID
+    package let reply: Int
+}
+
+struct StaleReadDetector {
+    private let history: CausalHistory
+    private let stalls: [Interval<Symptom>]
+    /// All acknowledged changes, and those of each key, in revision order.
+    private var writes: [MissedWrite] = []
+    private var writesByKey: [TraceBytes: [MissedWrite]] = [:]
+
+    /// After a stall, a member needs a moment to read the requests that were waiting in its sockets.
+    private static let backlogTime: Int64 = 100_000_000
+    /// How many replies in a row can be slow before we give up looking for a faster one with a later revision.
+    private static let mostLateReplies = 100
+
+    init(_ history: CausalHistory) {
+        self.history = history
+        stalls = history.symptoms.filter { $0.value.kind == .processStalled }
+        guard history.kinds.contains(RangeEvaluated.kind.number) else { return }
+        for lane in history.lanes { addWrites(acknowledgedIn: lane) }
+        writes.sort { ($0.change.main, $0.change.sub) < ($1.change.main, $1.change.sub) }
+        writesByKey = Dictionary(grouping: writes) { $0.change.key }
+    }
+
+    /// A member applies a write before acknowledging it, so its own trace has everything we need.
+    private mutating func addWrites(acknowledgedIn lane: Lane) {
+        let kinds = EventKinds(RequestProposed.kind, RevisionWritten.kind, EntryApplied.kind, RequestCompleted.kind)
+        var requests: [UInt64: EventSequence] = [:]
+        var changes: [RevisionWritten] = []
+        var applied: [EventSequence: [RevisionWritten]] = [:]
+        for event in lane.events where history.isAny(of: kinds, event) {
+            switch history.record(at: event).event {
+            case .requestProposed(let proposal): requests[proposal.id] = proposal.request
+            case .revisionWritten(let change): changes.append(change)
+            case .entryApplied(let entry):
+                if let request = requests.removeValue(forKey: entry.id) {
+                    applied[request] = changes.filter { $0.main == entry.revision }
+                }
+                changes = []
+            case .requestCompleted(let reply) where reply.code == 0 && !history.isSuspended(event):
+                let own = applied.removeValue(forKey: reply.request) ?? []
+                writes += own.map { MissedWrite(change: $0, member: lane.member, reply: event) }
+            default: break
+            }
+        }
+    }
+
+    /// The oldest write that a successful read missed, or nil if it isn't known to be stale.
+    func missedWrite(of arrival: Int, _ range: RangeEvaluated) -> MissedWrite? {
+        // A client that asks for an old revision gets what it wanted.
+        guard let request = history.request(at: arrival), request.method == .range, request.revision <= .zero else {
+            return nil
+        }
+        let keys = KeyRange(range.key, range.rangeEnd)
+        let candidates = range.rangeEnd.isEmpty ? writesByKey[range.key] ?? [] : writes
+        let newer = candidates[candidates.partitioningIndex { $0.change.main > range.revision }...]
+
+        // Replies are in nearly the same order as revisions, so we can stop once they're all too late.
+        var lateCount = 0
+        for write in newer {
+            let isLate = history.moment(of: write.reply) > history.moment(of: arrival)
+            lateCount = isLate ? lateCount + 1 : 0
+            if lateCount > Self.mostLateReplies { break }
+            if !isLate, keys.contains(write.change.key.slice), isAcknowledged(write, before: arrival) { return write }
+        }
+        return nil
+    }
+
+    private func isAcknowledged(_ write: MissedWrite, before arrival: Int) -> Bool {
+        guard let time = history.minimumElapsed(from: write.reply, to: arrival) else { return false }
+
+        // A member that stalls or is paused may hold on to a finished reply until it runs again.
+        let ready = history.recordedMoment(of: write.reply)
+        let sent = stalls.last { $0.value.observer == write.member && $0.contains(ready) }?.end
+        let replyDelay = min(sent ?? history.moment(of: write.reply), history.moment(of: arrival)) - ready
+
+        // Likewise, a read that turns up right after a stall may have been sent at any time during it.
+        let arrived = history.recordedMoment(of: arrival)
+        let stall = stalls.first {
+            $0.value.observer == history.member(at: arrival) && $0.start <= arrived
+                && arrived - Self.backlogTime < $0.end
+        }
+        return time > replyDelay &+ (arrived - (stall?.start ?? arrived))
+    }
+}

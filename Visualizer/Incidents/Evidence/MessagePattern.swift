@@ -1,0 +1,164 @@
+// MessagePattern.swift: the messages of etcd 3.3 to 3.7 from which rules draw conclusions, and their fields.
+//
+// A wording matches the beginning of a message. `{took}` stands for any text and becomes a field of the fact. This is
+// how the sentences of 3.4 get the fields that later versions write as JSON. `{}` skips text. Raft begins its messages
+// with the ID of the member, which is removed first.
+//
+// To support another message, add its wording here. The first one that matches decides.
+//
+// READ NEXT  LogLine.swift
+
+import Bytes
+
+struct MessagePattern: Sendable {
+    private static let table: KeyValuePairs<Fact.Kind, [String]> = [
+        .flags: ["Running: "],
+        .launched: ["configuring peer listeners", "etcd Version: {etcd-version}"],
+        .certificates: [
+            "starting with peer TLS", "starting with client TLS", "peerTLS: {tls-info}", "ClientTLS: {tls-info}",
+        ],
+        .configured: [
+            "starting an etcd server", "name = {name}", "data dir = {data-dir}",
+            "advertise client URLs = {advertise-client-urls}",
+        ],
+        .identified: [
+            "starting local member", "restarting local member", "starting member {id} in cluster {cluster-id}",
+            "restarting member {id} in cluster {cluster-id} at",
+        ],
+        .raftStarted: ["newRaft {id} [peers: [{}], term: {term}, commit: {}, applied: {applied}, lastindex: {index},"],
+        .storeOpened: ["kvstore restored"],
+        .ready: ["ready to serve client requests"],
+        .stopping: ["received signal; shutting down", "received {} signal, shutting down"],
+
+        .leaderSeen: [
+            "raft.node: {id} elected leader {peer} at term {term}",
+            "raft.node: {id} changed leader from {} to {peer} at term {term}", "became leader at term {term}",
+            "leadership changed",
+        ],
+        .leaderLost: ["raft.node: {id} lost leader {peer} at term {term}"],
+        .campaign: ["became pre-candidate at term {term}", "became candidate at term {term}"],
+        .voteRequested: [
+            "[logterm: {term}, index: {index}] sent Msg{} request to {peer} at",
+            "[logterm: {term}, index: {index}, {}] cast Msg",
+        ],
+        .voteIgnored: ["[logterm: {}] ignored Msg{}Vote from {peer} "],
+        .higherTerm: ["[term: {}] received a Msg{}Resp message with higher term from {peer} "],
+        .steppedDown: ["stepped down to follower since quorum is not active"],
+        .transfer: ["[term {}] starts to transfer leadership", "[term {}] received MsgTimeoutNow"],
+
+        .peerActive: ["peer became active", "peer {peer} became active"],
+        .peerFailed: [
+            "peer became inactive", "prober detected unhealthy status", "failed to reach the peer URL",
+            "cannot reach a peer", "failed to dial {peer} on {} ({error}", "failed to read {peer} on {} ({error}",
+            "failed to write {peer} on {} ({error}", "health check for peer {peer} could not connect: {error}",
+            "failed to reach the peerURL({}) of member {peer} ({error}",
+        ],
+        .dropped: ["dropped internal Raft message since", "dropped internal raft message to {peer} since"],
+        .rejected: ["rejected connection from \"{remote-addr}\" (error \"{error}", "rejected connection"],
+        .clockDrift: [
+            "prober found high clock drift", "the clock difference against peer {peer} is too high [{clock-drift} >",
+        ],
+        .clusterIDMismatch: [
+            "request cluster ID mismatch", "request sent was ignored{}cluster ID mismatch: peer[{peer}]",
+            "request sent was ignored{}cluster ID mismatch: remote[{peer}]",
+            "request sent was ignored{}cluster ID mismatch",
+        ],
+        .memberIDMismatch: [
+            "ignored streaming request; ID mismatch", "rejected Raft message to mismatch member",
+            "streaming request ignored (ID mismatch",
+        ],
+
+        .memberAdded: ["added member {peer} [{added-peer-peer-urls}]", "added member"],
+        .memberRemoved: ["removed member {peer} from", "removed member"],
+        .configuration: [
+            "switched to configuration voters=({voters}) learners=({learners})",
+            "switched to configuration voters=({voters})",
+        ],
+        .storedMember: ["recovered/added member from store"],
+        .wasRemoved: ["data-dir used by this member must be removed", "the data-dir used by this member must be"],
+        .addRefused: [
+            "rejecting member add request", "not healthy for reconfigure, rejecting member add",
+            "not enough started members, rejecting member add",
+        ],
+        .promotionRefused: ["rejecting promote learner"],
+
+        .slowRequest: [
+            "apply request took too long",
+            "request \"{request}\" with result \"{response}\" took too long ({took})",
+            "read-only {}request \"{request}\" with result \"{response}\" took too long ({took})",
+        ],
+        .slowCall: ["request stats"],
+        .slowFsync: ["slow fdatasync", "sync duration of {took},"],
+        .slowReadIndex: ["waiting for ReadIndex response took too long", "timed out waiting for read index"],
+        .lateHeartbeat: [
+            "leader failed to send out heartbeat on time",
+            "failed to send out heartbeat on time (exceeded the {} timeout for {exceeded-duration},",
+            "failed to send out heartbeat on time (exceeded the {} timeout for {exceeded-duration})",
+        ],
+
+        .walRepaired: ["repaired WAL"],
+        .noSpace: ["alarm NOSPACE raised", "message exceeded backend quota", "applying raft message exceeded backend"],
+        .hashMismatch: ["alarm CORRUPT raised", "found different hash values", "failed compaction hash check"],
+        .compacted: [
+            "finished scheduled compaction at {compact-revision} (took {took})", "finished scheduled compaction",
+        ],
+        .defragStarted: ["starting defragment", "starting to defragment"],
+        .defragFinished: ["finished defragment", "defragmented"],
+        .snapshotSent: ["sending database snapshot to client"],
+        .revisionSeen: ["trace["],
+        .injected: ["a client has injected a fault"],
+    ]
+
+    /// The wordings by their first byte.
+    private static let index: [[MessagePattern]] = {
+        var index = [[MessagePattern]](repeating: [], count: 256)
+        for (kind, patterns) in table {
+            for pattern in patterns { index[Int(pattern.utf8.first ?? 0)].append(MessagePattern(kind, pattern)) }
+        }
+        return index
+    }()
+
+    private let kind: Fact.Kind
+    private let beginning: ByteSlice
+    /// Each field with the text that follows it. Without such text, the field extends to the end of the message.
+    private let fields: [(name: String, end: ByteSlice)]
+
+    private init(_ kind: Fact.Kind, _ pattern: String) {
+        let parts = pattern.split(omittingEmptySubsequences: false) { $0 == "{" || $0 == "}" }.map(String.init)
+        self.kind = kind
+        beginning = ByteSlice(utf8: parts[0])
+        fields = stride(from: 1, to: parts.count, by: 2).map { (parts[$0], ByteSlice(utf8: parts[$0 + 1])) }
+    }
+
+    typealias Captures = [(name: String, value: String)]
+
+    static func match(of message: ByteView) -> (kind: Fact.Kind, captures: Captures)? {
+        var digits = 0
+        while digits < message.count, message[digits].isHexDigit { digits += 1 }
+        // An ID has 16 digits, unless it begins with zeros.
+        let hasID = digits >= 10 && digits < message.count
+        let text = hasID ? message.dropFirst(digits + 1) : message
+        guard !text.isEmpty else { return nil }
+        for wording in index[Int(text[0])] where text.starts(with: wording.beginning.view) {
+            guard let captures = wording.captures(in: text) else { continue }
+            return (wording.kind, hasID ? captures + [("id", message.prefix(digits).lossyText)] : captures)
+        }
+        return nil
+    }
+
+    /// Whether the text begins with one of Raft's messages about elections, including the ID of its member.
+    static func isElection(_ text: ByteView) -> Bool {
+        guard let (kind, captures) = match(of: text) else { return false }
+        return Fact.Kind.elections.contains(kind) && captures.contains { $0.name == "id" }
+    }
+
+    private func captures(in message: ByteView) -> Captures? {
+        var (rest, captures) = (message.dropFirst(beginning.count), Captures())
+        for (name, end) in fields {
+            guard let length = end.isEmpty ? rest.count : rest.find(end.view) else { return nil }
+            if !name.isEmpty { captures.append((name, rest.prefix(length).lossyText)) }
+            rest = rest.dropFirst(length + end.count)
+        }
+        return captures
+    }
+}

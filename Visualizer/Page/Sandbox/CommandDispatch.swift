@@ -1,0 +1,121 @@
+// CommandDispatch.swift: executes each command of CommandTable.swift, above all those that break and repair the cluster.
+//
+// READ NEXT  MembershipCommands.swift
+
+import Diagrams
+import Identifiers
+import Prompts
+import Raft
+import RaftMessages
+import Simulation
+
+extension Sandbox {
+    func dispatch(_ command: PromptCommand) throws(PromptError) {
+        let (words, ids) = (command.words, members(in: command.words))
+        switch command.name {
+        case "help": print(grammar.help(words.first))
+        case "status": print((currentMembers.map(status) + (load.map { [$0.report.statusLine] } ?? [])).joined(separator: "\n"))
+        case "start" where words.count > 1: try forceNewCluster(on: ids[0])
+        case "start": start(all: ids.isEmpty ? currentMembers : ids)
+        case "stop": for id in ids.isEmpty ? currentMembers : ids { cluster.stop(id) }
+        case "kill" where !cluster.member(ids[0]).isUp, "pause" where !cluster.member(ids[0]).isUp:
+            throw PromptError("\(words[0]) is not running")
+        case "kill": cluster.crash(ids[0])
+        case "restart":
+            cluster.stop(ids[0])
+            cluster.reportConnections()
+            start(all: ids)
+        case "pause": cluster.pause(ids[0])
+        case "resume": cluster.resume(ids[0])
+        case "timeout": cluster.operate(ids[0], .campaign)
+        case "slow-disk": if let time = Int(words[1]) { cluster.setSyncTime(of: ids[0], time...time) }
+        case "delay": cluster.setDelay(of: ids[0], Int(words[1])!)
+        case "hang-disk": cluster.setSyncTime(of: ids[0], SimulatedMember.infiniteSyncTime)
+        case "disk": diskAnimation.member = ids.first
+        case "power-cut": try cutPower(of: ids[0], words)
+        case "flip", "zero", "wipe": try corruptDisk(of: ids[0], command)
+        case "cut": setLink(ids[0], ids[1], isCut: true)
+        case "isolate": for other in currentMembers where other != ids[0] { setLink(ids[0], other, isCut: true) }
+        case "partition": cluster.network.partition(words.split(separator: "|").map { members(in: $0) })
+        // A click on a message adds the time of its arrival.
+        case "drop": drops.append((Link(from: ids[0], to: ids[1]), words.last.flatMap { Int($0) }))
+        case "heal": heal(ids)
+        case "transfer": try transferLeadership(to: ids.first)
+        case "add": try addMember()
+        case "remove": try removeMember(ids[0])
+        case "snapshot" where words[0] != "save": try runSnapshotCommand(command)
+        case "endpoint": queryEndpoints(command)
+        case "load": try changeLoad(words.first)
+        case "data": try writeExamples(words[0])
+        case "draw": try draw(words)
+        case "logs": try showEvents(of: ids)
+        case "replay": print("Click Details to see the replay.")
+        case "exit": print("To stop this cluster, close the tab. Its URL reproduces the run.")
+        default: try request(command)
+        }
+    }
+
+    private func status(of id: MemberID) -> String {
+        guard let raft = cluster.member(id).raft else { return "\(cluster.name(of: id))  down" }
+        let role = raft.role == .leader ? "leader" : raft.role == .follower ? "follower" : "candidate"
+        let part = cluster.member(id).isPaused ? "paused" : raft.configuration.learners.contains(id) ? "learner" : role
+        return "\(cluster.name(of: id))  \(TextPage.fitted(part, 10))"
+            + "term \(raft.term), log up to \(raft.log.last.index), committed \(raft.log.committed)"
+    }
+
+    private func start(all ids: [MemberID]) {
+        let stopped = ids.filter { !cluster.member($0).isUp }
+        if stopped.isEmpty {
+            return print(ids.count == 1 ? "\(cluster.name(of: ids[0])) is running." : "All members are running.")
+        }
+        for id in stopped { start(id) }
+        if lines[lines.count - 1].outputs.isEmpty {
+            print("Started \(stopped.map(cluster.name).joined(separator: ", ")).")
+        }
+    }
+
+    /// Network and disk faults outlast a process, so the new one records them again.
+    func start(_ id: MemberID) {
+        guard !cluster.member(id).isUp else { return }
+        let (member, name) = (cluster.member(id), cluster.name(of: id))
+        let isWiped = !member.hasData && !inventoryRecorder.unstarted.contains(id)
+        cluster.startUnlessDataIsLost(id)
+        diskAnimation.refresh()
+        guard member.isUp else { return print("\(name) cannot start: \(member.failure ?? "")", as: .error) }
+        if isWiped { inventoryRecorder.reusesIndexes = true }
+        if let repair = member.repairMessage { print("\(name): \(repair)") }
+        cluster.traceElectionTimeout(of: id)
+        cluster.traceLinkChanges()
+        cluster.setDelay(of: id, cluster.network.extraDelays[id] ?? 0)
+        if hasFaultyDisk(id) { cluster.setSyncTime(of: id, cluster.member(id).syncTime) }
+    }
+
+    private func hasFaultyDisk(_ id: MemberID) -> Bool { cluster.member(id).syncTime.upperBound != Self.syncTime }
+
+    /// Ends every fault, one member's faults, or the cut between two members. A member that is down stays down.
+    private func heal(_ ids: [MemberID]) {
+        switch ids.count {
+        case 0:
+            cluster.network.heal()
+            for id in currentMembers { endLocalFaults(of: id) }
+        case 1:
+            for other in currentMembers where other != ids[0] { setLink(ids[0], other, isCut: false) }
+            endLocalFaults(of: ids[0])
+        default:
+            setLink(ids[0], ids[1], isCut: false)
+        }
+    }
+
+    /// Ends the faults that don't involve a second member: a pause, a delay, and a slow or hung disk.
+    private func endLocalFaults(of id: MemberID) {
+        cluster.resume(id)
+        cluster.setDelay(of: id, 0)
+        if hasFaultyDisk(id) { cluster.setSyncTime(of: id, Self.syncTime...Self.syncTime) }
+    }
+
+    private func setLink(_ one: MemberID, _ other: MemberID, isCut: Bool) {
+        for link in [Link(from: one, to: other), Link(from: other, to: one)] {
+            if isCut { cluster.network.cut(link) } else { cluster.network.restore(link) }
+        }
+    }
+}
