@@ -128,7 +128,8 @@ public struct ByteBuffer: ~Copyable, @unchecked Sendable {
             // SAFETY: both ranges are in the block, and they do not overlap because head >= length.
             unsafe base.copyMemory(from: base + head, byteCount: length)
             poison(from: head, to: tail)
-            (head, tail) = (0, length)
+            head = 0
+            tail = length
         } else {
             reallocate(max(capacity * 2, length + extra, 16))
         }

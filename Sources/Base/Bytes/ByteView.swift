@@ -179,7 +179,8 @@ extension ByteView: Equatable, Comparable, Hashable {
     /// The offset of the first occurrence of `wanted` at or after `start`. An empty pattern never matches.
     package func find(_ wanted: ByteView, from start: Int = 0) -> Int? {
         guard !wanted.isEmpty, count - wanted.count >= start else { return nil }
-        let (first, last) = (wanted[0], wanted[wanted.count - 1])
+        let first = wanted[0]
+        let last = wanted[wanted.count - 1]
         for index in start...(count - wanted.count) where self[index] == first {
             if self[index + wanted.count - 1] == last, dropFirst(index).starts(with: wanted) { return index }
         }

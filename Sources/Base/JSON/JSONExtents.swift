@@ -36,7 +36,8 @@ package struct JSONExtents: Sendable {
 
     /// The end of the object or array that begins here. Nil if it is short.
     func end(of start: Int) -> Int? {
-        var (low, high) = (0, known.count)
+        var low = 0
+        var high = known.count
         while low < high {
             let middle = (low + high) / 2
             if known[middle].lowerBound < start { low = middle + 1 } else { high = middle }

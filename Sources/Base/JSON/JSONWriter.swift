@@ -56,7 +56,8 @@ package struct JSONWriter: ~Copyable {
     package mutating func removeAll() {
         buffer.removeAll()
         open.removeAll(keepingCapacity: true)
-        (needsComma, hasKey) = (false, false)
+        needsComma = false
+        hasKey = false
     }
 
     // MARK: Structure

@@ -122,7 +122,8 @@ package struct LineTranscoder: ~Copyable {
             return
         }
         var (wall, wallRest) = time.wall.quotientAndRemainder(dividingBy: nanosecondsPerMillisecond)
-        if wallRest < 0 { (wall, wallRest) = (wall - 1, wallRest + nanosecondsPerMillisecond) }
+        if wallRest < 0 { wall = wall - 1
+wallRest = wallRest + nanosecondsPerMillisecond }
         let (monotonic, rest) = time.monotonic.quotientAndRemainder(dividingBy: UInt64(nanosecondsPerMillisecond))
         if wall != beginning.wall || monotonic != beginning.monotonic || monotonic == 0 {
             beginning.renew(time, wall, monotonic)
@@ -166,7 +167,8 @@ private struct LinePrefix {
 
     @inline(never)
     mutating func renew(_ time: TraceTime, _ wall: Int64, _ monotonic: UInt64) {
-        (self.wall, self.monotonic) = (wall, monotonic)
+        self.wall = wall
+        self.monotonic = monotonic
         let date = wallClockText(time.wall)
         var line = ByteBuffer(capacity: 128)
         line.append(literal: "{\"wall\":\"")

@@ -47,7 +47,8 @@ package struct ClientSettings: Sendable {
     /// Whether calls that need a token at the same time wait for one login. Each login costs a member a password hash.
     package var sharesLogins = false
     /// The largest request and the largest reply. The members limit the size of requests, but not that of replies.
-    package var (maxRequestBytes, maxReplyBytes) = (Int(Int32.max), Int(Int32.max))
+    package var maxRequestBytes = Int(Int32.max)
+    package var maxReplyBytes = Int(Int32.max)
 
     package init(endpoints: [String] = ["127.0.0.1:2379"]) { self.endpoints = endpoints }
 }
@@ -113,7 +114,8 @@ extension ClientSettings {
         guard let end = endpoint.firstIndex(of: ":"), endpoint[end...].hasPrefix("://") else {
             return ("", String(endpoint))
         }
-        let (scheme, rest) = (endpoint[..<end].lowercased(), endpoint[end...].dropFirst(3))
+        let scheme = endpoint[..<end].lowercased()
+        let rest = endpoint[end...].dropFirst(3)
         // The path of a Unix socket is its file.
         return (scheme, String(scheme.hasPrefix("unix") ? rest : rest.prefix { $0 != "/" }))
     }
@@ -124,7 +126,8 @@ extension ClientSettings {
         options.keepalive = keepalive
         // A member that restarts is back within a second, so do not wait much longer than that.
         options.backoff = Backoff(base: 50_000_000, factor: 2, limit: 1_000_000_000)
-        (options.maxSendBytes, options.maxReceiveBytes) = (maxRequestBytes, maxReplyBytes)
+        options.maxSendBytes = maxRequestBytes
+        options.maxReceiveBytes = maxReplyBytes
         options.windowBytes = windowBytes
         options.serverName = serverName
         options.addsConnections = addsConnections

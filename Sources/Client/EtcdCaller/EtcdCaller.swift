@@ -63,7 +63,8 @@ package final class EtcdCaller {
 
     /// Without a loop, the client creates one, which runs only while the client waits for a reply.
     package init(_ settings: ClientSettings, on loop: EventLoop? = nil) throws(ClientSettingsError) {
-        let (endpoints, tls) = (try settings.parsedEndpoints(), try settings.tlsContext())
+        let endpoints = try settings.parsedEndpoints()
+        let tls = try settings.tlsContext()
         self.settings = settings
         self.loop = loop ?? EventLoop()
         ownsLoop = loop == nil
@@ -133,7 +134,8 @@ package final class EtcdCaller {
         if let client = singles[endpoint.exact] { return client }
         var changed = settings
         changed.endpoints = [endpoint]
-        (changed.retriesCalls, changed.requiresLeader) = (false, false)
+        changed.retriesCalls = false
+        changed.requiresLeader = false
         let client = try EtcdCaller(changed, on: loop)
         client.channel.observer = channel.observer
         singles[endpoint.exact] = client

@@ -80,7 +80,8 @@ package final class UnaryCall<Request: UnaryRequest> {
     private func failed(_ status: GRPCStatus) {
         guard !isCanceled else { return }
         if client.mustLogInAgain(after: status), !hasNewToken {
-            (hasNewToken, attempt) = (true, nil)
+            hasNewToken = true
+            attempt = nil
             return start()
         }
         let pause = pauses.next()

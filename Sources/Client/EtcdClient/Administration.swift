@@ -27,8 +27,11 @@ extension EtcdClient {
 
         /// For tests of your own code.
         public init(id: UInt64, name: String, peerURLs: [String], clientURLs: [String], isLearner: Bool = false) {
-            (self.id, self.name, self.isLearner) = (id, name, isLearner)
-            (self.peerURLs, self.clientURLs) = (peerURLs, clientURLs)
+            self.id = id
+            self.name = name
+            self.isLearner = isLearner
+            self.peerURLs = peerURLs
+            self.clientURLs = clientURLs
         }
 
         init(_ member: ClusterMember) {
@@ -124,9 +127,16 @@ extension EtcdClient {
             committedIndex: UInt64 = 0, appliedIndex: UInt64 = 0, databaseBytes: Int64 = 0, usedBytes: Int64 = 0,
             errors: [String] = []
         ) {
-            (self.member, self.leader, self.version, self.revision) = (member, leader, version, revision)
-            (self.term, self.committedIndex, self.appliedIndex) = (term, committedIndex, appliedIndex)
-            (self.databaseBytes, self.usedBytes, self.errors) = (databaseBytes, usedBytes, errors)
+            self.member = member
+            self.leader = leader
+            self.version = version
+            self.revision = revision
+            self.term = term
+            self.committedIndex = committedIndex
+            self.appliedIndex = appliedIndex
+            self.databaseBytes = databaseBytes
+            self.usedBytes = usedBytes
+            self.errors = errors
         }
     }
 

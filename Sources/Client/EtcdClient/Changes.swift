@@ -48,7 +48,8 @@ extension EtcdClient {
         var handled: ByteSlice?
 
         init(_ keys: Keys, from start: Revision, handled: ByteSlice? = nil, of client: EtcdClient) {
-            (self.client, self.handled) = (client, handled)
+            self.client = client
+            self.handled = handled
             // Progress notifications keep the revision of a quiet watch ahead of compactions.
             request = WatchCreateRequest(
                 key: keys.start, rangeEnd: keys.end, startRevision: start, progressNotify: true)

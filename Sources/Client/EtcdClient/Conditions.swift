@@ -93,7 +93,9 @@ extension EtcdClient {
         public static func put(
             _ key: some EtcdBytes, _ value: some EtcdBytes, lease: Lease? = nil, returningPrevious: Bool = false
         ) -> Operation {
-            let (key, value, lease) = (ByteSlice(of: key), ByteSlice(of: value), lease?.leaseID ?? .none)
+            let key = ByteSlice(of: key)
+            let value = ByteSlice(of: value)
+            let lease = lease?.leaseID ?? .none
             return Operation(.requestPut(PutRequest(key: key, value: value, lease: lease, prevKV: returningPrevious)))
         }
 

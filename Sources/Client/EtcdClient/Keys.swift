@@ -52,9 +52,12 @@ extension EtcdClient {
             key: some EtcdBytes, value: some EtcdBytes, createRevision: Int64 = 1, modRevision: Int64 = 1,
             version: Int64 = 1, lease: Lease? = nil
         ) {
-            (keyBytes, valueBytes) = (key.etcdBytes, value.etcdBytes)
-            (self.createRevision, self.modRevision) = (createRevision, modRevision)
-            (self.version, self.lease) = (version, lease)
+            keyBytes = key.etcdBytes
+            valueBytes = value.etcdBytes
+            self.createRevision = createRevision
+            self.modRevision = modRevision
+            self.version = version
+            self.lease = lease
         }
 
         init(_ stored: KeyValue) {
@@ -88,7 +91,8 @@ extension EtcdClient {
 
         /// The keys from `first` up to `end`, which is not included.
         public static func range(_ first: some EtcdBytes, upTo end: some EtcdBytes) -> Keys {
-            let (start, end) = (from(first).start, ByteSlice(of: end))
+            let start = from(first).start
+            let end = ByteSlice(of: end)
             // An empty end and an end of one zero byte have other meanings in etcd's API.
             return start < end ? Keys(start: start, end: end) : Keys(start: [1], end: [1])
         }
@@ -130,7 +134,9 @@ extension EtcdClient {
 
         /// For tests of your own code.
         public init(entries: [Entry], hasMore: Bool = false, revision: Int64) {
-            (self.entries, self.hasMore, self.revision) = (entries, hasMore, revision)
+            self.entries = entries
+            self.hasMore = hasMore
+            self.revision = revision
         }
 
         init(_ reply: RangeResponse, to request: RangeRequest) {

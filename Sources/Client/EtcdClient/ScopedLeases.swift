@@ -59,7 +59,9 @@ extension EtcdClient {
 
         /// For tests of your own code.
         public init(remaining: Duration, ttl: Duration, keys: [[UInt8]] = []) {
-            (self.remaining, self.ttl, self.keys) = (remaining, ttl, keys)
+            self.remaining = remaining
+            self.ttl = ttl
+            self.keys = keys
         }
     }
 

@@ -25,7 +25,9 @@ extension EtcdClient {
 
         /// For tests of your own code.
         public init(key: some EtcdBytes, lease: Lease, revision: Int64) {
-            (self.key, self.lease, self.revision) = (key.etcdBytes, lease, revision)
+            self.key = key.etcdBytes
+            self.lease = lease
+            self.revision = revision
         }
     }
 
@@ -112,7 +114,8 @@ extension EtcdClient {
         /// Waits until the leader is another one.
         public mutating func next() async throws -> Entry?? {
             while true {
-                let (client, queue) = (client, queue)
+                let client = client
+                let queue = queue
                 let (entry, revision) = try await repeating { try await client.leader(in: queue) }
                 if reported != .some(entry) {
                     reported = .some(entry)

@@ -161,7 +161,9 @@ package struct Tool: Sendable {
 
     /// Finds the command, and reads its flags and arguments.
     package func invocation(_ words: [String]) throws(CommandFailure) -> Invocation {
-        var (path, rest, choices) = ([Command](), words, commands)
+        var path = [Command]()
+        var rest = words
+        var choices = commands
         let wantsHelp = rest.first == "help"
         if wantsHelp { rest.removeFirst() }
         while !choices.isEmpty, let location = firstArgument(in: rest) {

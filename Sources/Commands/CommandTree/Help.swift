@@ -51,7 +51,8 @@ extension Tool {
 package func closest(to word: String, of words: [String]) -> String? {
     var best: (word: String, score: Int)?
     for other in words {
-        let (distance, common) = (distance(word, other), zip(word, other).prefix { $0 == $1 }.count)
+        let distance = distance(word, other)
+        let common = zip(word, other).prefix { $0 == $1 }.count
         let isForm = common > 2 && common == min(word.count, other.count)
         guard isForm || distance <= 2 && distance < word.count else { continue }
         if best.map({ distance - common < $0.score }) ?? true { best = (other, distance - common) }

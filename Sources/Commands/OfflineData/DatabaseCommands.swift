@@ -80,7 +80,8 @@ extension SavedDatabase {
         var rows: [[String]] = []
         try forEach(in: version.root) { bucket in
             guard let tree = try bucket.bucket() else { return }
-            var (entries, bytes) = (0, 0)
+            var entries = 0
+            var bytes = 0
             try forEach(in: tree) { entry in
                 entries += 1
                 bytes += entry.key.count + entry.value.count
@@ -148,7 +149,8 @@ extension SavedDatabase {
 
     /// A long value continues over pages without a header, so no check can be sure that one of them is lost.
     private func warnAboutZeros(_ output: inout OutputBuffer) throws {
-        let (name, size) = (BackendBucket.key.name, version.meta.pageSize / 2)
+        let name = BackendBucket.key.name
+        let size = version.meta.pageSize / 2
         guard let tree = try version.root.bucket(name.view) else { return }
         var found: [String] = []
         try forEach(in: tree) { entry in

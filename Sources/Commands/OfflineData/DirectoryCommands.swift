@@ -231,7 +231,8 @@ extension StoppedMember {
 
 extension FileSystem {
     package func copy(_ source: String, to target: String) throws(DiskError) {
-        let (source, target) = (try open(source, .reading), try open(target, .creatingNew))
+        let source = try open(source, .reading)
+        let target = try open(target, .creatingNew)
         var offset = 0
         while true {
             var bytes = ByteBuffer(capacity: 1 << 20)

@@ -155,7 +155,8 @@ final class SalvageFiles {
 
     /// The last directory that exists on the way to this path, or the path itself.
     private static func existingPart(of path: String) -> String {
-        var (existing, missing) = (path.hasPrefix("/") ? "/" : ".", 0)
+        var existing = path.hasPrefix("/") ? "/" : "."
+        var missing = 0
         for name in path.split(separator: "/") where name != "." {
             let next = joinPath(existing, String(name))
             if missing == 0, FileSystem().contains(next) { existing = next } else { missing += name == ".." ? -1 : 1 }
@@ -209,7 +210,8 @@ final class SalvageFiles {
 
     private func addFile(_ path: String, checksHash: Bool) throws {
         let name = String(path.split(separator: "/").last ?? "")
-        var (source, content) = (SalvageSource(path), try bytes(of: path))
+        var source = SalvageSource(path)
+        var content = try bytes(of: path)
         if name.hasSuffix(".wal") || name.hasSuffix(".wal.broken") {
             // The files of one log belong together.
             source = SalvageSource(parentPath(of: path))
@@ -303,7 +305,8 @@ private final class Progress {
     func show(_ step: String, done: Int, of all: Int) {
         let now = SystemClock.monotonicNanoseconds
         guard now - shown >= (isTerminal ? 1_000_000_000 : 10_000_000_000) else { return }
-        (shown, isVisible) = (now, isTerminal)
+        shown = now
+        isVisible = isTerminal
         let line = "\(step): \(100 * done / max(1, all)) %"
         StandardStream.error.write(isTerminal ? "\r\u{1B}[K\(line)" : line + "\n")
     }

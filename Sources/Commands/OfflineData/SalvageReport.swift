@@ -25,7 +25,9 @@ struct SalvageReport {
     var restored: RestoredMember?
 
     init(_ findings: SalvageFindings, _ files: SalvageFiles, listsAll: Bool) {
-        (self.findings, self.files, self.listsAll) = (findings, files, listsAll)
+        self.findings = findings
+        self.files = files
+        self.listsAll = listsAll
     }
 
     var findingsText: String {
@@ -181,8 +183,10 @@ struct SalvageReport {
 
     var nextSteps: String {
         guard let restored else { return "This was a dry run, so nothing was written.\n" }
-        let (settings, old) = (restored.settings, files.dataDirectory ?? "/var/lib/etcd")
-        let (new, member) = (commandLine([settings.directory]), joinPath(old, "member"))
+        let settings = restored.settings
+        let old = files.dataDirectory ?? "/var/lib/etcd"
+        let new = commandLine([settings.directory])
+        let member = joinPath(old, "member")
         let start = startCommand(settings.name, in: settings.directory, log: settings.logDirectory, urls: restored.urls)
         let owner = files.dataDirectory == nil ? "etcd:" : "--reference=\(member)"
         let directories = [settings.directory, settings.logDirectory].compactMap { $0 }

@@ -142,7 +142,8 @@ extension Invocation {
     /// With `--timeout`, gives a server that is shutting down the time to release its database.
     func waitForLock(of path: String) {
         guard isGiven("timeout"), let file = try? FileSystem().open(path, .reading) else { return }
-        let (began, limit) = (SystemClock.monotonicNanoseconds, duration("timeout"))
+        let began = SystemClock.monotonicNanoseconds
+        let limit = duration("timeout")
         while (try? file.tryLock(.shared)) == false, limit == 0 || SystemClock.monotonicNanoseconds - began < limit {
             _ = BinarySemaphore().wait(upTo: 50_000_000)
         }

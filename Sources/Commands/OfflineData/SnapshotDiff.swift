@@ -27,7 +27,8 @@ extension Command {
         guard invocation.arguments.count == 2 else {
             throw CommandFailure("snapshot diff requires exactly two arguments", .arguments)
         }
-        let (old, new) = (try SavedDatabase(invocation.arguments[0]), try SavedDatabase(invocation.arguments[1]))
+        let old = try SavedDatabase(invocation.arguments[0])
+        let new = try SavedDatabase(invocation.arguments[1])
         let changes = try attempt { try new.changes(since: old) }
         OutputBuffer.write { output in
             for change in changes { output.line(change) }
@@ -52,7 +53,8 @@ extension SavedDatabase {
     }
 
     private func value(at revision: KeyRevision) throws -> ByteSlice {
-        let (bucket, key) = (ByteSlice(utf8: "key"), StoredKey(revision).bytes)
+        let bucket = ByteSlice(utf8: "key")
+        let key = StoredKey(revision).bytes
         let keyValue = try key.withView { key in
             try version.root.bucket(bucket.view)?.get(key).map { ByteSlice(copying: $0) }
         }
@@ -61,7 +63,8 @@ extension SavedDatabase {
 
     /// One line for each key that differs, in key order.
     fileprivate func changes(since old: SavedDatabase) throws -> [String] {
-        let (before, after) = (try old.keys(), try keys())
+        let before = try old.keys()
+        let after = try keys()
         var changes: [(key: ByteSlice, text: String)] = []
         for (key, revision) in after {
             let name = GoText.quoted(key.view)

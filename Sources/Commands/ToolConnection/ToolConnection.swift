@@ -122,7 +122,8 @@ extension ClientSettings {
     }
 
     private mutating func limitSizes(_ invocation: Invocation) throws(CommandFailure) {
-        let (request, reply) = (invocation.integer("max-request-bytes"), invocation.integer("max-recv-bytes"))
+        let request = invocation.integer("max-request-bytes")
+        let reply = invocation.integer("max-recv-bytes")
         guard reply <= 0 || request <= reply else {
             throw CommandFailure(
                 "gRPC message recv limit (\(reply) bytes) must be greater than send limit (\(request) bytes)",
@@ -159,7 +160,8 @@ extension ClientSettings {
 extension TLSFiles {
     /// Reads --cacert, --cert and --key, or for example --dest-cacert with the prefix `dest-`.
     package init(_ invocation: Invocation, prefix: String = "") throws(CommandFailure) {
-        let (certificate, key) = (invocation[prefix + "cert"], invocation[prefix + "key"])
+        let certificate = invocation[prefix + "cert"]
+        let key = invocation[prefix + "key"]
         guard certificate.isEmpty == key.isEmpty else {
             throw CommandFailure(
                 "KeyFile and CertFile must both be present[key: \(key), cert: \(certificate)]", .arguments)

@@ -93,7 +93,9 @@ final class ProxiedWatchCall: GRPCCallHandler {
     func callEnded(_ call: GRPCServerCall, _ status: GRPCStatus) {
         proxy.loop.deadlines.cancel(nextRound)
         let all = Array(watchers.values) + (creating.map { [$0] } ?? [])
-        (watchers, paused, creating) = ([:], [], nil)
+        watchers = [:]
+        paused = []
+        creating = nil
         for watcher in all { watcher.source?.remove(watcher) }
     }
 
@@ -138,7 +140,8 @@ final class ProxiedWatchCall: GRPCCallHandler {
             call.exchange.hold(0, for: .events)
             return true
         }
-        let (memory, little) = (proxy.memory, ClientMemory.smallUsageBytes)
+        let memory = proxy.memory
+        let little = ClientMemory.smallUsageBytes
         let bytes = batch.encoded.count
         let account = call.exchange.connection.account
         if memory.used + account.held[.events] + bytes <= memory.reservable || account.total + bytes <= little {
@@ -146,7 +149,8 @@ final class ProxiedWatchCall: GRPCCallHandler {
         }
         // More than a little, so that it does not begin at once. What never fits is sent all the same.
         waitsForMemory = call.exchange.reserve(max(bytes, little + 1), for: .events) { [self] in
-            (waitsForMemory, hasReservation) = (false, true)
+            waitsForMemory = false
+            hasReservation = true
             if !call.isEnded { callDrained(call) }
         }
         return !waitsForMemory
@@ -173,7 +177,8 @@ final class ProxiedWatchCall: GRPCCallHandler {
 
     private func beginRound() {
         roundsLeft -= 1
-        (unconfirmed, lowest) = (Set(watchers.keys), nil)
+        unconfirmed = Set(watchers.keys)
+        lowest = nil
         var asked: Set<ObjectIdentifier> = []
         for source in watchers.values.compactMap(\.source) where asked.insert(ObjectIdentifier(source)).inserted {
             source.requestProgress()

@@ -39,7 +39,8 @@ final class ProxiedWatcher {
     /// A member has created the watch, for the first time or after a failure. `first` is the watch's `next`.
     func created(_ header: ResponseHeader, next first: Revision) {
         if id == nil {
-            (self.header, next) = (header, first)
+            self.header = header
+            next = first
             stream.accept(self, wanting: request.watchID)
         }
         moved()
@@ -71,7 +72,8 @@ final class ProxiedWatcher {
         guard let last = batch.events.last else { return notify(id, of: batch.header) }
         let unseen = batch.events.drop { $0.revision < next }
         guard !unseen.isEmpty else { return }
-        (header, next) = (batch.header, last.revision.next)
+        header = batch.header
+        next = last.revision.next
         if unseen.count == batch.events.count, !request.fragment || batch.encoded.count <= Self.fragmentBytes {
             // Two encoded messages after each other are one message with the fields of both.
             return stream.call.send {
@@ -84,16 +86,19 @@ final class ProxiedWatcher {
 
     private func notify(_ id: Int64, of progress: ResponseHeader) {
         guard progress.revision.next >= next else { return }
-        (header, next) = (progress, progress.revision.next)
+        header = progress
+        next = progress.revision.next
         if request.progressNotify { stream.call.send(WatchResponse(header: progress, watchID: id)) }
     }
 
     private func send(_ events: ArraySlice<Event>, to id: Int64) {
-        var (part, bytes) = ([Event](), 0)
+        var part = [Event]()
+        var bytes = 0
         for event in events {
             if request.fragment, !part.isEmpty, bytes + event.encodedSize > Self.fragmentBytes {
                 stream.call.send(WatchResponse(header: header, watchID: id, fragment: true, events: part))
-                (part, bytes) = ([], 0)
+                part = []
+                bytes = 0
             }
             part.append(event)
             bytes += event.encodedSize

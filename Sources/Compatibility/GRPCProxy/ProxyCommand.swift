@@ -121,7 +121,8 @@ private struct ProxyStartup {
     }
 
     private func check() throws(CommandFailure) {
-        let (hasPrefix, seconds) = (!flags["resolver-prefix"].isEmpty, flags.integer("resolver-ttl"))
+        let hasPrefix = !flags["resolver-prefix"].isEmpty
+        let seconds = flags.integer("resolver-ttl")
         let versions = [flags["tls-min-version"], flags["tls-max-version"]]
         let unknown = versions.first { !["", "TLS1.2", "TLS1.3"].contains($0) }
         let mistakes = [
@@ -189,7 +190,9 @@ private struct ProxyStartup {
     private func listen(for proxy: GRPCProxy) throws -> [HTTPServer] {
         var options = GRPCServer.Options()
         options.maxReceiveBytes = max(options.maxReceiveBytes, limit("max-send-bytes"))
-        let (grpc, pages, tls) = (GRPCServer(options), try ProxyPages(proxy), try listenerTLS())
+        let grpc = GRPCServer(options)
+        let pages = try ProxyPages(proxy)
+        let tls = try listenerTLS()
         grpc.fallback = PacedService(pages)
         proxy.register(with: grpc)
         var servers = [try serve(grpc, at: flags["listen-addr"], tls, for: proxy)]
@@ -220,9 +223,11 @@ private struct ProxyStartup {
     }
 
     private var limits: HTTPLimits {
-        var (limits, pings) = (HTTPLimits(), PingPolicy())
+        var limits = HTTPLimits()
+        var pings = PingPolicy()
         pings.minimumInterval = flags.duration("grpc-keepalive-min-time")
-        let (interval, timeout) = (flags.duration("grpc-keepalive-interval"), flags.duration("grpc-keepalive-timeout"))
+        let interval = flags.duration("grpc-keepalive-interval")
+        let timeout = flags.duration("grpc-keepalive-timeout")
         pings.serverInterval = interval > 0 ? interval : nil
         if timeout > 0 { pings.serverTimeout = timeout }
         limits.pings = pings

@@ -71,7 +71,8 @@ final class ProxyPages: HTTPService {
     }
 
     private func finishScrapes(adding others: String) {
-        let (waiting, text) = (scrapes, ownMetrics + others)
+        let waiting = scrapes
+        let text = ownMetrics + others
         scrapes = []
         for exchange in waiting { exchange.reserve(0, for: .responses) { self.respond(exchange, metrics: text) } }
     }

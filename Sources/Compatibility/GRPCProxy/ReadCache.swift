@@ -57,7 +57,8 @@ struct ReadCache {
     private var bytes = 0
     /// The revision of the latest write that has passed through. With `keepsOrder`, reads count, too.
     private(set) var newest = Revision.zero
-    private(set) var (hits, misses) = (0, 0)
+    private(set) var hits = 0
+    private(set) var misses = 0
 
     var count: Int { entries.count }
 
@@ -96,7 +97,8 @@ struct ReadCache {
         guard entries[entry.question] === entry, entry.reply == nil else { return }
         // A member that lags may not have a write yet that the proxy has already confirmed.
         guard revision >= entry.oldestAllowed, reply.count < Self.maxBytes / 4 else { return remove(entry) }
-        (entry.reply, entry.revision) = (reply, revision)
+        entry.reply = reply
+        entry.revision = revision
         grow(by: reply.count)
     }
 
@@ -119,7 +121,9 @@ struct ReadCache {
     mutating func passed(_ revision: Revision) { newest = max(newest, revision) }
 
     /// The cluster has gone back to an earlier revision.
-    mutating func restart(at revision: Revision) { (entries, bytes, newest) = ([:], 0, revision) }
+    mutating func restart(at revision: Revision) { entries = [:]
+bytes = 0
+newest = revision }
 
     /// Call this when a call has ended, before its client learns that.
     mutating func remove(changedBy request: ByteSlice, _ schema: CallSchema) {

@@ -97,7 +97,8 @@ final class RelayedCall: GRPCCallHandler, GRPCClientHandler {
     /// Holds the memory for a reply. If it returns false, the call has ended, or begins again when the memory is free.
     private func hasMemory(for replyBytes: Int) -> Bool {
         // The reply is copied from one buffer to the next.
-        let (bytes, exchange) = (2 * replyBytes, call.exchange)
+        let bytes = 2 * replyBytes
+        let exchange = call.exchange
         guard bytes > max(reservedBytes, 32 << 10) else { return true }
         let hasWaited = reservedBytes > 0
         reservedBytes = bytes
@@ -108,7 +109,8 @@ final class RelayedCall: GRPCCallHandler, GRPCClientHandler {
         waitsForMemory = true
         attempt?.cancel()
         let fits = exchange.reserve(bytes, for: .responses) { [self] in
-            (waitsForMemory, entry) = (false, nil)
+            waitsForMemory = false
+            entry = nil
             begin()
         }
         if !fits { call.finish(.tooManyRequests) }
@@ -200,7 +202,9 @@ final class RelayedCall: GRPCCallHandler, GRPCClientHandler {
     private func repeatAsLinearizable() -> Bool {
         guard var range = try? RangeRequest(decoding: request), range.serializable else { return false }
         range.serializable = false
-        (request, reply, entry) = (range.encoded(), nil, nil)
+        request = range.encoded()
+        reply = nil
+        entry = nil
         send()
         return true
     }

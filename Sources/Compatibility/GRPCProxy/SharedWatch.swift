@@ -162,7 +162,8 @@ final class SharedWatch {
     }
 
     private func failed(_ status: GRPCStatus) {
-        let (response, next) = (upstream?.lastResponse, next)
+        let response = upstream?.lastResponse
+        let next = next
         if all.leading[interest] === self { all.leading[interest] = nil }
         forEachWatcher { watcher in
             remove(watcher)

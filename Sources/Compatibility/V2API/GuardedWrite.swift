@@ -101,8 +101,10 @@ extension NodeChange {
         guard response.succeeded, let index = response.header?.revision else { return nil }
         var event = NodeEvent(request.action, node, previous: previous, index: index)
         if request.isInOrder, hasParent {
-            var (choice, name) = (response.inner, lookup.index.next)
-            while choice?.succeeded == false { (choice, name) = (choice?.inner, name.next) }
+            var choice = response.inner
+            var name = lookup.index.next
+            while choice?.succeeded == false { choice = choice?.inner
+name = name.next }
             guard choice != nil else { return nil }
             event.node.path = request.path.appending(Self.name(at: name.rawValue))
         } else if request.isBlind, case .responsePut(let put) = response.responses.last?.response {

@@ -45,7 +45,8 @@ package struct NodeLookup: Sendable {
         var ranges = ([LegacyAuth.key] + keys).map { RangeRequest(key: $0) }
         if let more { ranges.append(more) }
         for position in ranges.indices {
-            (ranges[position].revision, ranges[position].serializable) = (revision, isLocal)
+            ranges[position].revision = revision
+            ranges[position].serializable = isLocal
         }
         return TxnRequest(success: ranges.map { RequestOp(request: .requestRange($0)) })
     }

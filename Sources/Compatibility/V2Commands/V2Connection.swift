@@ -122,7 +122,8 @@ final class V2Connection {
         let deadline = EventLoop.preciseNow + limit("total-timeout")
         var failures = MemberFailures()
         for _ in endpoints.indices {
-            let (url, now) = (endpoints[0], EventLoop.preciseNow)
+            let url = endpoints[0]
+            let now = EventLoop.preciseNow
             guard now < deadline else { break }
             var mayHaveBeenSent = true
             switch try fetch(call, from: url, timeout: min(limit("timeout"), deadline - now)) {

@@ -76,7 +76,8 @@ private func listMembers(_ invocation: Invocation) throws(V2Failure) {
 
 private func addMember(_ invocation: Invocation) throws(V2Failure) {
     guard invocation.arguments.count == 2 else { throw .plain("Provide a name and a single member peerURL") }
-    let (name, body) = (invocation.arguments[0], try peerURLs([invocation.arguments[1]]))
+    let name = invocation.arguments[0]
+    let body = try peerURLs([invocation.arguments[1]])
     let connection = try V2Connection(invocation)
     let id = try connection.send(V2ClientRequest("POST", "/v2/members", json: body)).accepted().text("id")
     printLines(["Added member named \(name) with ID \(id) to cluster"])
@@ -91,7 +92,8 @@ private func addMember(_ invocation: Invocation) throws(V2Failure) {
 
 private func removeMember(_ invocation: Invocation) throws(V2Failure) {
     guard invocation.arguments.count == 1 else { throw .plain("Provide a single member ID") }
-    let (id, connection) = (invocation.arguments[0], try V2Connection(invocation))
+    let id = invocation.arguments[0]
+    let connection = try V2Connection(invocation)
     let members = try connection.members()
     guard members.contains(where: { $0.id == id }) else {
         let advice = members.filter { $0.name.exact == id.exact }.map {

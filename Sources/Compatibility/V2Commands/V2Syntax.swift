@@ -15,8 +15,10 @@ struct UnknownCommand: Error { let name: String }
 extension Tool {
     /// Rewrites a command line of the old syntax.
     func sorted(_ words: [String]) throws(UnknownCommand) -> [String] {
-        var (rest, sorted) = (words[...], [String]())
-        var (known, choices) = (flags, commands)
+        var rest = words[...]
+        var sorted = [String]()
+        var known = flags
+        var choices = commands
         while !choices.isEmpty, let word = rest.popFirst() {
             if word.hasPrefix("-") {
                 sorted += word == "-v" ? ["--version"] : flag(word, of: known, takingValueFrom: &rest) ?? [word]
@@ -25,7 +27,8 @@ extension Tool {
             } else {
                 guard let command = choices.first(where: { $0.name == word }) else { throw UnknownCommand(name: word) }
                 sorted.append(word)
-                (known, choices) = (command.flags + flags.filter { $0.name == "help" }, command.subcommands)
+                known = command.flags + flags.filter { $0.name == "help" }
+                choices = command.subcommands
             }
         }
         var arguments: [String] = []

@@ -190,7 +190,8 @@ final class V2Call: HTTPReceiver {
     private func parseKeyRequest(at path: ByteSlice) {
         let type = exchange.head["content-type"]?.lossyText.prefix { $0 != ";" }.lowercased()
         let hasForm = (method == "PUT" || method == "POST") && type == "application/x-www-form-urlencoded"
-        let (method, forms) = (method, [hasForm ? body.slice() : ByteSlice(), ByteSlice(copying: exchange.query)])
+        let method = method
+        let forms = [hasForm ? body.slice() : ByteSlice(), ByteSlice(copying: exchange.query)]
         body = ByteBuffer()
         let isLong = forms[0].count + forms[1].count > InternalReply.longBytes / 4
         server.convert(isLong: isLong, for: exchange.connection) {

@@ -22,7 +22,8 @@ internal import V2API
 extension V2Call {
     /// The response to a GET. `names` is the path after the resource.
     func report(_ resource: String, _ names: [String]) -> V2Response {
-        let (peers, leader) = (server.member.membership.peers, server.member.leader)
+        let peers = server.member.membership.peers
+        let leader = server.member.leader
         switch (resource, names) {
         case ("machines", []):
             return V2Response(200, text: peers.flatMap(\.clientURLs).sortedExactly().joined(separator: ", "))

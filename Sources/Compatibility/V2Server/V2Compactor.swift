@@ -88,7 +88,8 @@ final class V2Compactor {
         remainder = min(remainder, used)
         let isFull = server.member.alarms.contains { $0.alarm == .nospace }
         let needsSpace = isFull || used + (waiting.first?.bytes ?? 0) > compactionMark
-        let (compacted, newest) = (max(.zero, server.member.compacted), server.member.revision)
+        let compacted = max(.zero, server.member.compacted)
+        let newest = server.member.revision
         if needsSpace, !isCompacting, compacted < newest {
             stage = .planned(Revision(rawValue: (compacted.rawValue + newest.rawValue + 1) / 2), orElse: newest)
         }

@@ -52,7 +52,8 @@ final class V2Feed {
     /// Begins a new history at this revision, or at the first one whose predecessor is not compacted.
     private func open(from wanted: Revision) {
         let start = max(wanted, server.member.compacted.next, Revision(rawValue: 1))
-        (messages, events) = (Queue(), [])
+        messages = Queue()
+        events = []
         watchers.restart(from: start)
         server.prepareForInput()
         if stream.rawValue != 0 { server.member.closeWatch(stream) }
@@ -95,7 +96,8 @@ final class V2Feed {
         guard EventLoop.preciseNow < sliceBegan + Self.slice else { return pause.start(after: 0) }
         if let event = events.popFirst() { return complete(event) }
         if let message = messages.popFirst() { return read(message) }
-        (isWorking, events) = (false, [])
+        isWorking = false
+        events = []
         server.prepareForInput()
         server.member.watchDrained(stream)
     }
@@ -106,7 +108,8 @@ final class V2Feed {
             let progress = response.watchID == -1 ? response.header?.revision : nil
             return (NodeEvent.all(in: response), response.compactRevision, progress)
         } then: { [self] found, compacted, progress in
-            (events, position) = (found[...], progress ?? position)
+            events = found[...]
+            position = progress ?? position
             if compacted > .zero { open(from: compacted) }
             if events.isEmpty { pause.start(after: 0) } else { readMore() }
         }

@@ -105,7 +105,8 @@ final class V2Watchers {
         for path in paths {
             for waiter in (waiters[path] ?? [:]).values where waiter.isIdle && waiter.next <= entry.index {
                 guard entry.concerns(path, isRecursive: waiter.request.isRecursive) else { continue }
-                (waiter.isIdle, waiter.next) = (false, entry.index)
+                waiter.isIdle = false
+                waiter.next = entry.index
                 wake(waiter)
             }
         }
@@ -132,7 +133,8 @@ final class V2Watchers {
 
     /// Sends the next event or a part of it, if there is one. Returns its size.
     private func serve(_ waiter: Waiter) -> Int {
-        let (exchange, request) = (waiter.exchange, waiter.request)
+        let exchange = waiter.exchange
+        let request = waiter.request
         guard !exchange.isEnded, exchange.outgoingBytes < InternalReply.longBytes else { return 0 }
         guard waiter.next >= history.start else {
             end(waiter)

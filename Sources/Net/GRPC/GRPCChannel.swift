@@ -290,7 +290,8 @@ final class ChannelEndpoint: HTTP2ClientDelegate {
 
     private func setAside(_ current: HTTP2ClientConnection) {
         earlier.append(current)
-        (stage, connection) = (.idle, nil)
+        stage = .idle
+        connection = nil
     }
 
     func close() {

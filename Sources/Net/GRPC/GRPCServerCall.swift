@@ -164,7 +164,8 @@ package final class GRPCServerCall {
             if length > limit { throw Self.tooLarge(length, limit) }
             let prefix = try GRPCFramer.prefixLength(length)
             method.sent += 1
-            (responseBytes, missingBytes) = (length, length)
+            responseBytes = length
+            missingBytes = length
             exchange.send {
                 $0.append(0)
                 $0.append(bigEndian: prefix)
@@ -299,7 +300,8 @@ extension GRPCServerCall: HTTPReceiver {
 
     /// A few bytes can complete a large message, or decompress to several, so the loop counts their whole size.
     private func receiveMessages(in bytes: ByteView, with deframer: inout GRPCDeframer) {
-        let (loop, limit) = (exchange.connection.loop, server.options.maxReceiveBytes)
+        let loop = exchange.connection.loop
+        let limit = server.options.maxReceiveBytes
         var earlier = 0
         do throws(GRPCStatus) {
             try deframer.take(bytes) { message in

@@ -334,7 +334,10 @@ package struct ChunkDecoder {
             state = .dataLF
         case .dataLF:
             guard byte == 10 else { throw .bad("a chunk ends without LF") }
-            (state, remaining, digits, lineBytes) = (.size, 0, 0, 0)
+            state = .size
+            remaining = 0
+            digits = 0
+            lineBytes = 0
         case .trailers: try stepTrailers(byte)
         case .data, .done: break
         }

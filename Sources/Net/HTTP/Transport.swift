@@ -135,7 +135,8 @@ package final class Transport {
     ) -> Transport {
         let transport = Transport(connecting: session, scratch: scratch, handler: handler)
         let dialer = Dialer(addresses, from: source, on: loop, handler: transport)
-        (transport.dialer, transport.socket) = (dialer, dialer.attempts[0])
+        transport.dialer = dialer
+        transport.socket = dialer.attempts[0]
         transport.startAlarm(nanoseconds)
         return transport
     }

@@ -136,7 +136,8 @@ package final class SpanExporter {
             return
         }
         isExporting = true
-        let (count, lost) = (waiting.count, lost)
+        let count = waiting.count
+        let lost = lost
         let export = SpanExport(waiting, from: options, wallDifference: SystemClock.wallNanoseconds &- Int64(now))
         channel.unary(Self.path, timeout: 10_000_000_000) {
             export.encode(into: &$0)
@@ -153,7 +154,8 @@ package final class SpanExporter {
             waiting.removeFirst(count)
             if isFailing, !hasLost {
                 report(.working(lost: lost))
-                (isFailing, lost) = (false, 0)
+                isFailing = false
+                lost = 0
             }
             if closed != nil { export() }
         case .failure(let status):

@@ -195,7 +195,8 @@ struct TracedRequests {
     private mutating func end(_ event: EventSequence, _ code: UInt64, _ error: String, at time: UInt64) {
         change(event) { request, _ in
             request.note(.ended, at: time)
-            (request.code, request.error) = (code, error)
+            request.code = code
+            request.error = error
         }
     }
 

@@ -115,7 +115,8 @@ final class Peer {
         for reader in readers { reader.stop() }
         appends?.stop()
         messages?.stop()
-        (appends, messages) = (nil, nil)
+        appends = nil
+        messages = nil
         pipeline.stop()
         snapshot?.stop()
         for address in addresses { address.client.close() }
@@ -274,8 +275,10 @@ final class Peer {
     private func replace(_ kind: StreamKind, by writer: StreamWriter?) -> StreamWriter? {
         let old: StreamWriter?
         switch kind {
-        case .appends: (old, appends) = (appends, writer)
-        case .messages: (old, messages) = (messages, writer)
+        case .appends: old = appends
+appends = writer
+        case .messages: old = messages
+messages = writer
         }
         return old
     }

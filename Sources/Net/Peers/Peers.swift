@@ -215,7 +215,8 @@ package final class Peers {
     /// Closes all connections. No method may be called afterwards.
     package func close() {
         for peer in [peers.values, leaving.values].joined() { peer.stop() }
-        (peers, leaving) = ([:], [:])
+        peers = [:]
+        leaving = [:]
         timers = []
     }
 

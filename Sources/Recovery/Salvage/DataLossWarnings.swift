@@ -89,7 +89,8 @@ struct DataLossWarnings {
             unknownRevisions.append((revision + 1)...Int64.max)
         }
         markRenumbered(after: revision)
-        (hasLostLeases, hasLostUsers) = (true, true)
+        hasLostLeases = true
+        hasLostUsers = true
     }
 
     mutating func recordUncommitted(_ index: LogIndex, at revision: Int64) {

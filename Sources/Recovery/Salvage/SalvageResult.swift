@@ -112,9 +112,13 @@ package struct SalvageResult {
             self.image[.auth]["authEnabled"] = [0]
             findings.hasDisabledAuth = true
         }
-        (findings.revision, findings.end, findings.keyCount) = (Revision(rawValue: image.revision), end, existing.count)
-        (findings.losses, findings.uncommitted) = (image.warnings.losses, image.warnings.uncommitted?.entries)
-        (findings.hasLostLeases, findings.hasLostUsers) = (image.warnings.hasLostLeases, image.warnings.hasLostUsers)
+        findings.revision = Revision(rawValue: image.revision)
+        findings.end = end
+        findings.keyCount = existing.count
+        findings.losses = image.warnings.losses
+        findings.uncommitted = image.warnings.uncommitted?.entries
+        findings.hasLostLeases = image.warnings.hasLostLeases
+        findings.hasLostUsers = image.warnings.hasLostUsers
         findings.hasUnverifiedLeasesOrAuth =
             !image.isVerified && [.lease, .authUsers, .authRoles].contains { !image[$0].isEmpty }
         findings.renumberedAfter = image.warnings.renumberedAfter.map(Revision.init(rawValue:))
@@ -294,7 +298,8 @@ extension Backend {
     }
 
     func content(of bucket: BackendBucket) throws(BoltError) -> BucketContents {
-        var (cursor, content) = (try tree(bucket).cursor(), BucketContents())
+        var cursor = try tree(bucket).cursor()
+        var content = BucketContents()
         try cursor.first()
         while cursor.isValid {
             content[ByteSlice(copying: cursor.key)] = ByteSlice(copying: cursor.value)

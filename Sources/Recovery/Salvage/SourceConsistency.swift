@@ -52,7 +52,8 @@ extension Salvage {
     /// Looks at the last write of each key before a backup. A put that cannot have failed must be in it, and of the
     /// others most should be.
     private func compareWithLastPuts(_ backup: StoreImage) -> (contradiction: String?, isMatched: Bool) {
-        let (index, newest) = (backup.position.index, backup.newestRowIndexes())
+        let index = backup.position.index
+        let newest = backup.newestRowIndexes()
         // A database of etcd 3.4 has no term, and can contain the end of an alarm from after its entry.
         var mayReject =
             backup.hasAuth || !backup[.alarm].isEmpty
@@ -92,7 +93,8 @@ extension Salvage {
     }
 
     private func contradictionByLog(of image: StoreImage) -> String? {
-        let (index, term) = (image.position.index, image.position.term)
+        let index = image.position.index
+        let term = image.position.term
         let slot = log.entries(from: index, to: index).first { $0.integrity == .intact }
         if let slot, image.isVerified, term != .zero, slot.term != term {
             return "entry \(index) has term \(term) in the database, and \(slot.term) in the WAL"
@@ -123,7 +125,8 @@ extension StoreImage {
     }
 
     private func contradiction(_ other: StoreImage) -> String? {
-        let (own, theirs) = (memberIDs, other.memberIDs)
+        let own = memberIDs
+        let theirs = other.memberIDs
         if !own.isEmpty, !theirs.isEmpty, own.isDisjoint(with: theirs), source != other.source,
             source != StoreImage.empty.source
         {

@@ -175,7 +175,9 @@ struct StoreImage {
 
     /// Leases, users and roles have no revisions, so there is only their newest state.
     mutating func copyUnversionedState(of newest: StoreImage) {
-        (buckets, version, isVerified) = (newest.buckets, newest.version, newest.isVerified)
+        buckets = newest.buckets
+        version = newest.version
+        isVerified = newest.isVerified
         (warnings.hasLostLeases, warnings.hasLostUsers) = (newest.warnings.hasLostLeases, newest.warnings.hasLostUsers)
     }
 }

@@ -77,7 +77,8 @@ private struct Replay: ~Copyable {
     init(_ image: StoreImage, _ rows: [Row], _ backend: consuming Backend, by salvage: Salvage) throws {
         machine = try StateMachine(
             restoring: backend, membership: Membership(clusterID: .none, ownID: .none), seeds: .fixed, trace: .off)
-        (self.image, self.salvage) = (image, salvage)
+        self.image = image
+        self.salvage = salvage
         machine.auth.hashPassword = salvage.environment.hashPassword
         if !image.warnings.isEmpty { existing = Set(rows.lazy.filter { $0.isPut }.map(\.key)) }
     }
@@ -86,7 +87,8 @@ private struct Replay: ~Copyable {
 
     /// Applies an entry. If it is disputed, returns its effects and stays before it.
     mutating func take(_ slot: SalvagedEntry) throws -> EntryEffects? {
-        let (next, last) = (image.position.index.next, slot.integrity == .intact ? slot.index.previous : slot.index)
+        let next = image.position.index.next
+        let last = slot.integrity == .intact ? slot.index.previous : slot.index
         if next <= last { image.warnings.recordHole(next...last, at: revision) }
         let kind = (try? Command(slot.entry))?.kind ?? .unrecognized
         if !slot.isCommitted, kind.changesData, slot.integrity == .intact, !wouldBeCommitted(slot) {
@@ -276,7 +278,8 @@ private struct Replay: ~Copyable {
             }
             try cursor.next()
         }
-        (image.revision, image.scheduledCompaction) = (revision, machine.store.compacted.rawValue)
+        image.revision = revision
+        image.scheduledCompaction = machine.store.compacted.rawValue
         for bucket in StoreImage.copiedBuckets + [.alarm] { image[bucket] = try machine.backend.content(of: bucket) }
         for row in doubtfulSpans.isEmpty ? [] : image.newestRows() {
             if doubtfulSpans.contains(where: { $0.contains(row.key) }) { image.warnings.add(.guessed, row.key) }

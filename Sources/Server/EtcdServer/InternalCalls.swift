@@ -57,7 +57,8 @@ extension EtcdServer {
         charging exchange: HTTPExchange? = nil, then done: @escaping (Result<InternalReply, GRPCStatus>) -> Void
     ) -> RequestID {
         prepareForInput()
-        let (id, message) = (calls.reserve(), request.encoded())
+        let id = calls.reserve()
+        let message = request.encoded()
         internalCalls[id] = InternalCall(exchange: exchange, done: done)
         let connection =
             (owner as? ConnectionInfo).map(ClientConnection.init)

@@ -72,7 +72,8 @@ final class LatencyMonitor {
             if countsAll { server.metrics.calls[call.method.path, default: .ofCalls].add(time) }
             guard time >= limit else { return }
             // Thousands of slow calls end at once when their connection is closed.
-            let (method, peer) = (call.method, call.exchange.connection.peer)
+            let method = call.method
+            let peer = call.exchange.connection.peer
             server.loop.admit(for: server.grpc) { [unowned self] in report(method, from: peer, time) }
         }
         // The processor time of a turn can include that of the interval before it, so the interval is a tenth of the
@@ -137,7 +138,8 @@ final class LatencyMonitor {
         // Reading this clock is a system call, which would cost too much in each turn.
         let before = exchange(&processorTime, with: SystemClock.threadNanoseconds)
         let names = exchange(&slowWork, with: []).filter { $0.end >= turn.lowerBound }.flatMap(\.names)
-        let (work, time) = (names.isEmpty ? ["connections"] : Set(names).sorted(), UInt64(turn.count))
+        let work = names.isEmpty ? ["connections"] : Set(names).sorted()
+        let time = UInt64(turn.count)
         if time > 50_000_000 { server.metrics.longTurns[work.joined(separator: ","), default: 0] += 1 }
         guard time > UInt64(max(0, settings.slowApply)), !names.isEmpty || time > 10_000_000 else { return }
         warnOfSlow(work, took: time, loopTime: min(time, processorTime - before))
@@ -174,7 +176,8 @@ final class LatencyMonitor {
 
     /// Call this for each tick, with which a leader sends its heartbeats.
     func reportLateHeartbeat() {
-        let (interval, passed) = (Int64(settings.heartbeatMilliseconds), server.now - lastTick)
+        let interval = Int64(settings.heartbeatMilliseconds)
+        let passed = server.now - lastTick
         lastTick = server.now
         guard passed > 2 * interval, server.member.isLeader, server.member.membership.peers.count > 1 else { return }
         server.metrics.lateHeartbeats += 1

@@ -79,7 +79,8 @@ final class LogFile: Sendable {
             let directory = parentPath(of: path)
             // Other logs can have similar names, such as `etcd-1.log`. The names sort by time.
             func shape(_ name: String) -> String { String(name.map { $0.isNumber ? "0" : $0 }) }
-            let (newest, files) = (older(rotation, now), Set((try? disk.list(directory)) ?? []))
+            let newest = older(rotation, now)
+            let files = Set((try? disk.list(directory)) ?? [])
             let start = newest.prefix(newest.utf8.count - Self.stamp(now).utf8.count)
             // If the server has stopped while it compressed a file, both forms exist.
             let names = Set(files.map { $0.hasSuffix(".gz") ? String($0.dropLast(3)) : $0 })
@@ -104,7 +105,8 @@ final class LogFile: Sendable {
             let source = try disk.open(path, .reading)
             let target = try disk.open(
                 path + ".gz", OpenMode(writable: true, creation: .ifMissing, truncating: true, permissions: .shared))
-            var (from, to) = (0, 0)
+            var from = 0
+            var to = 0
             var text = ByteBuffer()
             var packed = ByteBuffer()
             while case let count = try source.read(1 << 20, at: from, into: &text), count > 0 {

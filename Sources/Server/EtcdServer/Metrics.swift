@@ -462,7 +462,8 @@ private struct Metric {
                 }
             },
             Metric(name: "etcd_network_known_peers", type: "gauge", help: "1 for members, 0 for removed ones.") {
-                let (own, members) = ("\($0.member.id)", $0.member.membership)
+                let own = "\($0.member.id)"
+                let members = $0.member.membership
                 return (members.peers.map { ($0.id, 1) } + members.removed.sorted().map { ($0, 0) }).map { id, value in
                     Sample(value, "", [("Local", own), ("Remote", "\(id)")])
                 }

@@ -52,7 +52,9 @@ struct WatchDurations {
     mutating func count(_ response: ByteView) {
         // Numbers of fields in watch.proto.
         let (created, canceled, event): (UInt32, UInt32, UInt32) = (3, 4, 11)
-        var (reader, events, isControl) = (WireReader(response), 0, false)
+        var reader = WireReader(response)
+        var events = 0
+        var isControl = false
         while let field = try? reader.next(), (try? reader.skip(field)) != nil {
             if field.number == event { events += 1 }
             if field.number == created || field.number == canceled { isControl = true }

@@ -152,7 +152,8 @@ extension EtcdServer {
         _ storage: inout MemberStorage<FileSystem>, _ directory: DataDirectory<FileSystem>, _ settings: Settings,
         _ log: ServerLog, _ listeners: Listeners, _ reports: Mailbox<StorageReport>
     ) throws -> ServerComponents {
-        let (id, cluster) = (storage.owner.nodeID, storage.owner.clusterID)
+        let id = storage.owner.nodeID
+        let cluster = storage.owner.clusterID
         log.info("starting local member") {
             $0.text("local-member-id", "\(id)")
             $0.text("cluster-id", "\(cluster)")
@@ -251,7 +252,8 @@ extension EtcdServer {
     /// Says that too little of the database is free for `--bootstrap-defrag-threshold-megabytes`.
     private func reportSkippedDefragmentation() {
         guard settings.bootstrapDefragMegabytes > 0, !member.isDefragmenting else { return }
-        let (size, used) = (member.backendBytes, member.backendBytesInUse)
+        let size = member.backendBytes
+        let used = member.backendBytesInUse
         log.info("Skipping defragmentation") {
             $0.number("current-db-size-bytes", size)
             $0.number("current-db-size-in-use-bytes", used)

@@ -61,7 +61,8 @@ package enum ServerVersion {
 
     /// The text of the page `/version`.
     static func responseBody(of member: Member.Summary) -> String {
-        let (release, cluster) = (member.versions.announced, member.membership.version?.description ?? "not_decided")
+        let release = member.versions.announced
+        let cluster = member.membership.version?.description ?? "not_decided"
         var fields = #""etcdserver":"\#(release.text)","etcdcluster":"\#(cluster)""#
         if release.has(.newReplies) { fields += #","storage":"\#(member.versions.storage?.description ?? "unknown")""# }
         return "{\(fields)}"

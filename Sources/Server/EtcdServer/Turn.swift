@@ -309,7 +309,8 @@ extension EtcdServer: TurnParticipant {
     /// Rebuilds the in-memory state from the database in a leader's snapshot, then switches the member over to it. With
     /// millions of keys the rebuild takes seconds, so it runs on a pool thread.
     private func restore(_ new: DatabaseFile<FileSystem>, _ snapshot: Snapshot) {
-        let (restorer, limits) = (member.restorer, settings.backendLimits)
+        let restorer = member.restorer
+        let limits = settings.backendLimits
         loop.offload {
             Result { Handover(try restorer.restore(new.backend(limits), snapshot)) }
         } then: { [self] result in

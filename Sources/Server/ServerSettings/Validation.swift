@@ -42,7 +42,8 @@ extension Settings {
                 "--\(name)compact-hash-check-time must be >0 (set to \(compactionCheckInterval / 1_000_000_000)s)")
         }
         if !versionText.isEmpty, version.map(ClusterVersion.supported.contains) != true {
-            let (lowest, highest) = (ClusterVersion.supported.lowerBound, ClusterVersion.supported.upperBound)
+            let lowest = ClusterVersion.supported.lowerBound
+            let highest = ClusterVersion.supported.upperBound
             throw SettingsError(
                 "--cluster-version=\(versionText): expected a version from \(lowest.short) to \(highest.short)")
         }

@@ -64,7 +64,8 @@ final class ClientChecker {
             case .addOrRemove(let other):
                 Request(kind: .change, member: member, members: Set(voters).symmetricDifference([other]).sorted())
             }
-        (request.firstMessage, request.applied) = (firstMessage, applied)
+        request.firstMessage = firstMessage
+        request.applied = applied
         request.floor = known[request.key] ?? 0
         requests.append(request)
         trace?.request(requests.count, request)
@@ -96,7 +97,9 @@ final class ClientChecker {
 
     private func copy(of put: Request, at member: Int) -> Request {
         var copy = Request(kind: .put, member: member, key: put.key)
-        (copy.original, copy.client, copy.sequence) = (put.original, put.client, put.sequence)
+        copy.original = put.original
+        copy.client = put.client
+        copy.sequence = put.sequence
         copy.isCopy = true
         return copy
     }
@@ -183,7 +186,8 @@ final class ClientChecker {
     }
 
     private func read(_ request: Request, id: Int, value: String) throws(CourseViolation) {
-        let (key, claim) = (request.key, "n\(request.member) answers get \(id) with")
+        let key = request.key
+        let claim = "n\(request.member) answers get \(id) with"
         if request.revision > 0 { return try expect(value, of: key, at: request.revision, claim) }
         guard let seen = value.isEmpty ? 0 : puts.last(where: { $0.key == key && $0.value == value })?.revision else {
             throw CourseViolation(

@@ -98,7 +98,8 @@ package final class Exam {
     /// The messages between three members, and their bytes, for twenty puts in a row. Nil if a put is not acknowledged.
     package func measureWriteCost() -> (puts: Int, messages: Int, bytes: Int)? {
         let cluster = replay([.timeout(1), .deliverAll, .heartbeat(1), .deliverAll], seed: 0, voters: 3)
-        let (first, puts) = (cluster.sent.count, 20)
+        let first = cluster.sent.count
+        let puts = 20
         for _ in 0..<puts {
             [.request(.put("a"), at: 1), .deliverAll].forEach(cluster.perform)
             // A leader may collect entries until its next heartbeat.

@@ -55,7 +55,9 @@ final class FaultInjector {
         cluster.connect(voters[0], Array(voters[1...(voters.count / 2)]))
         cluster.perform(.requireProgress)
         if isLong { cluster.forceLeadership(to: random.pick(voters)) }
-        (delayed, travelling, seen) = (delayed + travelling, [], cluster.sent.count)
+        delayed = delayed + travelling
+        travelling = []
+        seen = cluster.sent.count
     }
 
     private func beginEpisode() {
@@ -95,7 +97,8 @@ final class FaultInjector {
 
     private func nextStep() -> Step {
         sortMessages()
-        let (stage, anyone) = (cluster.stage, random.pick(cluster.ids))
+        let stage = cluster.stage
+        let anyone = random.pick(cluster.ids)
         // A crash does most harm just after a promise, and a timeout while another election is in progress.
         if random.happens(perMille: crashes) {
             return .crash(random.pick([anyone, cluster.sent.last?.from ?? anyone]))
@@ -137,10 +140,12 @@ final class FaultInjector {
 
     /// A delayed message or a duplicate. A reply is most dangerous when its receiver waits for another one like it.
     private func oldMessage() -> Int {
-        let (sent, checker) = (cluster.sent, cluster.checker)
+        let sent = cluster.sent
+        let checker = cluster.checker
         let kind = random.pick(StudentMessage.Kind.allCases.filter { kind in sent.contains { $0.kind == kind } })
         let awaited = sent.indices.filter {
-            let (mail, receiver) = (sent[$0], checker[sent[$0].to])
+            let mail = sent[$0]
+            let receiver = checker[sent[$0].to]
             if mail.kind == .voteReply { return mail.ok && receiver.role == .candidate }
             return mail.kind == .appendReply && mail.ok && receiver.role == .leader && mail.index >= receiver.log.count
         }
@@ -149,7 +154,8 @@ final class FaultInjector {
     }
 
     private func request(to member: Int) -> Step {
-        let (stage, key) = (cluster.stage, random.pick(["a", "a", "b"]))
+        let stage = cluster.stage
+        let key = random.pick(["a", "a", "b"])
         if stage >= .retries, random.happens(perMille: 350) {
             return .request(.retryPut(back: random.roll(1...3)), at: member)
         }

@@ -41,8 +41,10 @@ extension StudentCluster {
     /// Lets time pass for these members until they work. The others get no input.
     func requireProgress(for side: [Int], changesMembers: Bool = false) throws(CourseViolation) {
         trace?.beginWait()
-        (nextToDeliver, electionElapsed) = (sent.count, [:])
-        let (firstMessage, firstRequest) = (sent.count, checker.clients.requests.count)
+        nextToDeliver = sent.count
+        electionElapsed = [:]
+        let firstMessage = sent.count
+        let firstRequest = checker.clients.requests.count
         // A leader may go back by one entry per heartbeat, and then send one per heartbeat.
         let limit = 100 + 2 * side.map { checker[$0].log.count }.max()!
         for interval in 1...limit {
@@ -93,7 +95,8 @@ extension StudentCluster {
     /// Sends the next request that the cluster must serve. Returns what does not work yet, or nil.
     private func probe(_ side: [Int], since firstRequest: Int, changesMembers: Bool) throws(CourseViolation) -> String? {
         guard let leader = newestLeader(among: side) else { return "there is no leader" }
-        let (voters, clients) = (checker.voters(of: leader).filter(side.contains), checker.clients)
+        let voters = checker.voters(of: leader).filter(side.contains)
+        let clients = checker.clients
         guard voters.contains(leader) else { return "n\(leader) is still the leader, although it was removed" }
         let stranger = voters.first {
             $0 != leader && (checker[$0].role, checker[$0].term) != (.follower, checker[leader].term)

@@ -43,7 +43,8 @@ extension StudentCluster {
     /// Follows the campaigns of the member that all others would have to vote for, up to the first thing that is missing.
     func diagnoseFailedElection(among side: [Int], since firstMessage: Int) -> String {
         guard let id = newestLog(among: side.filter { checker.voters(of: $0).contains($0) }) else { return "" }
-        let (voters, messages) = (checker.voters(of: id), sent[firstMessage...])
+        let voters = checker.voters(of: id)
+        let messages = sent[firstMessage...]
         let others = voters.filter { $0 != id && side.contains($0) }
         let asked = Set(messages.filter { $0.from == id && [.vote, .preVote].contains($0.kind) }.map(\.to))
         let grants = messages.filter { $0.to == id && $0.ok && [.voteReply, .preVoteReply].contains($0.kind) }
@@ -54,7 +55,8 @@ extension StudentCluster {
         guard let refuser = others.first(where: { !grants.map(\.from).contains($0) }) else {
             return "\(start) It gets votes from \(others), which make a majority together with its own.\(advice)"
         }
-        let (own, other) = (end(ofLog: id), end(ofLog: refuser))
+        let own = end(ofLog: id)
+        let other = end(ofLog: refuser)
         return "\(start) It ends with entry \(own.index) of term \(own.term), but n\(refuser), whose log ends with "
             + "entry \(other.index) of term \(other.term), never gives n\(id) its vote. Each new term frees the vote. "
             + "The indexes matter only if the last terms are equal"

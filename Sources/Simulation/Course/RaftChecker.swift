@@ -88,7 +88,9 @@ final class RaftChecker {
     func restart(_ id: Int) {
         self[id].log.removeSubrange(self[id].durable...)
         let disk = self[id]
-        (self[id].role, self[id].term, self[id].applied) = (.follower, disk.savedTerm, disk.snapshot.index)
+        self[id].role = .follower
+        self[id].term = disk.savedTerm
+        self[id].applied = disk.snapshot.index
         clients.disconnect(id)
         trace?.start(id, self[id], voters: voters(of: id))
     }
@@ -96,11 +98,13 @@ final class RaftChecker {
     // MARK: Roles
 
     func begin(_ id: Int, _ answer: StudentAnswer, cause: StudentMessage?) throws(CourseViolation) -> Turn {
-        let (term, led) = (self[id].term, self[id].role == .leader && self[id].term == answer.term)
+        let term = self[id].term
+        let led = self[id].role == .leader && self[id].term == answer.term
         guard answer.term >= term else {
             throw CourseViolation(raft: .termNeverFalls, "n\(id) was in term \(term), and is now in term \(answer.term).")
         }
-        if answer.term > term { (self[id].votes, self[id].acknowledged) = ([], [:]) }
+        if answer.term > term { self[id].votes = []
+self[id].acknowledged = [:] }
         if let cause, cause.ok, cause.term == answer.term {
             if cause.kind == .voteReply { self[id].votes.insert(cause.from) }
             if cause.kind == .appendReply {
@@ -108,7 +112,8 @@ final class RaftChecker {
             }
         }
         let hasChanged = answer.term > term || answer.role != self[id].role
-        (self[id].role, self[id].term) = (answer.role, answer.term)
+        self[id].role = answer.role
+        self[id].term = answer.term
         if hasChanged { trace?.changeRole(id, self[id]) }
         if let cause, led, cause.kind == .appendReply { trace?.progress(of: cause.from, leader: id, self[id]) }
         if answer.role == .leader, !led { try elect(id) }
@@ -120,7 +125,8 @@ final class RaftChecker {
     }
 
     private func elect(_ id: Int) throws(CourseViolation) {
-        let (term, voters) = (self[id].term, voters(of: id, possibleActivations[0]))
+        let term = self[id].term
+        let voters = voters(of: id, possibleActivations[0])
         let supporters = ids.filter { $0 == id || self[id].votes.contains($0) }
         guard narrowActivations({ supporters.isMajority(of: self.voters(of: id, $0)) }) else {
             throw CourseViolation(
@@ -145,7 +151,9 @@ final class RaftChecker {
         case .resetTimer: break
         case .send(let mail): try send(mail, in: turn)
         case .save(let term, let vote, let json):
-            (self[turn.id].savedTerm, self[turn.id].savedVote, self[turn.id].saved) = (term, vote, json)
+            self[turn.id].savedTerm = term
+            self[turn.id].savedVote = vote
+            self[turn.id].saved = json
         case .write(let index, let entries): try write(entries, from: index, in: turn)
         case .saveSnapshot(let snapshot): try save(snapshot, turn.id)
         case .apply(let index): try apply(index, in: turn)
@@ -160,7 +168,8 @@ final class RaftChecker {
     // MARK: Messages
 
     private func send(_ mail: StudentMessage, in turn: Turn) throws(CourseViolation) {
-        let (id, term) = (turn.id, self[turn.id].term)
+        let id = turn.id
+        let term = self[turn.id].term
         guard mail.term == term || !mail.kind.isChecked else {
             throw CourseViolation(
                 raft: .stateFitsRole,
@@ -223,7 +232,8 @@ final class RaftChecker {
     }
 
     private func checkEntries(of mail: StudentMessage) throws(CourseViolation) {
-        let (seat, end) = (self[mail.from], mail.index + mail.entries.count)
+        let seat = self[mail.from]
+        let end = mail.index + mail.entries.count
         guard end <= seat.log.count else {
             throw CourseViolation(
                 raft: .logIsConsecutive,
@@ -239,7 +249,9 @@ final class RaftChecker {
     }
 
     private func acknowledge(_ reply: StudentMessage, cause: StudentMessage?) throws(CourseViolation) {
-        let (id, index, seat) = (reply.from, reply.index, self[reply.from])
+        let id = reply.from
+        let index = reply.index
+        let seat = self[reply.from]
         if let cause, cause.term < reply.term {
             throw CourseViolation(
                 .oldLeadersAreRejected,
@@ -273,7 +285,8 @@ final class RaftChecker {
     // MARK: Disks
 
     private func write(_ entries: [StudentEntry], from index: Int, in turn: Turn) throws(CourseViolation) {
-        let (id, old) = (turn.id, self[turn.id])
+        let id = turn.id
+        let old = self[turn.id]
         guard index > old.snapshot.index, index <= old.durable + 1 else {
             throw CourseViolation(
                 raft: .logIsConsecutive,
@@ -298,7 +311,8 @@ final class RaftChecker {
 
     /// Checks that a member may remove its entries from `first` on. A follower may, unless a leader relies on them.
     private func checkRemoval(from first: Int, in turn: Turn) throws(CourseViolation) {
-        let (id, seat) = (turn.id, self[turn.id])
+        let id = turn.id
+        let seat = self[turn.id]
         guard !turn.leads else { throw CourseViolation(raft: .leaderOnlyAppends, "leader n\(id) removes entry \(first).") }
         if seat.promised.term == seat.term, first <= seat.promised.index {
             throw CourseViolation(
@@ -313,7 +327,9 @@ final class RaftChecker {
     }
 
     private func append(_ entry: StudentEntry, in turn: Turn) throws(CourseViolation) {
-        let (id, index, after) = (turn.id, self[turn.id].log.count + 1, self[turn.id].log.last?.term ?? 0)
+        let id = turn.id
+        let index = self[turn.id].log.count + 1
+        let after = self[turn.id].log.last?.term ?? 0
         defer { self[id].log.append(entry) }
         if turn.leads, entry.term == self[id].term {
             if isMembershipChange(entry) { try checkMembershipChange(by: id) }
@@ -328,7 +344,8 @@ final class RaftChecker {
     }
 
     private func save(_ snapshot: StudentSnapshot, _ id: Int) throws(CourseViolation) {
-        let (index, old) = (snapshot.index, self[id].snapshot.index)
+        let index = snapshot.index
+        let old = self[id].snapshot.index
         trace?.saveSnapshot(id, snapshot, keepsLog: index >= old && self[id].term(at: index) == snapshot.term)
         guard index >= old else {
             throw CourseViolation(raft: .indexesNeverFall, "n\(id) replaces its snapshot at \(old) with one at \(index).")
@@ -339,7 +356,8 @@ final class RaftChecker {
                 raft: .stateMachinesAgree,
                 "n\(id)'s snapshot ends with entry \(index) of term \(snapshot.term), which is not committed.")
         }
-        if !hasCommitted(id, at: index) { (self[id].log, self[id].durable) = (committed.prefix(index).map(\.entry), 0) }
+        if !hasCommitted(id, at: index) { self[id].log = committed.prefix(index).map(\.entry)
+self[id].durable = 0 }
         self[id].durable = max(self[id].durable, index)
         try checkContents(of: snapshot, id)
         (self[id].snapshot, self[id].applied) = (snapshot, max(self[id].applied, index))
@@ -348,7 +366,8 @@ final class RaftChecker {
     /// Checks that a snapshot has the members of its index, and no later value. A snapshot that was right when it was
     /// saved can be wrong when it is sent, if it shares memory with its member.
     private func checkContents(of snapshot: StudentSnapshot, _ id: Int) throws(CourseViolation) {
-        let (index, voters) = (snapshot.index, voters(of: id, upTo: snapshot.index))
+        let index = snapshot.index
+        let voters = voters(of: id, upTo: snapshot.index)
         guard snapshot.members.sorted() == voters else {
             throw CourseViolation(
                 raft: .configurationIsValid,
@@ -374,7 +393,8 @@ final class RaftChecker {
         guard index > committed.count else { return }
         var isAllowed = false
         defer { if !isAllowed { trace?.recordInvalidCommit(id, index, self[id]) } }
-        let (seat, voters) = (self[id], voters(of: id, possibleActivations[0]))
+        let seat = self[id]
+        let voters = voters(of: id, possibleActivations[0])
         guard narrowActivations({ mayCommit(index, leader: id, $0) }) else {
             let holders = durableReplicas(of: index, leader: id).filter(voters.contains)
             throw CourseViolation(
@@ -401,7 +421,8 @@ final class RaftChecker {
     }
 
     private func apply(_ index: Int, in turn: Turn) throws(CourseViolation) {
-        let (id, applied) = (turn.id, self[turn.id].applied)
+        let id = turn.id
+        let applied = self[turn.id].applied
         guard index > applied else {
             throw CourseViolation(raft: .indexesNeverFall, "n\(id) applies entry \(index), but was already at \(applied).")
         }

@@ -31,7 +31,8 @@ package enum Stage: Int, CaseIterable, Comparable, Sendable {
         func elect(_ member: Int) -> [Step] { [.timeout(member), .deliverAll] }
         func beat(_ member: Int) -> [Step] { [.heartbeat(member), .deliverAll] }
         func send(_ call: ClientCall, to member: Int) -> [Step] { [.request(call, at: member), .deliverAll] }
-        let (a, b) = (ClientCall.put("a"), ClientCall.put("b"))
+        let a = ClientCall.put("a")
+        let b = ClientCall.put("b")
         let parts: [[Step]] =
             switch self {
             case .elections: [[.partition([1])], elect(2), [.partition([])], beat(2)]

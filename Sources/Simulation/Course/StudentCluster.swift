@@ -152,7 +152,8 @@ package final class StudentCluster {
 
     private func settle() throws(CourseViolation) {
         // A follower may catch up one entry at a time, which takes many messages after a long run.
-        let (first, limit) = (nextToDeliver, 1000 + 20 * checker.committed.count)
+        let first = nextToDeliver
+        let limit = 1000 + 20 * checker.committed.count
         while nextToDeliver < sent.count {
             guard nextToDeliver < first + limit else {
                 throw CourseViolation(

@@ -46,7 +46,8 @@ struct StudentAnswer {
 
     private static func effect(_ json: JSONValue, of member: Int) throws(CourseViolation) -> Effect {
         let type = try json.field("type", "a string", \.string)
-        let (value, revision) = (json["value"]?.string ?? "", Int(json["revision"]?.integer(UInt32.self) ?? 0))
+        let value = json["value"]?.string ?? ""
+        let revision = Int(json["revision"]?.integer(UInt32.self) ?? 0)
         switch type {
         case "resetTimer": return .resetTimer
         case "save": return .save(term: try json.number("term"), vote: try json.number("vote"), json)
@@ -111,7 +112,8 @@ struct StudentMessage {
     let to: Int
     let term: Int
     /// The entry that the message refers to: the last one, the one before `entries`, or the one that matches.
-    var (index, logTerm) = (0, 0)
+    var index = 0
+    var logTerm = 0
     var entries: [StudentEntry] = []
     var snapshot: StudentSnapshot?
     var commit = 0

@@ -35,7 +35,8 @@ package final class StudentTrace {
     @discardableResult
     private func record(_ id: Int, _ event: Event, message: MessageName? = nil) -> EventSequence {
         positions[id]!.sequence += 1
-        let (sequence, now) = (EventSequence(rawValue: positions[id]!.sequence), milliseconds * 1_000_000)
+        let sequence = EventSequence(rawValue: positions[id]!.sequence)
+        let now = milliseconds * 1_000_000
         records.append(
             TraceRecord(
                 member: id.member, epoch: BootEpoch(rawValue: positions[id]!.epoch), sequence: sequence,
@@ -159,7 +160,8 @@ package final class StudentTrace {
     }
 
     func saveSnapshot(_ id: Int, _ snapshot: StudentSnapshot, keepsLog: Bool) {
-        let (index, term) = (snapshot.index, snapshot.term.term)
+        let index = snapshot.index
+        let term = snapshot.term.term
         if keepsLog {
             record(id, .logCompacted(LogCompacted(first: (index + 1).index, baseTerm: term)))
         } else {
@@ -195,7 +197,8 @@ package final class StudentTrace {
     }
 
     func reply(_ id: Int, _ request: ClientChecker.Request, ok: Bool, revision: Int) {
-        let (number, revision) = (requests[id]!, Revision(rawValue: Int64(revision)))
+        let number = requests[id]!
+        let revision = Revision(rawValue: Int64(revision))
         record(
             request.member,
             ok
@@ -235,11 +238,18 @@ extension StudentMessage {
             .preVoteReply: .preVoteResp, .other: .other,
         ]
         var message = TraceMessage()
-        (message.type, message.from, message.to) = (types[kind] ?? .appResp, from.member, to.member)
-        (message.term, message.logTerm, message.index) = (term.term, logTerm.term, index.index)
-        (message.entries, message.commit, message.reject) = (entries.count, commit.index, !ok)
+        message.type = types[kind] ?? .appResp
+        message.from = from.member
+        message.to = to.member
+        message.term = term.term
+        message.logTerm = logTerm.term
+        message.index = index.index
+        message.entries = entries.count
+        message.commit = commit.index
+        message.reject = !ok
         if kind == .snapshot { message.snapshotIndex = index.index }
-        if kind == .appendReply, !ok { (message.index, message.rejectHint) = (rejectedIndex.index, index.index) }
+        if kind == .appendReply, !ok { message.index = rejectedIndex.index
+message.rejectHint = index.index }
         return message
     }
 }

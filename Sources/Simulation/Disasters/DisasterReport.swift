@@ -110,7 +110,8 @@ extension Disaster {
         let trace = ClusterTrace()
         let cluster = SteppedCluster(rule, isKept: keepingRule, size: size, after: [], tracingTo: trace)
         return steps.enumerated().map { position, step in
-            let (before, firstEvent) = (cluster.states, trace.records.count)
+            let before = cluster.states
+            let firstEvent = trace.records.count
             cluster.perform(step)
             let result = cluster.results[position]
             let words = StepDescription(
@@ -128,7 +129,8 @@ extension Disaster {
     }
 
     private var expectation: String {
-        let (key, step) = (anomaly.key, "step \(anomaly.promisedAt + 1)")
+        let key = anomaly.key
+        let step = "step \(anomaly.promisedAt + 1)"
         return switch anomaly.kind {
         case .missing: "\(key) is stored, because its put got OK in \(step)."
         case .writtenTwice: "\(key) is written once, because it sent one put."
@@ -139,7 +141,9 @@ extension Disaster {
     }
 
     private func actualOutcome(in cluster: SteppedCluster) -> String {
-        let (key, member, step) = (anomaly.key, anomaly.member.name, "in step \(anomaly.detectedAt + 1)")
+        let key = anomaly.key
+        let member = anomaly.member.name
+        let step = "in step \(anomaly.detectedAt + 1)"
         switch anomaly.kind {
         case .writtenTwice: return "\(step), a get shows that \(key) was written twice."
         case .leaseEnded: return "\(step), \(key) is gone, although its TTL has not run out."

@@ -57,9 +57,11 @@ struct StepDescription {
     var text: String {
         guard result.happened else { return impossibility }
         guard let actingMember else { return passage }
-        let (old, new) = (before[actingMember.column], result.members[actingMember.column])
+        let old = before[actingMember.column]
+        let new = result.members[actingMember.column]
         let effects = changes(at: actingMember, from: old, to: new) + reactions(from: old, to: new)
-        let (cause, remark) = (cause(at: actingMember, old), remark(about: actingMember, from: old, to: new))
+        let cause = cause(at: actingMember, old)
+        let remark = remark(about: actingMember, from: old, to: new)
         let subject = isActingMemberTheSubject ? "It" : actingMember.name
         return cause + (effects.isEmpty ? "" : " \(subject) \(effects.joinedWithAnd).") + (remark.map { " \($0)." } ?? "")
     }
@@ -153,9 +155,8 @@ struct StepDescription {
         case .appResp where message.term > receiver.term: return "\(sender) replies from term \(message.term)."
         case .appResp where message.reject: return "\(sender) asks for earlier entries."
         case .appResp:
-            let (ours, theirs) = (
-                receiver.entry(at: message.index), before[message.from.column].entry(at: message.index)
-            )
+            let ours = receiver.entry(at: message.index)
+            let theirs = before[message.from.column].entry(at: message.index)
             if let ours, let theirs, ours != theirs, receiver.role == .leader, message.term == receiver.term {
                 return
                     "\(sender) acknowledged \(theirs.name). That reply arrives now, and counts for "

@@ -75,13 +75,18 @@ final class SteppedCluster {
     }
 
     private static func settings(for rule: SafetyRule) -> (Member.Options, Backend.Limits) {
-        var (options, limits) = (Member.Options(), Backend.Limits())
-        (options.raft.preVote, options.raft.checkQuorum) = (false, false)
-        (options.appliesJointChanges, options.checksReconfiguration) = (true, false)
+        var options = Member.Options()
+        var limits = Backend.Limits()
+        options.raft.preVote = false
+        options.raft.checkQuorum = false
+        options.appliesJointChanges = true
+        options.checksReconfiguration = false
         limits.intervalMilliseconds = 1000
         if rule.allows(.smallMessages) { options.raft.maxMessageBytes = 1 }
-        if rule.allows(.snapshots) { (options.snapshotCount, options.keptEntries) = (0, 0) }
-        if rule.allows(.deadDisk) { (limits.batchesInFlight, limits.residentBytes) = (1, 0) }
+        if rule.allows(.snapshots) { options.snapshotCount = 0
+options.keptEntries = 0 }
+        if rule.allows(.deadDisk) { limits.batchesInFlight = 1
+limits.residentBytes = 0 }
         return (options, limits)
     }
 
@@ -153,7 +158,8 @@ final class SteppedCluster {
     private func turn(_ member: SteppedMember, _ input: (inout Member, inout Member.Output) -> Void) {
         member.turn(at: now, input)
         for var envelope in member.outbox {
-            (envelope.name, envelope.number) = (trace?.assignName(envelope.message), sentCount)
+            envelope.name = trace?.assignName(envelope.message)
+            envelope.number = sentCount
             sentCount += 1
             inFlight.append(envelope)
             result.sent.append(envelope.message)
@@ -177,9 +183,11 @@ final class SteppedCluster {
     }
 
     private func deliver(_ envelope: Envelope) -> Bool {
-        let (message, receiver) = (envelope.message, self[envelope.message.to])
+        let message = envelope.message
+        let receiver = self[envelope.message.to]
         guard receiver.accepts(message) else { return false }
-        if let database = envelope.database { (receiver.disks.receivedDatabase, lastSnapshot) = (database, envelope) }
+        if let database = envelope.database { receiver.disks.receivedDatabase = database
+lastSnapshot = envelope }
         result.arrived = message
         trace?.incomingMessage = envelope.name
         turn(receiver) { $0.received(message, into: &$1) }
@@ -210,7 +218,8 @@ final class SteppedCluster {
         case .watch:
             guard client.watchedMember == nil else { return false }
             client.watchedMember = member.id
-            let (stream, request) = (WatchStreamID(rawValue: 1), client.watchRequest)
+            let stream = WatchStreamID(rawValue: 1)
+            let request = client.watchRequest
             turn(member) {
                 $0.openWatch(stream)
                 $0.watchRequest(stream, request.view, from: .server, into: &$1)

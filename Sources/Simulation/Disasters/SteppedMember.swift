@@ -92,7 +92,8 @@ final class SteppedMember {
     /// Starts from what is on the disk. If the member is running, it crashes first.
     func start(at now: Int) {
         traceFault(.crash)
-        (shell, diskHangs) = (nil, false)
+        shell = nil
+        diskHangs = false
         starts += 1
         let origin = TraceOrigin(member: id, epoch: BootEpoch(rawValue: starts))
         let tracer = trace.map { Tracer(to: TraceRecorder(origin, sink: $0)) } ?? .off

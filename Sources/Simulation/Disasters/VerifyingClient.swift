@@ -54,7 +54,8 @@ final class VerifyingClient {
     static let leaseSeconds = 5
 
     /// The current step, and the time in milliseconds.
-    var (step, now) = (0, 0)
+    var step = 0
+    var now = 0
     /// The replies that the cluster has not taken yet.
     var replies: [ClientReply] = []
     /// The first false promise.
@@ -96,7 +97,8 @@ final class VerifyingClient {
     func send(_ call: RunStep.Call, key: String, to member: inout Member, into output: inout Member.Output) {
         func request(_ method: Member.Method, _ message: some WireMessage) -> RequestID {
             requestCount += 1
-            let (bytes, id) = (message.encoded(), RequestID(rawValue: requestCount))
+            let bytes = message.encoded()
+            let id = RequestID(rawValue: requestCount)
             member.request(method, bytes.view, as: id, into: &output)
             withExtendedLifetime(bytes) {}
             return id

@@ -34,7 +34,8 @@ package final class MemoryDisks {
     // MARK: The log
 
     package func write(_ write: Raft.Write) {
-        if let new = write.snapshot { (snapshot, entries) = (new, []) }
+        if let new = write.snapshot { snapshot = new
+entries = [] }
         if let first = write.entries.first { entries.removeAll { $0.index >= first.index } }
         entries += write.entries
         hardState = write.hardState ?? hardState
@@ -43,8 +44,10 @@ package final class MemoryDisks {
     /// What Raft finds at a start.
     package var persistentState: Raft.PersistentState {
         var persistentState = Raft.PersistentState()
-        (persistentState.hardState, persistentState.snapshot) = (hardState, snapshot.metadata)
-        (persistentState.applied, persistentState.confState) = (snapshot.metadata.index, snapshot.metadata.confState)
+        persistentState.hardState = hardState
+        persistentState.snapshot = snapshot.metadata
+        persistentState.applied = snapshot.metadata.index
+        persistentState.confState = snapshot.metadata.confState
         persistentState.entries = entries.filter { $0.index > snapshot.metadata.index }
         return persistentState
     }

@@ -42,9 +42,12 @@ extension Cluster {
             }
         }
         let new = members[id] ?? SimulatedMember(id, bootstrap: bootstrap, disk: disk, flaws: settings.flaws)
-        (new.bootstrap, new.disk, new.synced) = (bootstrap, disk, SyncedState())
+        new.bootstrap = bootstrap
+        new.disk = disk
+        new.synced = SyncedState()
         (new.syncTime, new.wasRemoved, new.host) = (settings.syncTime, false, "10.0.0.\(name.dropFirst())")
-        (members[id], settings.names[id]) = (new, name)
+        members[id] = new
+        settings.names[id] = name
     }
 
     /// Takes a member that is down off its machine.

@@ -222,7 +222,8 @@ extension Cluster {
 
     /// Sends an operator's request whose response is not checked.
     func request(_ method: Member.Method, _ request: some WireMessage, of id: MemberID) {
-        let (bytes, number) = (request.encoded(), allocateRequestNumber())
+        let bytes = request.encoded()
+        let number = allocateRequestNumber()
         turn(member(id)) { $0.request(method, bytes.view, as: RequestID(number: number), from: .server, into: &$1) }
     }
 

@@ -186,9 +186,11 @@ package final class SimulatedMember {
 
     /// Opens the files on the disk, as the server does. Then the member can be started.
     func startProcess(_ options: Member.Options, requestSeed: UInt64, trace: Tracer) throws(FatalStorageError) {
-        (failure, repairMessage) = (nil, nil)
+        failure = nil
+        repairMessage = nil
         var options = options
-        if flaws.contains(.worksWithoutPause) { (options.work.turn, options.work.slice) = (1 << 28, 1 << 28) }
+        if flaws.contains(.worksWithoutPause) { options.work.turn = 1 << 28
+options.work.slice = 1 << 28 }
         let own = bootstrap.membership
         let first = FirstEntries(of: own.ownID, in: own.clusterID, bootstrap.entries, bootstrap.hardState)
         let unsynced =
@@ -250,7 +252,8 @@ package final class SimulatedMember {
         log = nil
         writes = LogWrites()
         isSyncing = false
-        (database, replacement) = (nil, nil)
+        database = nil
+        replacement = nil
         restored = nil
         pageWork = []
         steps = CommitStep.allCases[...]

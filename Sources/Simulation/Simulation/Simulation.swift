@@ -287,7 +287,8 @@ package final class Cluster {
     }
 
     private func checkWork(of member: SimulatedMember) {
-        let (work, limit) = (member.member?.lastTurnWork ?? 0, settings.member.work.longestTurn)
+        let work = member.member?.lastTurnWork ?? 0
+        let limit = settings.member.work.longestTurn
         if work > limit {
             fail(.turnsAreShort, "a turn of member \(member.id) did \(work) units of work, and the limit is \(limit)")
         }

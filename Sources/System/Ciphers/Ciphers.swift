@@ -46,7 +46,8 @@ package enum AES {
             else { return nil }
         }
         // SAFETY: OpenSSL writes at most one block more than it reads, and at most one block at the end.
-        var (output, last) = ([UInt8](repeating: 0, count: input.count + 16), [UInt8](repeating: 0, count: 16))
+        var output = [UInt8](repeating: 0, count: input.count + 16)
+        var last = [UInt8](repeating: 0, count: 16)
         guard unsafe EVP_DecryptUpdate(context, &output, &length, input, Int32(input.count)) == 1,
             unsafe EVP_DecryptFinal_ex(context, &last, &lastLength) == 1
         else { return nil }

@@ -45,7 +45,8 @@ package enum Bcrypt {
     /// Whether `stored` is the hash of `password`.
     package static func matches(_ password: ByteView, stored: String) -> Bool {
         guard cost(of: stored) != nil, let again = crypt(password, setting: stored) else { return false }
-        let (ours, theirs) = (Array(again.utf8), Array(stored.utf8))
+        let ours = Array(again.utf8)
+        let theirs = Array(stored.utf8)
         guard ours.count == theirs.count else { return false }
         return zip(ours, theirs).reduce(UInt8(0)) { $0 | ($1.0 ^ $1.1) } == 0
     }

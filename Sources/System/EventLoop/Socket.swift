@@ -475,7 +475,8 @@ package final class Socket: HandleOwner {
     /// Closes the socket immediately. Unsent output is lost. The handler is notified soon afterwards (EventLoop-K3).
     package func close(because error: SystemError? = nil) {
         guard !isClosing else { return }
-        (isClosing, postponed) = (true, nil)
+        isClosing = true
+        postponed = nil
         self.error = error
         if let lingering { loop.deadlines?.cancel(lingering) }
         lingering = nil

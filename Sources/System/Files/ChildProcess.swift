@@ -46,7 +46,9 @@ package enum ChildProcess {
         let copies = unsafe arguments.map { unsafe strdup($0) } + [nil]
         defer { unsafe (copies + environment).forEach { unsafe free($0) } }
         // Programs expect that writing to a closed pipe ends them, but this process may ignore the signal.
-        var (attributes, signals, id) = (posix_spawnattr_t(), sigset_t(), pid_t())
+        var attributes = posix_spawnattr_t()
+        var signals = sigset_t()
+        var id = pid_t()
         // SAFETY: these calls use the local structures only until they return.
         unsafe posix_spawnattr_init(&attributes)
         defer { unsafe _ = posix_spawnattr_destroy(&attributes) }

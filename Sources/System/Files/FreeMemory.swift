@@ -60,7 +60,8 @@ package struct FreeMemory: Sendable {
     package func discard() {
         let page = Int(getpagesize())
         for block in blocks {
-            let (first, end) = ((block.lowerBound + page - 1) / page * page, block.upperBound / page * page)
+            let first = (block.lowerBound + page - 1) / page * page
+            let end = block.upperBound / page * page
             for start in stride(from: first, to: end, by: Self.sliceBytes) {
                 // SAFETY: these are whole pages inside the block, without the allocator's notes before and after it.
                 unsafe madvise(.init(bitPattern: start), min(Self.sliceBytes, end - start), MADV_DONTNEED)

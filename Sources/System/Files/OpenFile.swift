@@ -108,7 +108,8 @@ package final class OpenFile: DiskFile, Sendable {
     /// 2 MiB. When one page of such a unit is reused, the kernel examines the whole unit and counts it as written.
     package func write(gathering pieces: [ByteView], at offset: Int) throws(DiskError) {
         precondition(offset >= 0, "Files-S3: writing at \(offset)")
-        var (position, next) = (offset, 0)
+        var position = offset
+        var next = 0
         while next < pieces.count {
             let first = next
             var total = 0

@@ -267,7 +267,8 @@ package final class HTTP2Session {
             swap(&output, &buffer)
         }
         notified = false
-        (outputLimit, producedFrames) = (limit, 0)
+        outputLimit = limit
+        producedFrames = 0
         while output.count < limit {
             var bytes: UnsafePointer<UInt8>?
             // SAFETY: nghttp2 returns a pointer into its own buffer.

@@ -88,8 +88,11 @@ package final class HTTP2Stream {
     /// Resets a closed stream, so that it can be used for a new request. There must be no other reference to it.
     func renew(id: Int32) {
         self.id = id
-        (isClosed, sawHead) = (false, false)
-        (isFinished, isDeferred, holdsWindow) = (false, false, false)
+        isClosed = false
+        sawHead = false
+        isFinished = false
+        isDeferred = false
+        holdsWindow = false
         hasSentBody = false
         openedAt = .max
         awaitedBytes = nil

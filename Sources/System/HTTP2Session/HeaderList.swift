@@ -119,7 +119,8 @@ package final class HeaderList {
     }
 
     package func append(_ name: String, _ value: String) {
-        let (nameBytes, valueBytes) = (ByteSlice(utf8: name), ByteSlice(utf8: value))
+        let nameBytes = ByteSlice(utf8: name)
+        let valueBytes = ByteSlice(utf8: value)
         append(name: nameBytes.view, value: valueBytes.view)
     }
 

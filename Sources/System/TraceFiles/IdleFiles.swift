@@ -54,7 +54,8 @@ enum IdleFiles {
         let since = newsBytes == 0 ? idleSince ?? record(1)?.sequence : nil
         func remove(_ range: Range<Int>) {
             guard var marker = range.last.flatMap(record), let first = record(range.lowerBound) else { return }
-            (marker.causes, marker.message) = ([], nil)
+            marker.causes = []
+            marker.message = nil
             marker.event = .idleRemoved(IdleRemoved(first: since ?? first.sequence))
             let line = LineTranscoder.lines([marker])
             kept.append(line.view)

@@ -40,7 +40,8 @@ struct TraceLoop<D: Disk>: ~Copyable {
             lines.buffer.removeAll()
             // Wall-clock time minus monotonic time.
             let wallDifference = SystemClock.wallNanoseconds &- Int64(bitPattern: SystemClock.nanosecondsSinceBoot)
-            var (first, last) = (EventSequence.none, EventSequence.none)
+            var first = EventSequence.none
+            var last = EventSequence.none
             if let lost { appendGap(lost, TraceTime(now: wallDifference)) }
             hasMore = ring.read(upTo: batchBytes) { kind, monotonic, bytes in
                 let time = TraceTime(monotonic: monotonic, wall: Int64(bitPattern: monotonic) &+ wallDifference)

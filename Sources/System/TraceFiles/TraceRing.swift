@@ -205,7 +205,8 @@ final class TraceRing: @unchecked Sendable {
         memory.write(littleEndian: droppedFirst.rawValue, at: position + Self.frameHeaderBytes)
         memory.write(littleEndian: droppedLast.rawValue, at: position + Self.frameHeaderBytes + 8)
         end(16)
-        (droppedFirst, droppedLast) = (.none, .none)
+        droppedFirst = .none
+        droppedLast = .none
         return true
     }
 

@@ -101,7 +101,8 @@ extension FileDescriptor {
         var enums = self.enums.enumerated().map { Declaration($1, in: self, nil, [5, UInt64($0)]) }
         func add(_ message: Declaration<MessageDescriptor>) {
             found.append(message)
-            let (inner, innerEnums) = (message.descriptor.messages, message.descriptor.enums)
+            let inner = message.descriptor.messages
+            let innerEnums = message.descriptor.enums
             enums += innerEnums.enumerated().map { Declaration($1, in: self, message, [4, UInt64($0)]) }
             for (index, nested) in inner.enumerated() {
                 add(Declaration(nested, in: self, message, [3, UInt64(index)]))
@@ -147,7 +148,8 @@ struct Model {
     func messages(of file: FileDescriptor) throws(GeneratorError) -> [Message] {
         var found: [Message] = []
         for declaration in file.declarations.0 {
-            let (descriptor, fullName) = (declaration.descriptor, declaration.fullName)
+            let descriptor = declaration.descriptor
+            let fullName = declaration.fullName
             var fields: [Field] = []
             for (index, field) in descriptor.fields.enumerated() {
                 let location = declaration.path + [2, UInt64(index)]
@@ -171,7 +173,8 @@ struct Model {
     func enumerations(of file: FileDescriptor) throws(GeneratorError) -> [Enumeration] {
         var found: [Enumeration] = []
         for declaration in file.declarations.1 {
-            let (descriptor, fullName) = (declaration.descriptor, declaration.fullName)
+            let descriptor = declaration.descriptor
+            let fullName = declaration.fullName
             var cases: [(name: String, number: Int32, comment: String)] = []
             for (index, value) in descriptor.values.enumerated() {
                 let location = declaration.path + [2, UInt64(index)]

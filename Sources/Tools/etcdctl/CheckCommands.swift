@@ -133,7 +133,8 @@ private func checkSpeed(_ invocation: Invocation) throws(CommandFailure) {
     let count = Double(max(1, writes.seconds.count))
     let mean = writes.seconds.reduce(0, +) / count
     let deviation = (writes.seconds.reduce(0) { $0 + ($1 - mean) * ($1 - mean) } / count).squareRoot()
-    let (throughput, slowest) = (Int(count / elapsed + 0.5), writes.seconds.max() ?? 0)
+    let throughput = Int(count / elapsed + 0.5)
+    let slowest = writes.seconds.max() ?? 0
     let isFast = Double(throughput) > 0.9 * Double(rate)
     let passed = writes.errors.isEmpty && isFast && slowest <= 0.5 && deviation <= 0.1
     try cleanUp(connection) { output in

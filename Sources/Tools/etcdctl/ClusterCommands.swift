@@ -140,7 +140,8 @@ private func removeMember(_ invocation: Invocation) throws(CommandFailure) {
 private func missingMember(_ client: EtcdCaller) -> String? {
     let list = try? client.call(MemberListRequest(linearizable: false), timeout: 1_000_000_000)
     let voters = list?.members.filter { !$0.isLearner } ?? []
-    let (majority, new) = (voters.count / 2 + 1, voters.filter(\.name.isEmpty))
+    let majority = voters.count / 2 + 1
+    let new = voters.filter(\.name.isEmpty)
     guard let first = new.first, voters.count - new.count < majority else { return nil }
     return
         "The cluster needs \(majority) of its \(voters.count) members, and \(first.id) was never started. Start it at "
@@ -415,7 +416,8 @@ extension StatusResponse {
 private typealias StatusColumn = (title: String, isNew: Bool, cell: String)
 
 private func statusColumns(_ endpoint: String, _ status: StatusResponse) -> [StatusColumn] {
-    let (id, downgrade) = (status.header?.memberID ?? .none, status.downgradeInfo ?? DowngradeInfo())
+    let id = status.header?.memberID ?? .none
+    let downgrade = status.downgradeInfo ?? DowngradeInfo()
     let unused = status.dbSize > 0 ? 100 &- status.dbSizeInUse &* 100 / status.dbSize : 0
     return [
         ("endpoint", false, endpoint),

@@ -90,7 +90,9 @@ private func allEvents(
         let (oldest, found) = try watch(key, from: start, current, connection.client)
         if let oldest {
             // Watch again from the oldest revision that still exists.
-            (compacted, start, events) = (oldest, oldest, [])
+            compacted = oldest
+            start = oldest
+            events = []
             continue
         }
         let isKnown = found.first?.kv?.modRevision == events.last?.kv?.modRevision

@@ -165,7 +165,8 @@ func range(_ invocation: Invocation) throws(CommandFailure) -> (key: ByteSlice, 
             "\(name) command needs one argument as key and an optional argument as range_end", .arguments,
             hint: name == "get" ? "Example: etcdctl get color\nAll keys: etcdctl get '' --prefix --keys-only" : nil)
     }
-    let (isPrefix, isFromKey) = (invocation.isOn("prefix"), invocation.isOn("from-key"))
+    let isPrefix = invocation.isOn("prefix")
+    let isFromKey = invocation.isOn("from-key")
     guard !isPrefix || !isFromKey else {
         throw CommandFailure("`--prefix` and `--from-key` cannot be set at the same time, choose one", .arguments)
     }
@@ -207,7 +208,8 @@ func rangeRequest(_ invocation: Invocation) throws(CommandFailure) -> RangeReque
     ] where most > .zero && least > most {
         throw CommandFailure("getMin\(name)Rev(=\(least)) > getMax\(name)Rev(=\(most))", .unsupported)
     }
-    (request.sortOrder, request.sortTarget) = (order, target)
+    request.sortOrder = order
+    request.sortTarget = target
     return request
 }
 

@@ -75,7 +75,8 @@ private func changedLines(from old: ByteSlice?, to new: ByteSlice) -> String {
 /// A value that is not text is one line.
 private func lines(_ value: ByteSlice) -> [ByteSlice] {
     guard value.utf8Text != nil, value.view.firstIndex(of: 0) == nil else { return [value] }
-    var (lines, rest) = ([ByteSlice](), value)
+    var lines = [ByteSlice]()
+    var rest = value
     while let end = rest.view.firstIndex(of: UInt8(ascii: "\n")) {
         lines.append(rest.prefix(end))
         rest = rest.dropFirst(end + 1)

@@ -113,7 +113,8 @@ func showRole(_ role: String, _ connection: Connection) throws(CommandFailure) {
         for (title, other) in [("KV Read:", AuthPermission.Kind.write), ("KV Write:", .read)] {
             output.line(title)
             for permission in reply.perm where permission.permType != other {
-                let (key, end) = (permission.key, permission.rangeEnd)
+                let key = permission.key
+                let end = permission.rangeEnd
                 let isPrefix = !key.isEmpty && !end.isEmpty && prefixRange(key).end == end
                 output.line(
                     "\t" + (end.isEmpty ? key.lossyText : interval(key, end))

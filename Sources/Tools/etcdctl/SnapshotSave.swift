@@ -45,7 +45,8 @@ private func save(_ invocation: Invocation) throws(CommandFailure) {
             "snapshot must be requested to one selected node, not multiple [\(endpoints.joined(separator: " "))]",
             .interrupted)
     }
-    let (path, disk) = (invocation.arguments[0], FileSystem())
+    let path = invocation.arguments[0]
+    let disk = FileSystem()
     let part = path + ".part"
     let file = try attempt(failingAs: .interrupted) {
         try disk.createDirectories(parentPath(of: path))

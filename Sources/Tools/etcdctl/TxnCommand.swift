@@ -117,7 +117,8 @@ private func comparison(_ line: String) throws(CommandFailure) -> Compare {
             rest = rest.dropFirst().drop { $0 == " " }
             sign = rest.prefix { $0 != " " }
             rest = rest.dropFirst(sign.count).drop { $0 == " " }
-            if let quoted = GoText.takeQuoted(&rest) { (value, isComplete) = (quoted, true) }
+            if let quoted = GoText.takeQuoted(&rest) { value = quoted
+isComplete = true }
         }
     }
     guard isComplete else {

@@ -63,7 +63,8 @@ private struct WatchedRange {
         guard keys.count == 1 || !invocation.isOn("prefix") else {
             throw CommandFailure("`range_end` and `--prefix` are mutually exclusive", .arguments)
         }
-        var (key, end) = (ShellWords.bytes(keys[0]), keys.count > 1 ? ShellWords.bytes(keys[1]) : ByteSlice())
+        var key = ShellWords.bytes(keys[0])
+        var end = keys.count > 1 ? ShellWords.bytes(keys[1]) : ByteSlice()
         if invocation.isOn("prefix") { (key, end) = prefixRange(key) }
         request = WatchCreateRequest(
             key: key, rangeEnd: end, startRevision: revision("rev", invocation),
@@ -158,7 +159,8 @@ private final class WatchSession {
         write(response)
         guard !program.isEmpty else { return }
         for event in response.events {
-            let (key, value) = (event.kv?.key ?? [], event.kv?.value ?? [])
+            let key = event.kv?.key ?? []
+            let value = event.kv?.value ?? []
             let variables = [
                 "ETCD_WATCH_REVISION": "\(response.header?.revision ?? .zero)",
                 "ETCD_WATCH_EVENT_TYPE": GoText.quoted(event.name),

@@ -27,7 +27,8 @@ extension Command {
         guard invocation.arguments.count == 2, invocation.integer("rev") >= 0 else {
             throw CommandFailure("snapshot object requires a file and a key, and --rev cannot be negative", .arguments)
         }
-        let (path, key) = (invocation.arguments[0], invocation.bytes(1))
+        let path = invocation.arguments[0]
+        let key = invocation.bytes(1)
         let saved = try SavedDatabase(path)
         try saved.verify()
         let limit = invocation.integer("rev") > 0 ? Revision(rawValue: invocation.integer("rev")) : nil

@@ -42,7 +42,9 @@ struct Examiner {
 
     var directory = "."
     var numbers = ["--patience": 5]
-    var (isBrief, isThorough, printsCost) = (false, false, false)
+    var isBrief = false
+    var isThorough = false
+    var printsCost = false
     var printsJSON = false
 
     static func main() {
@@ -73,13 +75,15 @@ struct Examiner {
     private func examine() -> Bool {
         let stages = Stage.allCases.filter { $0.rawValue == numbers["--stage"] ?? $0.rawValue }
         if stages.isEmpty || numbers["--seed"] != nil && stages.count > 1 { Self.quit("give a --stage from 1 to 9") }
-        let (runs, depth) = (numbers["--runs"] ?? (isThorough ? 3000 : 200), isThorough ? 5 : 3)
+        let runs = numbers["--runs"] ?? (isThorough ? 3000 : 200)
+        let depth = isThorough ? 5 : 3
         let processes = StudentProcesses(
             script: joinPath(directory, "run-raft"), timeoutSeconds: numbers["--patience"]!)
         defer { processes.end() }
         if printsCost { return printCost(Exam(.replication, of: processes.programs, depth: 0)) }
         for stage in stages {
-            let (exam, title) = (Exam(stage, of: processes.programs, depth: depth), "stage \(stage.rawValue), \(stage)")
+            let exam = Exam(stage, of: processes.programs, depth: depth)
+            let title = "stage \(stage.rawValue), \(stage)"
             for seed in numbers["--seed"].map({ $0..<($0 + 1) }) ?? 0..<(exam.firstRandomSeed + runs) {
                 let run = exam.run(seed: UInt64(seed))
                 if let finding = run.violation {
@@ -148,7 +152,8 @@ struct Examiner {
 
     /// Saves the run's transcript and diagrams in the last-run directory, and prints its timeline.
     private func draw(_ run: StudentCluster, _ stage: Stage, title: String) {
-        let (disk, output) = (FileSystem(syncs: false), joinPath(directory, "last-run"))
+        let disk = FileSystem(syncs: false)
+        let output = joinPath(directory, "last-run")
         func write(_ name: String, _ text: String) throws(DiskError) {
             let bytes = ByteSlice(utf8: text)
             try disk.replace(joinPath(output, name), with: bytes.view, permissions: .shared)

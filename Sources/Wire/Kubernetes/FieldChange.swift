@@ -25,7 +25,8 @@ package struct FieldChange: Sendable, CustomStringConvertible {
 
     /// One line. Of long values it has only the part where they begin to differ.
     package var description: String {
-        let (before, after) = (old?.oneLine ?? "(none)", new?.oneLine ?? "(none)")
+        let before = old?.oneLine ?? "(none)"
+        let after = new?.oneLine ?? "(none)"
         let limit = 100
         let shared = zip(before.unicodeScalars, after.unicodeScalars).prefix { $0 == $1 }.count
         let skipped = max(before.unicodeScalars.count, after.unicodeScalars.count) > limit ? max(0, shared - 20) : 0
@@ -40,7 +41,8 @@ package struct FieldChange: Sendable, CustomStringConvertible {
 extension KubernetesObject {
     /// The first `limit` changes. Leaves out `managedFields`, which only records who made these changes.
     package func changes(since earlier: KubernetesObject, limit: Int) -> (first: [FieldChange], count: Int) {
-        var (first, count) = ([FieldChange](), 0)
+        var first = [FieldChange]()
+        var count = 0
         compare(earlier.withoutWriters, withoutWriters, at: "") { change in
             if count < limit { first.append(change) }
             count += 1
@@ -57,11 +59,13 @@ private func compare(_ old: JSONValue?, _ new: JSONValue?, at path: String, repo
     var isList = false
     switch (old, new) {
     case (.object(let first)?, .object(let second)?):
-        (before, after) = (first.map { ($0.name.exact, $0.value) }, second.map { ($0.name.exact, $0.value) })
+        before = first.map { ($0.name.exact, $0.value) }
+        after = second.map { ($0.name.exact, $0.value) }
     case (.array(let first)?, .array(let second)?):
         isList = true
         if let one = named(first), let other = named(second) {
-            (before, after) = (one, other)
+            before = one
+            after = other
             if let change = reordering(from: one.map(\.label), to: other.map(\.label), at: path) { report(change) }
         } else {
             (before, after) = (numbered(first), numbered(second))
@@ -71,7 +75,8 @@ private func compare(_ old: JSONValue?, _ new: JSONValue?, at path: String, repo
         if !isSame { report(FieldChange(path: path, old: old, new: new)) }
         return
     }
-    let (olds, news) = (Dictionary(before) { $1 }, Dictionary(after) { $1 })
+    let olds = Dictionary(before) { $1 }
+    let news = Dictionary(after) { $1 }
     var seen: Set<ByteSlice> = []
     for label in (after + before).map(\.label) where seen.insert(label).inserted {
         // Each change has a copy of its path, so a long name is shortened.

@@ -98,7 +98,8 @@ package struct KubectlYAML {
     // MARK: Texts
 
     private mutating func write(_ scalar: YAMLScalar, indent: Int, mayBreak: Bool) {
-        let (characters, style) = (scalar.characters, scalar.style)
+        let characters = scalar.characters
+        let style = scalar.style
         if style == .block { return writeBlock(characters, indent: indent) }
         let quote = style == .plain ? "" : style == .singleQuoted ? "'" : "\""
         word(quote)

@@ -16,7 +16,8 @@ package struct Manifest {
 
     /// Nil for a kind whose fields have no names in the table.
     package init?(_ object: KubernetesObject) {
-        var (tree, leftOut) = (object.tree, [String]())
+        var tree = object.tree
+        var leftOut = [String]()
         if object.hasNumberedFields {
             guard TypeTable.fields(ofKind: object.kind, apiVersion: object.apiVersion) != nil else { return nil }
             tree = Self.withoutNumberedFields(tree, at: [], noting: &leftOut)

@@ -37,7 +37,8 @@ struct ObjectDecoder {
     static func object(_ bytes: ByteSlice) throws -> KubernetesObject {
         let envelope = try RawMessage(bytes)
         let type = try RawMessage(try envelope.bytes(1))
-        let (apiVersion, kind) = (try type.bytes(1).lossyText, try type.bytes(2).lossyText)
+        let apiVersion = try type.bytes(1).lossyText
+        let kind = try type.bytes(2).lossyText
         guard !kind.isEmpty, kind.utf8.count + apiVersion.utf8.count < 1000, envelope.fields[2] != nil else {
             throw Corrupt()
         }
@@ -135,7 +136,8 @@ struct ObjectDecoder {
     private static func time(_ bytes: ByteSlice, digits: Int) throws -> JSONValue {
         if bytes.isEmpty { return .null }
         let message = try RawMessage(bytes)
-        let (seconds, nanoseconds) = (try message.number(1), try message.number(2))
+        let seconds = try message.number(1)
+        let nanoseconds = try message.number(2)
         guard -62_167_219_200..<253_402_300_800 ~= seconds, 0..<1_000_000_000 ~= nanoseconds else {
             throw Unsupported()
         }

@@ -45,7 +45,10 @@ extension String {
     /// To compare or hash a string, Swift sorts the accents of each letter, in time that grows with the square of their
     /// number. That counts as size, too.
     fileprivate func size(indent: Int) -> Int {
-        var (breaks, spaces, accents, sorting) = (0, 0, 0, 0)
+        var breaks = 0
+        var spaces = 0
+        var accents = 0
+        var sorting = 0
         for scalar in unicodeScalars {
             if scalar.isLineBreak { breaks += 1 }
             if scalar == " " { spaces += 1 }

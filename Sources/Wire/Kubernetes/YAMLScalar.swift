@@ -123,11 +123,13 @@ struct YAMLScalar {
 
     /// At the first difference, letters come after all other characters, and digits are compared as whole numbers.
     func precedes(_ other: YAMLScalar) -> Bool {
-        let (ours, theirs) = (characters, other.characters)
+        let ours = characters
+        let theirs = other.characters
         guard let position = zip(ours.indices, theirs).first(where: { ours[$0] != $1 })?.0 else {
             return ours.count < theirs.count
         }
-        let (one, two) = (ours[position], theirs[position])
+        let one = ours[position]
+        let two = theirs[position]
         if one.isLetter || two.isLetter { return one.isLetter && two.isLetter ? one < two : two.isLetter }
         // A zero is a leading one only if the number has no other digit before it.
         let hasBegun =

@@ -68,7 +68,8 @@ private func withSpecialCharacters(_ view: ByteView) -> String {
     let bytes = view.array
     var text: [UInt8] = []
     text.reserveCapacity(bytes.count)
-    var (parser, input) = (Unicode.UTF8.ForwardParser(), bytes.makeIterator())
+    var parser = Unicode.UTF8.ForwardParser()
+    var input = bytes.makeIterator()
     var position = 0
     while true {
         let length: Int

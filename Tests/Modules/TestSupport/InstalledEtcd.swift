@@ -26,7 +26,8 @@ package struct InstalledEtcd: Hashable, Sendable, CustomStringConvertible {
     /// Removes the space after each comma between two values. Debian's JSON gateway writes it, unlike that of etcd itself.
     package static func withoutSpaces(_ json: [UInt8]) -> [UInt8] {
         var result: [UInt8] = []
-        var (isInString, isEscaped) = (false, false)
+        var isInString = false
+        var isEscaped = false
         for byte in json {
             if !isInString, byte == UInt8(ascii: " "), result.last == UInt8(ascii: ",") { continue }
             if byte == UInt8(ascii: "\""), !isEscaped { isInString.toggle() }

@@ -53,7 +53,9 @@ package final class Subprocess {
             return try FileHandle(forUpdating: streams.url.appending(path: name))
         }
         defer { for file in files { try? file.close() } }
-        (process.standardInput, process.standardOutput, process.standardError) = (files[0], files[1], files[2])
+        process.standardInput = files[0]
+        process.standardOutput = files[1]
+        process.standardError = files[2]
 
         process.executableURL = URL(filePath: "/usr/bin/env")
         process.arguments = command

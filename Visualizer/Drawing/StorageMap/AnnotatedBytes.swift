@@ -56,7 +56,8 @@ package struct AnnotatedBytes {
     package init(record frame: ByteView) {
         whole = frame
         guard frame.count >= Frame.wordBytes else { return }
-        let (length, body) = (Frame.split(frame.littleEndian(at: 0)).recordBytes, frame.dropFirst(Frame.wordBytes))
+        let length = Frame.split(frame.littleEndian(at: 0)).recordBytes
+        let body = frame.dropFirst(Frame.wordBytes)
         add(frame.prefix(Frame.wordBytes), "length", "\(length) bytes")
         addMessage("walpb.Record", body.prefix(min(length, body.count)))
         if length < body.count, body.count - length < 8 { add(body.dropFirst(length), "padding", "") }
@@ -73,13 +74,14 @@ package struct AnnotatedBytes {
 
     private mutating func addMessage(_ message: String, _ bytes: ByteView) {
         let fields = Self.messages.first { $0.name == message }?.fields ?? []
-        var (cursor, start, type) = (ByteCursor(bytes), 0, "")
+        var cursor = ByteCursor(bytes)
+        var start = 0
+        var type = ""
         while let tag = try? cursor.readVarint(), let number = try? cursor.readVarint(), [0, 2].contains(tag & 7),
             let field = fields.first(where: { UInt64($0.number) == tag >> 3 })
         {
-            let (name, head) = (
-                field.name == "crc" ? "checksum" : field.name.lowercased(), bytes[start..<cursor.position]
-            )
+            let name = field.name == "crc" ? "checksum" : field.name.lowercased()
+            let head = bytes[start..<cursor.position]
             guard let data = try? cursor.take(tag & 7 == 2 ? Int(clamping: number) : 0) else { return }
             var inner = name == "data" ? Self.contents[type] : nil
             if case .message(let nested) = field.kind { inner = nested }
@@ -133,7 +135,8 @@ package struct AnnotatedBytes {
     private mutating func addNode(_ node: RawNode, isInline: Bool = false) {
         addNumbers(Self.header, node.bytes)
         for index in 0..<node.count {
-            let (child, element) = (node.child(index), node.element(index))
+            let child = node.child(index)
+            let element = node.element(index)
             guard let key = child?.firstKey ?? element?.key else { return }
             let location = child.map { "page \($0.page)" } ?? "at byte \(key.offset(in: whole))"
             add(node.bytes[16 * (index + 1)..<16 * (index + 2)], "element \(index)", location, role: .elementHeader)

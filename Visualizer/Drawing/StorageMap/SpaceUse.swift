@@ -23,10 +23,14 @@ struct SpaceUse {
     let prefixes: [Prefix]
 
     init(_ tree: TreeMap) {
-        var (seen, prefixes) = (Set<ByteSlice>(), [ByteSlice: Prefix]())
-        var (current, old, tombstones) = (0, 0, 0)
+        var seen = Set<ByteSlice>()
+        var prefixes = [ByteSlice: Prefix]()
+        var current = 0
+        var old = 0
+        var tombstones = 0
         for row in tree.rows.reversed() {
-            let (name, isCurrent) = (Self.prefix(of: row.key), seen.insert(row.key).inserted && !row.isTombstone)
+            let name = Self.prefix(of: row.key)
+            let isCurrent = seen.insert(row.key).inserted && !row.isTombstone
             var prefix = prefixes[name] ?? Prefix(name: name)
             if isCurrent {
                 prefix.keys += 1
@@ -59,9 +63,11 @@ struct SpaceUse {
     /// The first two directories of a key, such as `/registry/pods/`. Without a directory, what comes before the first
     /// digit.
     private static func prefix(of key: ByteSlice) -> ByteSlice {
-        var (end, directories) = (0, 0)
+        var end = 0
+        var directories = 0
         for offset in 1..<key.count where directories < 2 && key[offset] == UInt8(ascii: "/") {
-            (end, directories) = (offset + 1, directories + 1)
+            end = offset + 1
+            directories = directories + 1
         }
         return key.prefix(end > 0 ? end : (1..<key.count).first { (48...57).contains(key[$0]) } ?? key.count)
     }

@@ -179,7 +179,8 @@ private struct StorageSheet {
     var canvas: Canvas
     var y = Canvas.top - 10
 
-    static let (width, column) = (760.0, 210.0)
+    static let width = 760.0
+    static let column = 210.0
     static let used = BoxStyle.rounded(fill: Palette.background(ofTerm: 2), line: Palette.outline(ofTerm: 2))
 
     mutating func heading(_ text: String) {
@@ -208,14 +209,17 @@ private struct StorageSheet {
     /// Each row is a sector, and each record is as wide as its bytes.
     mutating func draw(_ records: [WALMap.Record]) {
         guard let end = records.last?.range.upperBound else { return }
-        let (bytes, last) = (WALMap.sectorBytes, (end - 1) / WALMap.sectorBytes)
+        let bytes = WALMap.sectorBytes
+        let last = (end - 1) / WALMap.sectorBytes
         let scale = (Self.width - 80) / Double(bytes)
         var labels: [String] = []
         for sector in max(0, last - 2)...last {
-            let (whole, middle) = (sector * bytes..<(sector + 1) * bytes, y + 14)
+            let whole = sector * bytes..<(sector + 1) * bytes
+            let middle = y + 14
             canvas.text(RichText("sector \(sector)", size: 10, color: Palette.muted), at: Point(0, middle))
             for record in records where record.range.overlaps(whole) {
-                let (part, (title, kind)) = (record.range.clamped(to: whole), record.label)
+                let part = record.range.clamped(to: whole)
+                let (title, kind) = record.label
                 let width = Double(part.count) * scale
                 // A label that does not fit becomes a number, which is explained below the sectors.
                 var lines = record.isEntry ? [kind, title] : kind.split(separator: " ").map(String.init)
@@ -253,13 +257,13 @@ private struct StorageSheet {
         let look = shape.isCorrupt ? Palette.badOutcome : shape.isOlderMeta ? Palette.laneHeader : Self.used
         let lines = [shape.title, shape.detail].flatMap { Typography.wrapped($0, width: width - 12, size: 9) }
         canvas.box(at: middle, width: width - 6, height: 46, look, words: RichText(lines.joined(separator: "\n")))
-        var (left, bottom) = (x - step * Double(shape.leafCount) / 2, middle.y)
+        var left = x - step * Double(shape.leafCount) / 2
+        var bottom = middle.y
         for child in shape.children {
             let room = step * Double(child.leafCount)
             let below = Point(left + room / 2, middle.y + 72)
-            let (from, to) = (
-                canvas.addAnchor(at: Point(middle.x, middle.y + 23)), canvas.addAnchor(at: Point(below.x, below.y - 23))
-            )
+            let from = canvas.addAnchor(at: Point(middle.x, middle.y + 23))
+            let to = canvas.addAnchor(at: Point(below.x, below.y - 23))
             canvas.arrow(from: from, to: to, ArrowStyle(color: Palette.outline(ofTerm: 2), width: 1, head: .none))
             bottom = max(bottom, draw(child, at: below, childrenAround: below.x, step: step, width: min(160, room)))
             left += room

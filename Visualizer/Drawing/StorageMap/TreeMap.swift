@@ -124,7 +124,8 @@ package struct TreeMap {
 
     /// No page is taken twice, because a damaged reference can lead in a circle.
     private mutating func walk(from roots: [Int]) {
-        var (pending, taken) = (roots, Set<Int>())
+        var pending = roots
+        var taken = Set<Int>()
         while let page = pending.popLast() {
             guard !taken.contains(page), var node = content(of: page), page + node.pages <= usedPages,
                 (page..<page + node.pages).allSatisfy({ !taken.contains($0) })

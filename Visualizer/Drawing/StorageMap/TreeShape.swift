@@ -32,7 +32,8 @@ extension TreeShape {
         let kind = node.kind == .buckets ? "root" : node.kind.rawValue
         self.init(title: "\(kind) \(name)", detail: Self.detail(of: [node], in: tree))
         // The bucket `key` gets the boxes that the other buckets do not need.
-        let (count, isRoot) = (node.children.count, node.kind == .buckets && above.isEmpty)
+        let count = node.children.count
+        let isRoot = node.kind == .buckets && above.isEmpty
         guard count > (isRoot ? 16 : boxes) else {
             children = node.children.map { child in
                 let share = !isRoot ? boxes / count : child.bucket == "key" ? max(1, boxes - count + 1) : 1
@@ -40,7 +41,9 @@ extension TreeShape {
             }
             return
         }
-        var (levels, pages, seen) = ([TreeShape](), node.children.map(\.page), Set(above + [page]))
+        var levels = [TreeShape]()
+        var pages = node.children.map(\.page)
+        var seen = Set(above + [page])
         while !pages.isEmpty, levels.count < 32 {
             let nodes = pages.compactMap { seen.insert($0).inserted ? tree.nodes[$0] : nil }
             let noun = nodes.first?.kind == .branch ? "branch page" : "leaf page"

@@ -40,7 +40,8 @@ package struct WALMap {
             let end = try LogReader.walk(names, in: directory, on: disk) { file, record in
                 if file != current {
                     files.append((file.description, 0, 0))
-                    (current, read) = (file, [])
+                    current = file
+                    read = []
                 }
                 files[files.count - 1].records += 1
                 files[files.count - 1].bytes = record.end
@@ -48,9 +49,11 @@ package struct WALMap {
                 let data = ByteSlice(copying: record.data)
                 read.append(Record(range: record.offset..<record.end, type: record.type, data: data))
             }
-            (endReason, isTorn) = (end.row.meaning, end.row.verdict == .repair)
+            endReason = end.row.meaning
+            isTorn = end.row.verdict == .repair
         } catch {
-            (endReason, isCorrupt) = (error.description, true)
+            endReason = error.description
+            isCorrupt = true
             if case .corrupt(_, let corruption) = error, corruption.file != files.last?.name {
                 files.append((corruption.file, 0, 0))
                 read = []

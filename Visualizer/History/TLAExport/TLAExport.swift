@@ -402,7 +402,8 @@ package struct TLAExport: ~Copyable {
 
     /// Pre-votes have no lines. A pre-candidate keeps the role that it had before, until it becomes a candidate.
     mutating func changeRole(_ changed: RoleChanged, _ node: inout Node) {
-        let (role, term) = (node.role, node.replica.term)
+        let role = node.role
+        let term = node.replica.term
         node.replica.apply(.roleChanged(changed))
         node.isWaiting = true
         node.ownAcknowledgements = []
@@ -498,7 +499,8 @@ package struct TLAExport: ~Copyable {
 
     private mutating func restore(_ snapshot: SnapshotRestored, _ record: TraceRecord, _ node: inout Node) {
         // The specification's follower has appended the entries, and now applies their membership changes.
-        let (before, newest) = (node.replica.newestConfiguration, newestChange(upTo: snapshot.index, node))
+        let before = node.replica.newestConfiguration
+        let newest = newestChange(upTo: snapshot.index, node)
         node.replica.apply(record.event)
         if let newest { writeChange(from: before, to: configurations[newest]!, node) }
     }

@@ -64,7 +64,8 @@ extension TLAExport {
 
     /// Lets a member reach the state that it recovers in its next boot.
     mutating func catchUp(with next: Node, _ node: inout Node) {
-        let (goal, own) = (next.now, node.replica.member)
+        let goal = next.now
+        let own = node.replica.member
         if goal.vote == own {
             _ = campaign(in: goal.term, &node)
         } else if (goal.term, goal.vote) != (node.replica.term, node.replica.vote) {
@@ -116,16 +117,20 @@ extension TLAExport {
         if message.term > node.replica.term { follow(in: message.term, &node) }
         let isOld = message.term < node.replica.term
         var reply = TraceMessage()
-        (reply.from, reply.to, reply.term) = (message.to, message.from, node.replica.term)
+        reply.from = message.to
+        reply.to = message.from
+        reply.term = node.replica.term
         switch message.type {
         case .vote:
             let isRecent = (message.logTerm, message.index) >= (lastTerm(node), node.replica.last)
-            (reply.type, reply.reject) = (.voteResp, isOld || !isRecent)
+            reply.type = .voteResp
+            reply.reject = isOld || !isRecent
             if ![.none, message.from].contains(node.replica.vote) { reply.reject = true }
             let vote = VoteDecided(candidate: message.from, term: reply.term, vote: message.from, granted: true)
             if !reply.reject { node.replica.apply(.voteDecided(vote)) }
         case .app, .heartbeat:
-            (reply.type, reply.reject) = (.appResp, true)
+            reply.type = .appResp
+            reply.reject = true
             if !isOld { append(sending, &node, &reply) }
         case .voteResp:
             if !isOld, !message.reject { node.votes.insert(message.from) }
@@ -133,7 +138,8 @@ extension TLAExport {
         default:
             if !isOld, !message.reject, message.index > match(of: message.from, node) {
                 var progress = ProgressChanged()
-                (progress.peer, progress.match) = (message.from, message.index)
+                progress.peer = message.from
+                progress.match = message.index
                 node.replica.apply(.progressChanged(progress))
             }
             return
@@ -146,12 +152,14 @@ extension TLAExport {
         let message = sending.message
         if node.role != .follower { follow(in: message.term, &node) }
         if message.type == .heartbeat {
-            (reply.type, reply.reject) = (.heartbeatResp, false)
+            reply.type = .heartbeatResp
+            reply.reject = false
             return commit(message.commit, &node)
         }
         guard term(at: message.index, node) == message.logTerm else { return }
         let last = LogIndex(rawValue: message.index.rawValue &+ UInt64(sending.entries.count))
-        (reply.reject, reply.index) = (false, max(last, node.commit))
+        reply.reject = false
+        reply.index = max(last, node.commit)
         if message.index < node.commit { return reply.index = node.commit }
         for (position, entry) in sending.entries.enumerated() {
             let index = LogIndex(rawValue: message.index.rawValue &+ UInt64(position) &+ 1)
@@ -295,7 +303,8 @@ extension TLAExport {
 
     /// Lets a leader receive the acknowledgement with the lowest index, and commit what a majority has.
     private mutating func receiveAcknowledgement(_ node: inout Node) -> Bool {
-        let (own, term) = (node.replica.member, node.replica.term)
+        let own = node.replica.member
+        let term = node.replica.term
         let others = inFlight[own, default: [:]].filter {
             let message = $0.value.message
             return message.type == .appResp && message.term == term && !message.reject

@@ -97,7 +97,8 @@ package enum Catalogue {
     /// In the order of the file.
     static let entries: [KnownMessage] = {
         let text = embeddedFile("Messages.txt")
-        var (entries, section) = ([KnownMessage](), "")
+        var entries = [KnownMessage]()
+        var section = ""
         for block in text.split(separator: "\n", omittingEmptySubsequences: false).split(separator: "") {
             if block.first?.hasPrefix("# ") == true {
                 section = String(block[block.startIndex].dropFirst(2))

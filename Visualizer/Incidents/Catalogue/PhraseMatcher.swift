@@ -39,7 +39,9 @@ struct PhraseMatcher: Sendable {
 
     /// The lowest index of an entry that has a phrase in this line.
     func bestMatch(in line: ByteView, withCommon: Bool, beginningBefore limit: Int) -> Int? {
-        var (best, window, end) = (Int.max, UInt32(0), 0)
+        var best = Int.max
+        var window = UInt32(0)
+        var end = 0
         while end < line.count, end - 3 < limit {
             window = window << 8 | UInt32(Self.lowercased(line[end]))
             end += 1

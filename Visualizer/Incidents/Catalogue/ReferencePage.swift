@@ -22,7 +22,8 @@ extension Catalogue {
 
     /// Markdown.
     package static var referencePage: String {
-        var (blocks, section) = ([introduction], "")
+        var blocks = [introduction]
+        var section = ""
         for entry in entries {
             if entry.section != section { blocks.append("## " + entry.section) }
             section = entry.section

@@ -33,7 +33,8 @@ package struct IncidentReport {
     }
 
     mutating func cite(_ facts: [Fact], label: String = "") {
-        let (first, last) = (facts[0], facts[facts.count - 1])
+        let first = facts[0]
+        let last = facts[facts.count - 1]
         let time = first.time == 0 ? "" : (first["is-later"] == nil ? "" : "after ") + first.timeOfDay
         let location = [label + first.file + (first.line > 0 ? ":\(first.line)" : ""), time, first.member]
         let more =
@@ -119,7 +120,8 @@ extension Diagnosis {
     }
 
     package var incidentReport: IncidentReport {
-        var (page, number) = (IncidentReport(), 0)
+        var page = IncidentReport()
+        var number = 0
         for (index, finding) in findings.enumerated() {
             page.heading(index == 0 ? "WHAT HAPPENED: " + title : "ALSO FOUND: " + finding.title)
             page.paragraph(finding.explanation)

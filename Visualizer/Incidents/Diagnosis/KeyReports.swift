@@ -20,7 +20,8 @@ extension Diagnosis {
                 request.effects.contains { if case .put(key, change.value) = $0 { true } else { false } }
             }
             guard let index else { continue }
-            (found[change.revision], earlier) = (earlier[index], earlier[..<index])
+            found[change.revision] = earlier[index]
+            earlier = earlier[..<index]
         }
         for (put, deletion) in zip(changes, changes.dropFirst()) where deletion.value == nil {
             found[deletion.revision] = store.requests.first { request in
@@ -45,7 +46,8 @@ extension Diagnosis {
         let store = evidence.stores.filter { $0.changes.contains { $0.key == key } }.max { $0.revision < $1.revision }
         page.heading("THE KEY \(key)")
         if let store {
-            let (changes, requests) = (store.changes.filter { $0.key == key }, requests(behind: key, in: store))
+            let changes = store.changes.filter { $0.key == key }
+            let requests = requests(behind: key, in: store)
             let state = changes[changes.count - 1].value == nil ? "no longer exists" : "exists"
             page.paragraph("At revision \(store.revision) of \(store.file), it \(state).")
             for (before, change) in zip([nil] + changes, changes) {
@@ -96,8 +98,10 @@ extension Diagnosis {
         guard evidence.runs.isEmpty, evidence.metrics.isEmpty, evidence.warnings.isEmpty, evidence.stores.count == 2,
             evidence.stores.allSatisfy({ $0.isSnapshot && $0.databaseCorruption == nil })
         else { return nil }
-        let (old, new) = (evidence.stores[0], evidence.stores[1])
-        let (before, after) = (old.liveKeys, new.liveKeys)
+        let old = evidence.stores[0]
+        let new = evidence.stores[1]
+        let before = old.liveKeys
+        let after = new.liveKeys
         let groups = [
             ("ONLY IN \(new.file)", after.values.filter { before[$0.key] == nil }),
             ("ONLY IN \(old.file)", before.values.filter { after[$0.key] == nil }),

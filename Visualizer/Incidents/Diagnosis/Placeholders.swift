@@ -19,7 +19,8 @@ extension String {
 
     /// Replaces the placeholders in a command. A value never becomes a flag.
     func fillingPlaceholders(with value: (String) -> String?) -> String {
-        var (done, rest) = ("", self[...])
+        var done = ""
+        var rest = self[...]
         while let start = rest.firstIndex(where: \.isUppercase) {
             var name = rest[start...].prefix { $0.isUppercase || $0 == "-" }
             // The port belongs to the address.

@@ -106,7 +106,8 @@ package final class Fact {
 
     /// The same fact, with this entry of the catalogue.
     func classified(as entry: KnownMessage?, in context: Context = .known) -> Fact {
-        (self.entry, self.context) = (entry, context)
+        self.entry = entry
+        self.context = context
         return self
     }
 

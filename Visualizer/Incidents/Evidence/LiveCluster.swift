@@ -34,7 +34,8 @@ extension Evidence {
                 let status = try client.call(StatusRequest())
                 answering.append((client, add(status, from: client, at: endpoint), status.header?.revision ?? .zero))
             } catch {
-                let (text, words) = ("no response: \(error)", ByteSlice(utf8: "\(error)"))
+                let text = "no response: \(error)"
+                let words = ByteSlice(utf8: "\(error)")
                 let fact = Fact(.status, text, ["error": text], file: endpoint, time: Self.now, member: endpoint)
                 externalFacts.append(fact)
                 warnings.append(fact.classified(as: Catalogue.entry(for: words.view, isAboutEtcd: true)))
@@ -58,7 +59,9 @@ extension Evidence {
 
     private mutating func add(_ status: StatusResponse, from client: EtcdCaller, at endpoint: String) -> ProcessRun {
         let run = ProcessRun()
-        (run.id, run.member, run.end) = ("\(status.header?.memberID ?? .none)", endpoint, Self.now)
+        run.id = "\(status.header?.memberID ?? .none)"
+        run.member = endpoint
+        run.end = Self.now
         func add(_ kind: Fact.Kind, _ text: String, _ fields: KeyValuePairs<String, String> = [:]) {
             run.facts.append(Fact(kind, text, fields, file: endpoint, time: run.end))
         }

@@ -64,7 +64,8 @@ struct LogLine {
         var found = LogLine(prefix: line.prefix(start), message: message)
         found.timestamp = Timestamp(time.view) ?? Timestamp(number: time.lossyText)
         if let level = json.jsonField("level"), !level.isEmpty { found.level = level[0] }
-        (found.origin, found.json) = (json.jsonField("caller") ?? ByteSlice(), json)
+        found.origin = json.jsonField("caller") ?? ByteSlice()
+        found.json = json
         return found
     }
 
@@ -81,7 +82,8 @@ struct LogLine {
         else { return nil }
         let fields = text.find("\t{\"", from: end) ?? text.find(" {\"", from: end) ?? text.count
         var found = LogLine(prefix: line.prefix(start), message: line[end..<fields].trimmed)
-        (found.timestamp, found.level) = (stamp, Array(level.utf8)[0])
+        found.timestamp = stamp
+        found.level = Array(level.utf8)[0]
         (found.origin, found.json) = (ByteSlice(utf8: String(words[words.count - 1])), line.dropFirst(fields).trimmed)
         return found
     }
@@ -94,7 +96,8 @@ struct LogLine {
             let colon = text.find(": ", from: start)
         {
             var found = LogLine(prefix: line.prefix(start), message: line.dropFirst(colon + 2))
-            (found.timestamp, found.origin) = (stamp, "raft")
+            found.timestamp = stamp
+            found.origin = "raft"
             return found
         }
         var from = 0
@@ -104,7 +107,9 @@ struct LogLine {
             guard bar >= 28, let stamp = Timestamp(text[(bar - 28)..<bar]) else { continue }
             let body = text.find(": ", from: from).map { $0 + 2 } ?? from
             var found = LogLine(prefix: line.prefix(bar - 28), message: line.dropFirst(body))
-            (found.timestamp, found.level, found.origin) = (stamp, text[bar - 1] | 0x20, line[from..<body])
+            found.timestamp = stamp
+            found.level = text[bar - 1] | 0x20
+            found.origin = line[from..<body]
             return found
         }
         return nil
@@ -116,7 +121,8 @@ struct LogLine {
             let end = line.view.find(": "), start < end, line.view.prefix(start).containsTimeOfDay
         else { return nil }
         var found = LogLine(prefix: line.prefix(end + 2), message: line.dropFirst(end + 2))
-        (found.level, found.origin) = (UInt8(ascii: "?"), "etcd")
+        found.level = UInt8(ascii: "?")
+        found.origin = "etcd"
         if found.message.view.startOfPanic == 0 { found.level = UInt8(ascii: "p") }
         return found
     }
@@ -130,7 +136,8 @@ struct LogLine {
         let end = (term + 9..<text.count).first { text.digits($0, 1) == nil } ?? text.count
         guard start < end else { return nil }
         var found = LogLine(prefix: line.prefix(start), message: line[start..<end])
-        (found.timestamp, found.origin) = (Timestamp.last(in: text)?.stamp, "raft")
+        found.timestamp = Timestamp.last(in: text)?.stamp
+        found.origin = "raft"
         return found
     }
 

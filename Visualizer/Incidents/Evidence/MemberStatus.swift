@@ -41,7 +41,8 @@ package struct MemberStatus {
     }
 
     init(_ reply: StatusResponse, from endpoint: String) {
-        let (id, revision) = (reply.header?.memberID ?? .none, reply.header?.revision ?? .zero)
+        let id = reply.header?.memberID ?? .none
+        let revision = reply.header?.revision ?? .zero
         let text =
             "cluster \(reply.header?.clusterID ?? .none) revision=\(revision) raftTerm=\(reply.raftTerm) raftAppliedIndex=\(reply.raftAppliedIndex)"
         self.init(text, id: "\(id)", endpoint: endpoint, file: endpoint)
@@ -63,7 +64,9 @@ package struct MemberStatus {
 
     /// Each reply begins with the ID of the cluster, and its endpoint comes just before.
     private static func replies(in text: ByteSlice, file: String) -> [MemberStatus] {
-        var (found, previous, line) = ([MemberStatus](), 0, 1)
+        var found = [MemberStatus]()
+        var previous = 0
+        var line = 1
         var next = text.view.find("\"cluster_id\"")
         while let start = next {
             next = text.view.find("\"cluster_id\"", from: start + 1)
@@ -109,7 +112,8 @@ package struct MemberStatus {
 
     private static func rows(in text: ByteSlice, file: String) -> [MemberStatus] {
         guard text.view.find(" IS LEADER ") != nil else { return [] }
-        var (found, titles) = ([MemberStatus](), [String]())
+        var found = [MemberStatus]()
+        var titles = [String]()
         for (index, line) in text.array.split(separator: 10, omittingEmptySubsequences: false).enumerated() {
             let cells = line.split(separator: UInt8(ascii: "|")).map { ByteSlice(Array($0)).trimmed.lossyText }
             if cells.contains("ENDPOINT") || cells.contains("ID") { titles = cells }

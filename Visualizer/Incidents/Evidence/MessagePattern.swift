@@ -153,7 +153,8 @@ struct MessagePattern: Sendable {
     }
 
     private func captures(in message: ByteView) -> Captures? {
-        var (rest, captures) = (message.dropFirst(beginning.count), Captures())
+        var rest = message.dropFirst(beginning.count)
+        var captures = Captures()
         for (name, end) in fields {
             guard let length = end.isEmpty ? rest.count : rest.find(end.view) else { return nil }
             if !name.isEmpty { captures.append((name, rest.prefix(length).lossyText)) }

@@ -39,7 +39,8 @@ struct ServerLogParser {
 
     init(_ text: ByteSlice, file: String) {
         self.file = file
-        var (rest, partial) = (text, [UInt8]())
+        var rest = text
+        var partial = [UInt8]()
         while !rest.isEmpty {
             let length = rest.view.firstIndex(of: 10) ?? rest.count
             var line = rest.prefix(length > 0 && rest[length - 1] == 13 ? length - 1 : length)
@@ -224,7 +225,9 @@ struct ServerLogParser {
         }
         if let known = runs.last(where: { $0.id == id }) { return known }
         let run = ProcessRun()
-        (run.id, run.member, last.member) = (id, id, last.id)
+        run.id = id
+        run.member = id
+        last.member = last.id
         runs.append(run)
         return run
     }
@@ -246,9 +249,11 @@ struct ServerLogParser {
         if !isClientOutput, let start = text.startOfPanic ?? text.find("http: Accept"),
             let run = current[LogLine.sourceName(in: line.prefix(start))]
         {
-            let (words, isFatal) = (line.dropFirst(start), text[start] != UInt8(ascii: "h"))
+            let words = line.dropFirst(start)
+            let isFatal = text[start] != UInt8(ascii: "h")
             let fact = Fact(isFatal ? .fatal : .warning, words, file: file, line: number, time: run.end)
-            (fact.entry, fact.isSevere) = (Catalogue.entry(for: words.view, isAboutEtcd: true), true)
+            fact.entry = Catalogue.entry(for: words.view, isAboutEtcd: true)
+            fact.isSevere = true
             if isFatal { run.facts.append(fact) }
             return run.warnings.append(fact)
         }

@@ -62,8 +62,12 @@ package struct StoredData {
     package private(set) var databaseCorruption: String?
     /// What a start would find wrong with the directory, and the name of that in the catalogue.
     private(set) var startProblem: (reason: String, entry: String)?
-    package private(set) var (fileBytes, databaseBytes, usedBytes) = (0, 0, 0)
-    package private(set) var (compacted, applied, leaseCount) = (0, 0, 0)
+    package private(set) var fileBytes = 0
+    package private(set) var databaseBytes = 0
+    package private(set) var usedBytes = 0
+    package private(set) var compacted = 0
+    package private(set) var applied = 0
+    package private(set) var leaseCount = 0
     package private(set) var hasSpaceAlarm = false
     /// In the order of their revisions.
     package private(set) var changes: [Change] = []
@@ -154,7 +158,8 @@ package struct StoredData {
     }
 
     private mutating func read(_ backend: borrowing Backend) throws {
-        (databaseBytes, usedBytes) = (backend.byteCount, backend.usedByteCount)
+        databaseBytes = backend.byteCount
+        usedBytes = backend.usedByteCount
         applied = Int(clamping: backend.applied.index.rawValue)
         leaseCount = try backend.tree(.lease).count()
         compacted = Int(
@@ -192,7 +197,8 @@ package struct StoredData {
         _ = try LogReader.walk(segments, in: log, on: disk) { _, record in
             let data = ByteSlice(copying: record.data)
             if record.type == .metadata, let owner = try? Metadata(decoding: data) {
-                (member, cluster) = ("\(owner.nodeID)", "\(owner.clusterID)")
+                member = "\(owner.nodeID)"
+                cluster = "\(owner.clusterID)"
             } else if record.type == .entry, let entry = try? Entry(decoding: data) {
                 add(entry)
             }

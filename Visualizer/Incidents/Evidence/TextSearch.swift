@@ -43,7 +43,8 @@ extension ByteSlice {
     /// The value of a field of this JSON object: the contents of a string, or the text of a number or a list.
     /// Nil if the value is cut off, because `115ms` without its end means 115 minutes.
     func jsonField(_ name: ByteSlice) -> ByteSlice? {
-        let (text, quote) = (view, UInt8(ascii: "\""))
+        let text = view
+        let quote = UInt8(ascii: "\"")
         var start = 1
         while let found = text.find(name.view, from: start) {
             start = found + name.count
@@ -60,9 +61,11 @@ extension ByteSlice {
     }
 
     private func string(at start: Int) -> ByteSlice? {
-        var (end, hasEscapes) = (start + 1, false)
+        var end = start + 1
+        var hasEscapes = false
         while end < count, self[end] != UInt8(ascii: "\"") {
-            if self[end] == UInt8(ascii: "\\") { (end, hasEscapes) = (end + 1, true) }
+            if self[end] == UInt8(ascii: "\\") { end = end + 1
+hasEscapes = true }
             end += 1
         }
         // If the next line follows a cut one directly, the string seems to end with its brace.
@@ -76,9 +79,12 @@ extension String {
     package func containsAny(_ phrases: String...) -> Bool { phrases.contains { rest(after: $0) != nil } }
 
     package func occurrences(of phrase: String) -> Int {
-        let (text, wanted) = (ByteSlice(utf8: self), ByteSlice(utf8: phrase))
-        var (count, start) = (0, 0)
-        while let found = text.view.find(wanted.view, from: start) { (count, start) = (count + 1, found + 1) }
+        let text = ByteSlice(utf8: self)
+        let wanted = ByteSlice(utf8: phrase)
+        var count = 0
+        var start = 0
+        while let found = text.view.find(wanted.view, from: start) { count = count + 1
+start = found + 1 }
         return count
     }
 
@@ -92,7 +98,8 @@ extension String {
     }
 
     private func rest(after phrase: String) -> ByteSlice? {
-        let (text, wanted) = (ByteSlice(utf8: self), ByteSlice(utf8: phrase))
+        let text = ByteSlice(utf8: self)
+        let wanted = ByteSlice(utf8: phrase)
         return text.view.find(wanted.view).map { text.dropFirst($0 + wanted.count) }
     }
 

@@ -24,7 +24,9 @@ package struct Timestamp {
         guard text.count >= 19, text[13] == UInt8(ascii: ":"), let year = text.digits(0, 4),
             let month = text.digits(5, 2), let day = text.digits(8, 2), let clock = Self.clock(text.dropFirst(11))
         else { return nil }
-        var (seconds, end, unit) = (Double(Self.days(year, month, day) * 86400 + clock), 19, 0.1)
+        var seconds = Double(Self.days(year, month, day) * 86400 + clock)
+        var end = 19
+        var unit = 0.1
         if end < text.count, text[end] == UInt8(ascii: ".") || text[end] == UInt8(ascii: ",") {
             end += 1
             while let digit = text.digits(end, 1) {

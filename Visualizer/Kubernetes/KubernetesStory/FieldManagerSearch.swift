@@ -23,7 +23,8 @@ struct FieldManagerSearch {
     /// Nil unless exactly one manager owns fields that were added or changed.
     static func entry(for write: Write) -> JSONValue? {
         var search = FieldManagerSearch(size: write.size)
-        let (old, new) = (write.before, write.after)
+        let old = write.before
+        let new = write.after
         let entries = write.managedFields.filter { search.mayRead() && search.owns($0["fieldsV1"], old, new) }
         return !search.hasGivenUp && Set(entries.map { $0["manager"] }).count == 1 ? entries[0] : nil
     }
@@ -37,7 +38,8 @@ struct FieldManagerSearch {
         guard let new, let selectors = fields?.members, old != new else { return false }
         // The manager that has created a map keeps it, although others own the fields in it.
         if selectors.isEmpty { return old?.members == nil }
-        var (olds, news) = (Self.fields(of: old), Self.fields(of: new))
+        var olds = Self.fields(of: old)
+        var news = Self.fields(of: new)
         fieldsLeft -= (old?.members?.count ?? 0) + (new.members?.count ?? 0)
         return selectors.contains { selector in
             if selector.name == "." { return old == nil }

@@ -38,20 +38,23 @@ package struct KeyHistory {
     }
 
     private(set) var changes: [Change] = []
-    private(set) var (compacted, newest) = (0, 1)
+    private(set) var compacted = 0
+    private(set) var newest = 1
     /// From this revision on, no change is missing. The first change of a new etcd has revision 2.
     private(set) var first = 2
     private var byteCount = 0
 
     package var hasKubernetes: Bool { changes.contains { $0.key.view.starts(with: "/registry/") } }
 
-    private static let (changeLimit, byteLimit) = (10_000, 32 << 20)
+    private static let changeLimit = 10_000
+    private static let byteLimit = 32 << 20
     /// For the sum of `Write.size`. It is about 25 MB of real objects.
     private static let sizeLimit = 120_000_000
 
     /// The changes as writes. If their objects are too large to keep, the history begins later.
     mutating func decode() -> [Write] {
-        var (writes, size) = ([Write](), 0)
+        var writes = [Write]()
+        var size = 0
         for change in changes.reversed() {
             guard size <= Self.sizeLimit else {
                 first = change.revision + 1
@@ -114,7 +117,8 @@ package struct KeyHistory {
         var latest: [ByteSlice: KeyRevision] = [:]
         history = try History(of: backend, from: start)
         while history.isValid, case let revision = Self.number(history.stored.revision.main), revision <= last {
-            let (keyValue, isDeletion) = (try history.keyValue(), history.stored.isTombstone)
+            let keyValue = try history.keyValue()
+            let isDeletion = history.stored.isTombstone
             let key = ByteSlice(copying: keyValue.key)
             if revision >= first {
                 var previous: (ByteSlice, Int)?

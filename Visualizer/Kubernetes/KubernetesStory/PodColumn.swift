@@ -57,7 +57,8 @@ struct PodColumn {
     func draw(step: Int, on canvas: inout Canvas, at point: Point) {
         for (index, state) in (rows[step] ?? []).enumerated() {
             guard let state else { continue }
-            let (pod, middle) = (pods[index], Point(point.x + 6 + 13 * Double(index), point.y))
+            let pod = pods[index]
+            let middle = Point(point.x + 6 + 13 * Double(index), point.y)
             Self.draw(state, tint: tint(of: pod), on: &canvas, at: middle, tooltip: pod.name, classes: "step-\(step)")
         }
     }

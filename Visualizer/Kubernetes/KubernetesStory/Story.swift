@@ -81,7 +81,8 @@ package struct Story {
     /// Also those that are not told, because they can be triggers.
     private let all: [Write]
 
-    private static let (stepLimit, laneLimit) = (200, 8)
+    private static let stepLimit = 200
+    private static let laneLimit = 8
 
     package init(_ history: KeyHistory, refusals: [WriteConflict], _ choice: StoryOptions) throws(StoryError) {
         var history = history

@@ -34,7 +34,9 @@ struct StoryDiagram {
     /// The upper edge of each row, and the lower edge of the last.
     private var tops = [Canvas.top + 48]
 
-    private static let (sentenceWidth, fontSize, lineHeight) = (400.0, 10.0, 12.5)
+    private static let sentenceWidth = 400.0
+    private static let fontSize = 10.0
+    private static let lineHeight = 12.5
     private var laneWidth: Double { story.lanes.count < 4 ? 84 : 62 }
     private var pillWidth: Double {
         max(32, Typography.width("\(story.steps.last?.write.revision ?? 0)", size: 10) + 14)
@@ -82,7 +84,8 @@ struct StoryDiagram {
     private mutating func findThreads() {
         for (index, step) in story.steps.enumerated() {
             guard let start = step.readStep ?? story.triggerStep(of: step) else { continue }
-            let (lane, version) = (story.lane(of: step), step.readStep == nil ? nil : step.heldVersion)
+            let lane = story.lane(of: step)
+            let version = step.readStep == nil ? nil : step.heldVersion
             if let same = threads.firstIndex(where: { ($0.lane, $0.start, $0.version) == (lane, start, version) }) {
                 threads[same].ends.append(index)
             } else {
@@ -115,7 +118,8 @@ struct StoryDiagram {
     }
 
     private mutating func drawLanes() {
-        let (top, bottom) = (Canvas.top + 22, tops[tops.count - 1])
+        let top = Canvas.top + 22
+        let bottom = tops[tops.count - 1]
         func head(_ name: String, x: Double, width: Double, _ colors: (ink: Color, ground: Color), text: Color) {
             line(Point(x, top + 15), Point(x, bottom), ArrowStyle(color: Color("#DDDDDD"), width: 1, head: .none))
             let lines = name.split(separator: " ", maxSplits: 1).map {
@@ -136,7 +140,9 @@ struct StoryDiagram {
     }
 
     private mutating func draw(_ thread: Thread) {
-        let (x, top, bottom) = (x(lane: thread.lane, slot: thread.slot), y(thread.start) + 7, y(thread.ends.last!))
+        let x = x(lane: thread.lane, slot: thread.slot)
+        let top = y(thread.start) + 7
+        let bottom = y(thread.ends.last!)
         let colors = colors(ofLane: thread.lane)
         let classes = thread.ends.map { "to-\($0)" }.joined(separator: " ")
         let isMinor = thread.ends.allSatisfy { story.steps[$0].isControllerStatusUpdate }

@@ -40,7 +40,8 @@ extension Story {
     private func data(of step: StoryStep) -> JSONValue {
         let text = { (text: String?) in text.map { JSONValue.string(Typography.printable($0)) } ?? .null }
         let number = { (number: Int?) in number.map { JSONValue.number("\($0)") } ?? .null }
-        let (write, isRefused) = (step.write, step.revision == nil)
+        let write = step.write
+        let isRefused = step.revision == nil
         let fields = (isRefused ? [] : write.fields).map { JSONValue.array([$0.path, $0.old, $0.new].map(text)) }
         let members: KeyValuePairs<String, JSONValue> = [
             "revision": number(step.revision), "sentence": text(step.sentence), "remark": text(step.detail),

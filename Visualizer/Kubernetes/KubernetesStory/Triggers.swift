@@ -112,7 +112,8 @@ struct WriteIndex {
         let family = family(of: write.uid)
         let spec = family.last { $0.uid == write.uid && $0.changesSpec }
         let count = { (object: JSONValue?) in object?["status"]?["replicas"]?.integer(Int.self) ?? 0 }
-        let (oldCount, newCount) = (count(write.before), count(write.after))
+        let oldCount = count(write.before)
+        let newCount = count(write.after)
         guard Self.workloads.contains(write.kind) else { return spec }
         if write.fields.contains(where: { $0.path == "status.observedGeneration" }) || !write.isStatusUpdate { return spec }
         if let match = Self.lastReaching(write.podCounts.after, in: family.filter { $0.uid != write.uid }),
@@ -160,7 +161,8 @@ struct WriteIndex {
 
 /// How many pods an object stands for, and how many of them are ready.
 struct PodCounts: Equatable {
-    private var (pods, ready) = (0, 0)
+    private var pods = 0
+    private var ready = 0
 
     init(_ object: JSONValue?) {
         if object?["kind"]?.string != "Pod" {
@@ -175,7 +177,8 @@ struct PodCounts: Equatable {
 
     func adding(_ other: PodCounts, times: Int = 1) -> PodCounts {
         var sum = self
-        (sum.pods, sum.ready) = (pods + times * other.pods, ready + times * other.ready)
+        sum.pods = pods + times * other.pods
+        sum.ready = ready + times * other.ready
         return sum
     }
 }

@@ -60,7 +60,8 @@ final class Write {
         key = change.key.lossyText.clipped(to: Self.nameLimit)
         previousRevision = change.previous?.revision
         isDeletion = change.value == nil
-        let (old, new) = (change.previous.map { StoredValue($0.value) }, change.value.map(StoredValue.init))
+        let old = change.previous.map { StoredValue($0.value) }
+        let new = change.value.map(StoredValue.init)
         let value = new ?? old
         let object = value?.object
         self.object = object
@@ -126,7 +127,8 @@ final class Write {
     }
 
     var removedFinalizer: String? {
-        let (old, new) = (before?["metadata"]?["finalizers"], Set(after?["metadata"]?["finalizers"]?.elements ?? []))
+        let old = before?["metadata"]?["finalizers"]
+        let new = Set(after?["metadata"]?["finalizers"]?.elements ?? [])
         return after == nil ? nil : old?.elements?.first { !new.contains($0) }?.string?.clipped(to: 320)
     }
 

@@ -67,7 +67,8 @@ package struct WriteConflict: Hashable {
                 check.property == .modRevision, check.relation == .equal, check.rangeEnd.isEmpty
             else { continue }
             let written = recent.reversed().lazy.compactMap { event($0) as? RevisionWritten }.first
-            let (wanted, actual) = (Int(check.wanted.number), Int(check.actual.number))
+            let wanted = Int(check.wanted.number)
+            let actual = Int(check.actual.number)
             let after = max(Int(written?.main.rawValue ?? 0), actual)
             found.append(WriteConflict(key: check.key.slice.lossyText, expectedRevision: wanted, actualRevision: actual, storeRevision: after))
         }

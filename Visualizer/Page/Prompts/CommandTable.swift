@@ -143,7 +143,8 @@ struct CommandSyntax: Sendable {
 extension PromptCommand {
     /// What both prompts print once a fault has begun or ended. Nil for commands with output of their own.
     package var confirmation: String? {
-        let (member, all) = (words.first ?? "", words.joined(separator: " "))
+        let member = words.first ?? ""
+        let all = words.joined(separator: " ")
         return switch name {
         case "kill": "\(member) was killed."
         case "wipe": "\(member) was killed, and its data was deleted."

@@ -97,7 +97,8 @@ extension EtcdctlCall {
     }
 
     private static func lease(_ command: PromptCommand, _ last: LeaseID) throws(PromptError) -> EtcdctlCall {
-        let (word, wantsKeys) = (command.words.dropFirst().joined(), command.flags["--keys"] != nil)
+        let word = command.words.dropFirst().joined()
+        let wantsKeys = command.flags["--keys"] != nil
         guard word.isEmpty == (command.words[0] == "list") else {
             throw PromptError("usage: lease grant 5, lease list, or lease keep-alive|timetolive|revoke ID")
         }
@@ -162,7 +163,9 @@ extension PromptCommand {
         guard words.contains("then") else {
             throw PromptError("usage: txn value(\"x\") = \"1\" then put y 2 else get x")
         }
-        var (request, part, clause) = (TxnRequest(), "if", [String]())
+        var request = TxnRequest()
+        var part = "if"
+        var clause = [String]()
         for word in words + [";"] {
             let isKeyword = word == "then" || word == "else"
             if !isKeyword, word != ";" { clause.append(word.hasSuffix(";") ? String(word.dropLast()) : word) }

@@ -17,8 +17,12 @@ struct MemberFacts: Sendable {
 
     private let contents: LogHistory
     private let isRingOnly: Bool
-    private var (roles, faults, unrecorded) = (FactTable(), FactTable(), FactTable())
-    private var (logs, entries, conflicts) = (FactTable(), FactTable(), FactTable())
+    private var roles = FactTable()
+    private var faults = FactTable()
+    private var unrecorded = FactTable()
+    private var logs = FactTable()
+    private var entries = FactTable()
+    private var conflicts = FactTable()
 
     var tables: [(String, FactTable)] {
         [
@@ -67,7 +71,8 @@ struct MemberFacts: Sendable {
     }
 
     private mutating func addEntries(_ step: ReplayStep, _ replica: Replica, _ script: ReplayContext) {
-        let (first, last) = (Int(clamping: replica.first.rawValue), Int(clamping: replica.last.rawValue))
+        let first = Int(clamping: replica.first.rawValue)
+        let last = Int(clamping: replica.last.rawValue)
         var new = replica.entries.count
         switch step.occurrence.milestone {
         case .append: new = min(new, step.occurrence.appendedCount)
@@ -77,9 +82,8 @@ struct MemberFacts: Sendable {
         }
         // A restart reports the whole log, but the ring only has room for its end.
         for position in replica.entries.indices.suffix(isRingOnly ? min(new, 8) : new) {
-            let (index, entry) = (
-                LogIndex(rawValue: replica.first.rawValue &+ UInt64(position)), replica.entries[position]
-            )
+            let index = LogIndex(rawValue: replica.first.rawValue &+ UInt64(position))
+            let entry = replica.entries[position]
             entries.set(
                 FactTable.Subject(member: step.member, first: Int(clamping: index.rawValue)), at: step.number,
                 [

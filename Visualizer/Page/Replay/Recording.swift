@@ -81,7 +81,8 @@ struct ReplayStep {
 struct Recording: Sendable {
     private let script: ReplayContext
     private let title: String?
-    private var (steps, messages) = (FactTable(), FactTable())
+    private var steps = FactTable()
+    private var messages = FactTable()
     private var members: MemberFacts
     private var ring = RingFacts()
     private var stores = StoreFacts()
@@ -129,7 +130,8 @@ struct Recording: Sendable {
     }
 
     private mutating func add(_ step: ReplayStep) {
-        let (record, narration) = (step.record, step.narration)
+        let record = step.record
+        let narration = step.narration
         let reason = script.narrator.reason(for: step.event)
         let message = script.history.content(step.event)
         steps.add(
@@ -162,7 +164,8 @@ struct Recording: Sendable {
     private mutating func addMessage(_ step: ReplayStep, _ chronicle: HistoryCursor) {
         guard let message = script.history.message(sentAt: step.event), message.delivery != .merged else { return }
         let content = message.content
-        let (leaves, arrives) = (script.step(of: message.departure), script.step(of: message.receiveEvent))
+        let leaves = script.step(of: message.departure)
+        let arrives = script.step(of: message.receiveEvent)
         messages.add(
             from: step.number, until: (arrives ?? leaves ?? step.number) + 1,
             [

@@ -15,7 +15,8 @@ struct RequestFacts: Sendable {
     /// How many requests are followed at most.
     private static let limit = 2000
 
-    private var (requests, parts) = (FactTable(), FactTable())
+    private var requests = FactTable()
+    private var parts = FactTable()
 
     var tables: [(String, FactTable)] { [("requests", requests), ("parts", parts)] }
 

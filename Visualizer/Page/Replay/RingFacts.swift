@@ -9,8 +9,11 @@ import Trace
 import TraceModel
 
 struct RingFacts: Sendable {
-    private var (timers, votes, cuts) = (FactTable(), FactTable(), FactTable())
-    private var (delays, progress) = (FactTable(), FactTable())
+    private var timers = FactTable()
+    private var votes = FactTable()
+    private var cuts = FactTable()
+    private var delays = FactTable()
+    private var progress = FactTable()
     private var headlines = HeadlineFacts()
 
     var tables: [(String, FactTable)] {

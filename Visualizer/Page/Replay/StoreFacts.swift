@@ -15,7 +15,10 @@ import TraceModel
 struct StoreFacts: Sendable {
     private var keyspaces: [Int: Keyspace] = [:]
     private var watching = Watchers()
-    private var (stores, revisions, leases, watchers) = (FactTable(), FactTable(), FactTable(), FactTable())
+    private var stores = FactTable()
+    private var revisions = FactTable()
+    private var leases = FactTable()
+    private var watchers = FactTable()
 
     var tables: [(String, FactTable)] {
         [("stores", stores), ("revisions", revisions), ("leases", leases), ("watchers", watchers)]

@@ -22,7 +22,8 @@ extension Sandbox {
 
     var history: CausalHistory {
         var loader = HistoryLoader()
-        (loader.isComplete, loader.isExcerpt) = (true, true)
+        loader.isComplete = true
+        loader.isExcerpt = true
         for record in trace.records { loader.add(record) }
         return loader.finish()
     }

@@ -35,7 +35,8 @@ extension Sandbox {
     func changeLoad(_ word: String?) throws(PromptError) {
         if word == "stop" {
             guard let load else { throw PromptError("no load is running") }
-            (load.line, load.end) = (lines.count - 1, cluster.now)
+            load.line = lines.count - 1
+            load.end = cluster.now
             return
         }
         guard load == nil else { throw PromptError("a load is already running; stop it with `load stop`") }
@@ -90,7 +91,8 @@ extension Sandbox {
         try checkLimit(for: entries.count)
         automaticWrites += entries.count
         let line = lines.count - 1
-        var (answered, failed) = (0, 0)
+        var answered = 0
+        var failed = 0
         for (number, (key, value)) in entries.enumerated() {
             cluster.schedule(after: 40 * number) { [unowned self] in
                 sendAutomatic(["put", key, value]) { [unowned self] output in

@@ -46,7 +46,8 @@ extension Sandbox {
 
     func send(_ call: EtcdctlCall, to id: MemberID, done: @escaping (CommandOutput) -> Void = { _ in }) {
         let line = lines.count - 1
-        (lines[line].member, lines[line].label) = (id, call.label)
+        lines[line].member = id
+        lines[line].label = call.label
         let end: (ExternalClientReply) -> Void = { [unowned self] reply in
             guard lines[line].outputs.isEmpty else { return }
             receive(reply, to: call, for: line)

@@ -11,7 +11,8 @@ import Simulation
 
 extension Sandbox {
     func dispatch(_ command: PromptCommand) throws(PromptError) {
-        let (words, ids) = (command.words, members(in: command.words))
+        let words = command.words
+        let ids = members(in: command.words)
         switch command.name {
         case "help": print(grammar.help(words.first))
         case "status": print((currentMembers.map(status) + (load.map { [$0.report.statusLine] } ?? [])).joined(separator: "\n"))
@@ -77,7 +78,8 @@ extension Sandbox {
     /// Network and disk faults outlast a process, so the new one records them again.
     func start(_ id: MemberID) {
         guard !cluster.member(id).isUp else { return }
-        let (member, name) = (cluster.member(id), cluster.name(of: id))
+        let member = cluster.member(id)
+        let name = cluster.name(of: id)
         let isWiped = !member.hasData && !inventoryRecorder.unstarted.contains(id)
         cluster.startUnlessDataIsLost(id)
         diskAnimation.refresh()

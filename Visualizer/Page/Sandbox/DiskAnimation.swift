@@ -28,7 +28,9 @@ struct DiskAnimation {
         let bytes: ByteSlice
         let json: String
 
-        init(_ id: Int, _ bytes: ByteSlice, json: String) { (self.id, self.bytes, self.json) = (id, bytes, json) }
+        init(_ id: Int, _ bytes: ByteSlice, json: String) { self.id = id
+self.bytes = bytes
+self.json = json }
     }
 
     /// A file as programs see it, and as it is on the disk for certain.
@@ -43,7 +45,9 @@ struct DiskAnimation {
 
     /// The member whose disk is open.
     var member: MemberID? {
-        didSet { if member != oldValue { (isStale, pieces, commits) = (true, [:], [:]) } }
+        didSet { if member != oldValue { isStale = true
+pieces = [:]
+commits = [:] } }
     }
 
     private var stills: [(time: Int, json: String, pieces: [Piece])] = []
@@ -63,12 +67,15 @@ struct DiskAnimation {
         guard isStale || open?.disk !== inspected?.disk || open?.disk.crashPoints.total != inspected?.changes else {
             return
         }
-        (inspected, isStale) = (open.map { ($0.disk, $0.disk.crashPoints.total) }, false)
+        inspected = open.map { ($0.disk, $0.disk.crashPoints.total) }
+        isStale = false
         let json = Self.object { json in
             json.field("member", open.map { cluster.name(of: $0.id) } ?? "")
             if let open { write(open, to: &json) }
         }
-        (pieces, taken, unsynced) = (taken, [:], [])
+        pieces = taken
+        taken = [:]
+        unsynced = []
         if json != stills.last?.json { stills.append((cluster.now, json, Array(pieces.values))) }
         while stills.count > 1, stills[1].time < cluster.now - Sandbox.fullTraceMilliseconds { stills.removeFirst() }
     }
@@ -99,7 +106,8 @@ struct DiskAnimation {
 
     private mutating func write(_ member: SimulatedMember, to json: inout JSONWriter) {
         var random = RandomGenerator(seed: 0)
-        let (disk, durable) = (member.disk, member.disk.afterCrash(.synced, random: &random))
+        let disk = member.disk
+        let durable = member.disk.afterCrash(.synced, random: &random)
         func file(_ path: String) -> File? {
             guard let bytes = try? disk.contents(of: path, limit: .max) else { return nil }
             return File(bytes: bytes, durable: (try? durable.contents(of: path, limit: .max)) ?? ByteSlice())
@@ -121,7 +129,8 @@ struct DiskAnimation {
     private mutating func piece(
         _ kind: String, _ range: Range<Int>, of file: File, describe: (inout JSONWriter) -> AnnotatedBytes?
     ) -> Int {
-        let (cacheKey, bytes) = ("\(kind) \(range.lowerBound)", file.bytes.view[range])
+        let cacheKey = "\(kind) \(range.lowerBound)"
+        let bytes = file.bytes.view[range]
         var piece = pieces[cacheKey]
         if piece?.bytes.view != bytes {
             pieceCount += 1
@@ -176,7 +185,8 @@ struct DiskAnimation {
 
     private mutating func write(database file: File, to json: inout JSONWriter) {
         let tree = TreeMap(file.bytes.view)
-        var (page, pages) = (0, [(id: Int, number: Int, isNode: Bool)]())
+        var page = 0
+        var pages = [(id: Int, number: Int, isNode: Bool)]()
         while page * tree.pageSize < file.bytes.count {
             // A free node may have lost its further pages to the tree.
             var node = tree.content(of: page)

@@ -41,7 +41,8 @@ extension Sandbox {
                 try disk.syncDirectory("/")
             }
         }
-        let (isFlip, number) = (command.name == "flip", Int(command.words[2])!)
+        let isFlip = command.name == "flip"
+        let number = Int(command.words[2])!
         let unit = isFlip ? 1 : WALMap.sectorBytes
         let (path, old) = try read(number * unit..<(number + 1) * unit, of: command.words[1], at: id)
         cluster.stop(id)
@@ -50,7 +51,8 @@ extension Sandbox {
 
     /// `file` is `db`, or `log` for the newest file of the log.
     private func read(_ range: Range<Int>, of file: String, at id: MemberID) throws(PromptError) -> (String, ByteSlice) {
-        let (disk, directory) = (cluster.member(id).disk, SimulatedMember.logPath)
+        let disk = cluster.member(id).disk
+        let directory = SimulatedMember.logPath
         let newest = (try? disk.list(directory))?.last { $0.hasSuffix(".wal") } ?? ""
         let path = file == "log" ? joinPath(directory, newest) : SimulatedMember.databasePath
         let bytes = (try? disk.contents(of: path, limit: .max)) ?? ByteSlice()

@@ -21,7 +21,8 @@ extension Sandbox {
     func transferLeadership(to named: MemberID?) throws(PromptError) {
         let leader = try member(inRole: "leader")
         let target = if let named { named } else { try member(inRole: "follower") }
-        let (old, new) = (cluster.name(of: leader), cluster.name(of: target))
+        let old = cluster.name(of: leader)
+        let new = cluster.name(of: target)
         guard target != leader else { throw PromptError("\(new) is already the leader") }
         askOnce(.moveLeader, MoveLeaderRequest(targetID: target).encoded(), "\(old) has made \(new) the leader.")
     }

@@ -58,8 +58,10 @@ package struct Setup {
         settings.size = size
         settings.conditions.delay = Sandbox.latency...Sandbox.latency
         settings.syncTime = Sandbox.syncTime...Sandbox.syncTime
-        (settings.announces, settings.checksRules) = (false, false)
-        (settings.member.snapshotCount, settings.member.shortensFirstElection) = (100_000, false)
+        settings.announces = false
+        settings.checksRules = false
+        settings.member.snapshotCount = 100_000
+        settings.member.shortensFirstElection = false
         settings.member.checksReconfiguration = true
         // A reader should see the election timers run out.
         settings.member.electsEarly = false
@@ -69,8 +71,10 @@ package struct Setup {
         settings.member.raft.flaws = disabledRule?.raftFlaws ?? []
         if style == .manual || style == .stepwise { settings.member.raft.electionTicks = 1_000_000 }
         if style == .stepwise { settings.member.raft.maxMessageBytes = 1 }
-        if style == .forgetful { (settings.member.snapshotCount, settings.member.keptEntries) = (6, 0) }
-        if style == .operated { (settings.foundingMembers, settings.announces) = (founders, true) }
+        if style == .forgetful { settings.member.snapshotCount = 6
+settings.member.keptEntries = 0 }
+        if style == .operated { settings.foundingMembers = founders
+settings.announces = true }
         return settings
     }
 

@@ -27,8 +27,11 @@ struct DisasterDiagram {
     private var rows: [(top: Double, middle: Double)] = []
 
     private let laneWidth: Double
-    private static let (numberWidth, textWidth, gap) = (22.0, 240.0, 18.0)
-    private static let (boxWidth, textSize) = (23.0, 10.0)
+    private static let numberWidth = 22.0
+    private static let textWidth = 240.0
+    private static let gap = 18.0
+    private static let boxWidth = 23.0
+    private static let textSize = 10.0
 
     private var lanesWidth: Double { laneWidth * Double(disaster.size) }
     private var panelWidth: Double { Self.numberWidth + lanesWidth + Self.textWidth }
@@ -161,7 +164,8 @@ struct DisasterDiagram {
     private mutating func draw(_ row: DisasterReport.Row, number: Int, at panel: Double) -> Double {
         canvas.text(RichText("\(number)", size: 11, color: Palette.muted, isBold: true), at: Point(panel + 4, y + 18))
         if row.happened { drawMembers(of: row, showsAll: row.actingMember == nil || number - 1 == disaster.divergenceStep, at: panel) }
-        let (x, textWidth) = (panel + Self.numberWidth + lanesWidth + 4, Self.textWidth - 12)
+        let x = panel + Self.numberWidth + lanesWidth + 4
+        let textWidth = Self.textWidth - 12
         let lineCount = Self.lines(of: row.text, width: textWidth, size: Self.textSize).count + row.replies.count
         var top = y + (lineCount == 1 ? 12 : 6)
         let color = row.isFault ? Palette.failureText : row.happened ? Palette.text : Palette.faint
@@ -233,7 +237,8 @@ struct DisasterDiagram {
                 frame(
                     Self.look(of: role), x: lane(column, in: panel) - width / 2, top: top, width: width,
                     height: bottom - top)
-                (role, top) = (rows[position].cards[column].role, bottom)
+                role = rows[position].cards[column].role
+                top = bottom
             }
         }
     }
@@ -244,7 +249,8 @@ struct DisasterDiagram {
         func explain(_ text: String) {
             canvas.text(RichText(text, size: 9, color: Palette.muted), at: Point(x + 24, y))
             x += 42 + Typography.width(text, size: 9)
-            if x > width - 190 { (x, y) = (4, y + 28) }
+            if x > width - 190 { x = 4
+y = y + 28 }
         }
         for role in [DisasterReport.MemberCard.Role.leader, .candidate, .follower] {
             canvas.box(

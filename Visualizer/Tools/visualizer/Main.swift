@@ -85,7 +85,8 @@ enum Visualizer {
         }
         if command.has(.listEvents) { return try listEvents(of: demo, seed: command.seed) }
         let runs = try runs(of: demo, command)
-        let (format, request) = (command.format ?? .txt, runs.changed ?? runs.original)
+        let format = command.format ?? .txt
+        let request = runs.changed ?? runs.original
         guard format.isDiagram else { return try export(request.history, format, command) }
         if format == .html { return try replay(runs.original, otherFuture: runs.changed, command) }
         let usual = command.episode == nil ? DiagramKind(rawValue: demo.diagram) : nil

@@ -25,7 +25,8 @@ extension Visualizer {
     static func runs(
         of demo: BuiltInScenario, _ command: DrawCommand
     ) throws(Failure) -> (original: DiagramRequest, changed: DiagramRequest?) {
-        let (first, seed) = (WhatIf(), command.seed)
+        let first = WhatIf()
+        let seed = command.seed
         let original = DiagramRequest(
             try runScenario(demo, seed: seed, whatIf: first), filter: command.filter, title: command.title ?? demo.title)
         guard let event = command[.skipEvent] else { return (original, nil) }

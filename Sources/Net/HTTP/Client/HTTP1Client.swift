@@ -111,7 +111,11 @@ package final class HTTP1ClientConnection {
         guard isOpen else { return handler.responseFailed(self, reason: closeReason ?? "the connection is closed") }
         self.handler = handler
         isHead = method == "HEAD"
-        (finder, head, chunks, bodyLeft, inBody) = (HTTP1HeadFinder(), HTTP1Head(), nil, 0, false)
+        finder = HTTP1HeadFinder()
+        head = HTTP1Head()
+        chunks = nil
+        bodyLeft = 0
+        inBody = false
         output.append("\(method) \(target) HTTP/1.1\r\nHost: \(host)\r\n")
         for (name, value) in fields { output.append("\(name): \(value)\r\n") }
         sendsChunks = false

@@ -85,7 +85,8 @@ package final class ClientMemory {
 
     /// M1. The events of one connection may take half of the space.
     func admits(_ bytes: Int, as use: MemoryUse, for account: MemoryAccount) -> Bool {
-        let (unread, events) = (account.unreadBytes, use == .events ? account.held[.events] : 0)
+        let unread = account.unreadBytes
+        let events = use == .events ? account.held[.events] : 0
         if unread + bytes <= Self.smallUsageBytes { return true }
         let promised = pressure.first === account ? 0 : pressure.promisedBytes
         return used + promised + bytes + 32 * unread + events <= reservable

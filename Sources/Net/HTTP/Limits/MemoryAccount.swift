@@ -96,7 +96,8 @@ package final class MemoryAccount {
     package func closeConnection() {
         guard let socket = socket.take() else { return }
         memory.close(self)
-        (next, later) = (nil, Queue())
+        next = nil
+        later = Queue()
         socket.close()
     }
 

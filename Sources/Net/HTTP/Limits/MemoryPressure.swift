@@ -34,7 +34,9 @@ struct TransferRate {
     mutating func check(holding bytes: Int) {
         checks += 1
         if transferredBytes >= bytes / 8 || bytes > 2 * heldBytes {
-            (heldBytes, transferredBytes, checks) = (bytes, 0, 0)
+            heldBytes = bytes
+            transferredBytes = 0
+            checks = 0
         }
     }
 }

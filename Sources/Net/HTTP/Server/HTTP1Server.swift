@@ -127,7 +127,10 @@ final class HTTP1ServerConnection: ExchangeCarrier {
         fields.append(":scheme", info.isTLS ? "https" : "http")
         input.consume(end)
         owner.countRequest()
-        (sendsChunks, suppressesBody, replyLeft, replyDone) = (false, false, nil, false)
+        sendsChunks = false
+        suppressesBody = false
+        replyLeft = nil
+        replyDone = false
         closesAfter = !head.keepsAlive || closesAfter
         bodyLeft = 0
         chunks = nil

@@ -81,7 +81,8 @@ final class HTTP2ServerConnection {
     }
 
     func receive(_ bytes: ByteView) {
-        (receivedAt, adjustedStreams) = (loop.now, 0)
+        receivedAt = loop.now
+        adjustedStreams = 0
         do throws(HTTP2Failure) {
             let taken = try session.receive(bytes)
             if session.isPausing { postpone(ByteSlice(copying: bytes.dropFirst(taken))) }

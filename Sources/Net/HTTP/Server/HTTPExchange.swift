@@ -140,7 +140,8 @@ package final class HTTPExchange {
     /// Call this between two parts of a long response. It calls `resume` at once, unless other clients wait for memory.
     /// They then get the reservation of this exchange, which waits for a new one.
     package func yieldReservation(then resume: @escaping () -> Void) {
-        let (account, bytes) = (connection.account, held[.responses])
+        let account = connection.account
+        let bytes = held[.responses]
         guard waitingWork == nil else { return }
         guard bytes > ClientMemory.smallUsageBytes, !isEnded, let first = account.memory.pressure.first, first !== account
         else { return resume() }

@@ -96,7 +96,8 @@ package final class HTTPServer {
             let refresh = tls.refresh()
             if case .unchanged = refresh {} else { reportFiles?(refresh) }
             do throws(TLSError) {
-                let (peer, checksAddress) = (socket.peer, checksAddresses)
+                let peer = socket.peer
+                let checksAddress = checksAddresses
                 session = try tls.makeSession { checksAddress ? $0.problem(from: peer) : nil }
             } catch {
                 reached(.handshakeFailed, socket.peer, "\(error)")

@@ -31,7 +31,8 @@ struct SalvagedDatabase {
     init(_ file: ByteView, named name: String, in source: SalvageSource, beside log: MemberLog, _ tools: Salvage.Environment)
     {
         let isVerified = source.isVerified
-        (self.source, self.isVerified) = (source.name, isVerified)
+        self.source = source.name
+        self.isVerified = isVerified
         let pages = PageIndex(file, isVerified: isVerified) { tools.progress("reading \(name)", $0, $1) }
         let metas = pages.loose.metas.prefix(isVerified ? 1 : 2).map(\.root)
         var reached = Set<Int>()
@@ -135,7 +136,8 @@ struct PageIndex {
         else { return nil }
         row.offsetInSector = UInt16(element.value.offset(in: file) % Frame.sectorBytes)
         row.isSuspect = looksOverwritten(element.value)
-        (row.isVerified, row.page) = (isVerified && !row.isSuspect, UInt32(clamping: page))
+        row.isVerified = isVerified && !row.isSuspect
+        row.page = UInt32(clamping: page)
         return row
     }
 

@@ -44,7 +44,8 @@ extension StoreImage {
     /// After the compaction, each change continues the row before it. Call it when the gaps are filled.
     mutating func findBrokenVersionChains() {
         var exists: [ByteView: Bool] = [:]
-        var (found, hasLostPut) = (missingRevisions(), false)
+        var found = missingRevisions()
+        var hasLostPut = false
         for (index, row) in rows.enumerated() {
             let existed = exists.updateValue(row.isPut, forKey: row.key) == true
             guard row.main > completeAfter, !existed, !row.isSuspect, !hasGap(in: .start..<row.revision) else {

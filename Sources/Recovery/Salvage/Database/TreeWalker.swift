@@ -102,7 +102,8 @@ struct TreeWalker {
     /// The count in the header may be too low, so we read on as long as there are valid rows.
     private mutating func read(_ leaf: RawNode, at page: Int, _ bounds: Gap) {
         var next = bounds.lowerBound
-        var (isBroken, isIntact) = (false, true)
+        var isBroken = false
+        var isIntact = true
         for index in 0..<leaf.bytes.count / 16 {
             if let row = pages.row(index, of: leaf, at: page), row.revision >= next, bounds.contains(row.revision),
                 row.bytes.count <= bytesLeft
@@ -110,7 +111,8 @@ struct TreeWalker {
                 bytesLeft -= row.bytes.count
                 if isBroken { gaps.append(next..<row.revision) }
                 rows.append(row)
-                (next, isBroken) = (row.revision.successor, false)
+                next = row.revision.successor
+                isBroken = false
             } else if index >= leaf.count {
                 break
             } else if let element = leaf.element(index), element.value.isEmpty, let stored = StoredKey(element.key),
@@ -118,7 +120,8 @@ struct TreeWalker {
             {
                 raised = max(raised, stored.revision.main.rawValue)
             } else {
-                (isBroken, isIntact) = (true, false)
+                isBroken = true
+                isIntact = false
             }
         }
         if isBroken { gaps.append(next..<bounds.upperBound) }

@@ -51,7 +51,9 @@ struct EntryEffects {
     init?(_ entry: Entry) {
         defer { withExtendedLifetime(entry) {} }
         guard let command = try? Command(entry) else { return nil }
-        (index, kind, hasUser) = (entry.index, command.kind, !command.user.isEmpty)
+        index = entry.index
+        kind = command.kind
+        hasUser = !command.user.isEmpty
         do throws(StopReason) {
             switch kind {
             case .put: add(.requestPut(try command.request(PutRequest.self)), isInSuccess: true)

@@ -158,7 +158,8 @@ struct MemberLog {
         let isKnown = ((try? Command(entry))?.kind ?? .unrecognized) != .unrecognized
         if isKnown { intact.append(entries.count) }
         entries.append(SalvagedEntry(index: entry.index, term: entry.term, record: record, integrity: isKnown ? .intact : .corrupt))
-        (isTorn, commitAtLastEntry) = (false, commit)
+        isTorn = false
+        commitAtLastEntry = commit
     }
 
     private mutating func removeLastSlot() {
@@ -181,7 +182,8 @@ struct MemberLog {
         if !isAfterHole { corruption.append("\(file), byte \(offset): records are corrupt or missing") }
         if interruption == nil { interruption = (offset, last.index) }
         if entries.last?.term == 1 { mayBeRestored = true }
-        (isAfterHole, isTorn) = (true, true)
+        isAfterHole = true
+        isTorn = true
     }
 
     /// For each intact record with a term.

@@ -53,7 +53,8 @@ struct WALScanner {
     @discardableResult
     mutating func read(_ file: ByteView, visit: (ScanEvent, _ offset: Int) throws -> Void) rethrows -> Int {
         if !continuesChain(file) { try visit(.hole, 0) }
-        var (offset, trustedFrom) = (Self.firstFrameBytes, 0)
+        var offset = Self.firstFrameBytes
+        var trustedFrom = 0
         while offset < file.count {
             let rest = file.dropFirst(offset)
             var head = FrameHeader(rest)
@@ -66,11 +67,13 @@ struct WALScanner {
             }
             if let head {
                 let trust: RecordIntegrity = checksum == nil ? .unchecked : isValid(head) ? .intact : .corrupt
-                (checksum, isConfirmed) = (head.checksum, trust == .intact)
+                checksum = head.checksum
+                isConfirmed = trust == .intact
                 try visit(.record(head.type, head.data, offset < trustedFrom ? min(trust, .unchecked) : trust), offset)
                 offset += head.frameBytes
             } else {
-                (checksum, isConfirmed) = (nil, false)
+                checksum = nil
+                isConfirmed = false
                 try visit(.hole, offset)
                 guard let next = Self.nextFrame(in: file, after: offset) else { break }
                 (offset, trustedFrom) = (next, Self.endOfPossibleValue(in: file, from: next))
@@ -88,7 +91,8 @@ struct WALScanner {
             if FrameHeader(file.dropFirst(Self.firstFrameBytes)).map(isValid) == true { return true }
         }
         if stored != nil, stored == checksum { return true }
-        (checksum, isConfirmed) = (stored, false)
+        checksum = stored
+        isConfirmed = false
         return false
     }
 
@@ -114,7 +118,8 @@ struct WALScanner {
 
     /// Where the chain that begins here breaks, if it may be inside a value. Otherwise 0.
     private static func endOfPossibleValue(in file: ByteView, from start: Int) -> Int {
-        var (chain, offset) = (WALScanner(), start)
+        var chain = WALScanner()
+        var offset = start
         chain.checksum = nil
         while let head = FrameHeader(file.dropFirst(min(offset, file.count))), offset == start || chain.isValid(head) {
             chain.checksum = head.checksum

@@ -21,7 +21,8 @@ extension StoreImage {
     /// Replaces the beginning of the history by that of a verified image (Salvage-S3).
     mutating func rebase(_ sure: StoreImage) {
         let end = KeyRevision(first: sure.revision + 1)
-        let (early, newest) = (rows.prefix { $0.revision < end }, sure.newestRowIndexes())
+        let early = rows.prefix { $0.revision < end }
+        let newest = sure.newestRowIndexes()
         let later = rows.dropFirst(early.count)
         for row in early where row.isPut && !row.isSuspect && newest[row.key] == nil {
             if sure.rowIndex(of: row.revision) == nil { warnings.add(.lost, row.key) }
@@ -33,7 +34,8 @@ extension StoreImage {
         }
         rows = sure.rows + later
         gaps = gaps.filter { $0.upperBound > end }.map { max($0.lowerBound, end)..<$0.upperBound }
-        (completeAfter, revision) = (sure.completeAfter, max(revision, sure.revision))
+        completeAfter = sure.completeAfter
+        revision = max(revision, sure.revision)
     }
 
     mutating func fillGaps(from others: [StoreImage], strays: [[Row]], until limit: Int64?) {

@@ -58,7 +58,8 @@ struct LogSummary {
             }
             if effects.changesAuthOrAlarms { authOrAlarmChanges.append(index) }
             hasUsers = hasUsers || effects.hasUser
-            if effects.kind == .authDisable { (isAuthOff, firstWithAuth) = (true, nil) }
+            if effects.kind == .authDisable { isAuthOff = true
+firstWithAuth = nil }
             if effects.kind == .authEnable { isAuthOff = false }
             if effects.hasUser, !isAuthOff, firstWithAuth == nil { firstWithAuth = index }
         }
@@ -192,7 +193,8 @@ extension Salvage {
             if let entries = alignment.matches[rowIndex], entries.upperBound >= before ?? .zero,
                 entries.lowerBound <= after
             {
-                (image.rows[rowIndex].isVerified, image.rows[rowIndex].isSuspect) = (true, false)
+                image.rows[rowIndex].isVerified = true
+                image.rows[rowIndex].isSuspect = false
                 continue
             }
             guard let before, log.isIntact(from: before, to: after),

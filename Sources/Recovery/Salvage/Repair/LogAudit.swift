@@ -33,9 +33,8 @@ extension Salvage {
         for gap in image.gaps {
             let before = alignment.anchor(atOrBefore: gap.lowerBound.main.rawValue)
             let after = alignment.anchor(atOrAfter: gap.upperBound.main.rawValue)
-            let (first, last) = (
-                before?.index ?? .zero, min(after?.index ?? image.position.index, image.position.index)
-            )
+            let first = before?.index ?? .zero
+            let last = min(after?.index ?? image.position.index, image.position.index)
             let isNamed = before != nil && log.isIntact(from: first, to: last) && !(isCut && last > end)
             if !isCut || last <= end { audit.windows.append((first, last, gap)) }
             image.noteUnknown(gap, isNamed: isNamed)
@@ -93,7 +92,8 @@ extension Salvage {
 
 extension StoreImage {
     fileprivate mutating func noteUnknown(_ gap: Gap, isNamed: Bool) {
-        let (first, last) = (gap.lowerBound.main.rawValue, gap.upperBound.main.rawValue)
+        let first = gap.lowerBound.main.rawValue
+        let last = gap.upperBound.main.rawValue
         warnings.unknownRevisions.append(first...last)
         if gap.upperBound == .end { warnings.markRenumbered(after: min(revision, first)) }
         guard !isNamed else { return }

@@ -108,7 +108,8 @@ package struct FoundingMember {
         let wasKnown = try members.isStored(in: backend)
         try members.replaceMembers(in: &backend)
         var state = AppliedState()
-        (state.index, state.term) = (bootstrap.hardState.commit, bootstrap.hardState.term)
+        state.index = bootstrap.hardState.commit
+        state.term = bootstrap.hardState.term
         state.confState = members.confState
         backend.beginNewLog(at: state)
         return wasKnown

@@ -25,7 +25,10 @@ package struct SnapshotStatus {
         do throws(BoltError) {
             var whole = try DatabaseHash(of: version, .file)
             try whole.finish()
-            (hash, revision, keys, bytes) = (whole.hash, whole.revision, whole.keyCount, version.byteCount)
+            hash = whole.hash
+            revision = whole.revision
+            keys = whole.keyCount
+            bytes = version.byteCount
             let key: ByteSlice = "storageVersion"
             storageVersion = try backend.get(key.view, in: .meta)?.lossyText
         } catch { throw RestoreError(description: error.description) }

@@ -221,7 +221,8 @@ final class PeerMessages: PeersDelegate {
     /// include the client's token because the leader checks the user's permissions again.
     func forwardPromotion(_ request: RequestID, of learner: MemberID) {
         let token = server.calls[request].flatMap { $0.token?.lossyText }
-        let (path, fields) = ("/members/promote/\(learner.rawValue)", token.map { [("authorization", $0)] } ?? [])
+        let path = "/members/promote/\(learner.rawValue)"
+        let fields = token.map { [("authorization", $0)] } ?? []
         peers.fetch("POST", path, from: server.member.leader, fields: fields) { [unowned self] reply in
             server.prepareForInput()
             switch reply {

@@ -144,7 +144,9 @@ private final class IncomingDatabase: SnapshotSink {
 
     /// Appends a chunk on a pool thread. The first chunk creates the file.
     func write(_ part: ByteSlice, done: @escaping (_ failure: String?) -> Void) {
-        let (opened, path, offset) = (file, path, size)
+        let opened = file
+        let path = path
+        let offset = size
         server.loop.offload {
             Result { () throws(DiskError) in
                 let file = if let opened { opened } else { try FileSystem().open(path, .replacing) }

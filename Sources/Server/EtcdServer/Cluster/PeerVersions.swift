@@ -31,7 +31,8 @@ final class PeerVersions {
 
     /// Call this when the membership may have changed.
     func update() {
-        let (old, new) = (reported, server.member.versions)
+        let old = reported
+        let new = server.member.versions
         reported = new
         server.peers.identity.version = new.announced.text
         if let from = old?.cluster, let to = new.cluster, from != to {

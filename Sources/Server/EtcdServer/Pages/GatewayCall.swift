@@ -100,7 +100,8 @@ final class GatewayCall: HTTPReceiver {
 
         // We have the whole body, so convert it and start the call. A large body takes a detour through a background
         // thread to keep the event loop responsive.
-        let (schema, values) = (self.schema, GatewayStream(body.slice()))
+        let schema = self.schema
+        let values = GatewayStream(body.slice())
         guard body.count > Self.longBytes else { return begin(Batch(from: values, schema)) }
         server.loop.offloadConversion(of: exchange.connection) {
             Batch(from: values, schema)
@@ -176,7 +177,8 @@ final class GatewayCall: HTTPReceiver {
     private func send(_ batch: Batch, on call: LocalCall) {
         for message in batch.messages { call.send(message.view) }
         guard let rest = batch.rest, !exchange.isEnded else { return call.finishSending() }
-        let (schema, exchange) = (self.schema, self.exchange)
+        let schema = self.schema
+        let exchange = self.exchange
         server.loop.offloadConversion(of: exchange.connection) {
             Batch(from: rest, schema)
         } then: { [self] batch in
@@ -260,7 +262,9 @@ final class GatewayCall: HTTPReceiver {
     }
 
     private func respond() {
-        let (short, parts, type) = (reply, longReply?.parts, schema.response)
+        let short = reply
+        let parts = longReply?.parts
+        let type = schema.response
         output.respond(bytes: longReply?.bytes ?? short.count, fields) {
             let message = parts.map(Self.joined) ?? short
             return Self.json { (text) throws(WireError) in try GatewayJSON.api.write(message, as: type, into: &text) }

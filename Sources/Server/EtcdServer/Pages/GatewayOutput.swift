@@ -91,8 +91,10 @@ package final class GatewayOutput {
 
     /// Discards everything that hasn't been sent. Call this when the client disconnects.
     package func cancel() {
-        (messages, finished) = (Queue(), nil)
-        (text, sent) = (ByteSlice(), 0)
+        messages = Queue()
+        finished = nil
+        text = ByteSlice()
+        sent = 0
     }
 
     /// Resumes sending. Call this whenever the connection's send buffer drains.
@@ -113,7 +115,8 @@ package final class GatewayOutput {
         // Wait until the previous message has been both converted and sent. Handling one at a time keeps them in order,
         // however long each conversion takes.
         guard !isConverting, sent == text.count else { return }
-        (text, sent) = (ByteSlice(), 0)
+        text = ByteSlice()
+        sent = 0
         countMemory()
         if let (bytes, convert) = messages.popFirst() { return convertInBackground(bytes, convert) {} }
         guard let finished else { return }
@@ -134,7 +137,8 @@ package final class GatewayOutput {
             isConverting = false
             // The client may have disconnected in the meantime.
             guard !exchange.isEnded else { return }
-            (self.text, sent) = (text, 0)
+            self.text = text
+            sent = 0
             unconvertedBytes -= bytes
             countMemory()
             begin()

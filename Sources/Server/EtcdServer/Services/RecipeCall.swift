@@ -55,7 +55,8 @@ final class RecipeCall: GRPCCallHandler {
 
     func callEnded(_ call: GRPCServerCall, _ status: GRPCStatus) {
         step?.cancel()
-        (step, nextStep) = (nil, nil)
+        step = nil
+        nextStep = nil
 
         // If the call ended while the client was still queued, remove its key. Otherwise the key would reach the front
         // with nobody to unlock it, and block everyone else until its lease expired. Checking the create revision keeps

@@ -62,7 +62,8 @@ struct Services {
 
     /// Registers a handler for every method. Calls to one marked `planned` (currently none) fail as Unimplemented.
     func register() {
-        let (handlers, observers) = (handlers, observers)
+        let handlers = handlers
+        let observers = observers
         for call in EtcdAPISchema.calls where call.served != .planned {
             if let handler = handlers[call.path] {
                 let isBackup = call.names.method == "Snapshot"

@@ -81,7 +81,8 @@ extension Cluster {
             applied != member.lastCheckedIndex, applied >= stored, applied >= member.raft?.log.base.index ?? .zero
         else { return }
         member.lastCheckedIndex = applied
-        let (alarms, leases) = (summary.alarms, member.member?.state.leases.ids ?? [])
+        let alarms = summary.alarms
+        let leases = member.member?.state.leases.ids ?? []
         let state = ReplicatedState(
             revision: summary.revision, compacted: member.member?.state.store.compacted,
             peers: summary.membership.peers, version: summary.membership.version, alarms: alarms,

@@ -81,7 +81,9 @@ package struct SyncedState {
                     + "and the database up to \(found)",
                 hasLostDurableData: true)
         }
-        (last, applied, writes) = (end, found, [])
+        last = end
+        applied = found
+        writes = []
         recordDurable(now)
     }
 }

@@ -91,7 +91,8 @@ extension Cluster {
     /// Passes a renewal to the leader, and the response back, as the server does over HTTP.
     func forwardLease(_ request: RequestID, _ body: ByteSlice, by member: SimulatedMember) {
         let leader = member.member?.leader ?? .none
-        let (there, back) = (Link(from: member.id, to: leader), Link(from: leader, to: member.id))
+        let there = Link(from: member.id, to: leader)
+        let back = Link(from: leader, to: member.id)
         let delay = random.roll(1...50)
         schedule(after: delay) { [unowned self] in
             guard let target = members[leader], target.role == .leader, target.isRunning,

@@ -226,7 +226,9 @@ final class FileImage {
             .anySectors, (0, 0), sectorBytes: sectorBytes, random: &random, space: DiskSpace(capacityBytes: .max))
         // Programs still see the unsynced data, but it is no longer recorded as unsynced.
         copyDurable()
-        (durable, durableUsed, durableSize) = (left.durable, left.durableUsed, left.durableSize)
+        durable = left.durable
+        durableUsed = left.durableUsed
+        durableSize = left.durableSize
         forgetUnsynced()
     }
 

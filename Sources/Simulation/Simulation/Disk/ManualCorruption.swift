@@ -15,7 +15,8 @@ extension Cluster {
     package func corruptDisk(of id: MemberID, _ change: (SimulatedDisk) throws(DiskError) -> Void) throws(DiskError) {
         let member = member(id)
         precondition(!member.isUp, "member \(id) uses its disk")
-        (member.synced, member.failure) = (SyncedState(), nil)
+        member.synced = SyncedState()
+        member.failure = nil
         try change(member.disk)
     }
 

@@ -30,7 +30,8 @@ package struct PrefixSearch<Step> {
     package static func exploreAllOrderings<State: Hashable>(
         after beginning: [Step], depth: Int, visit: ([Step]) -> (state: State, next: [Step])?
     ) {
-        var (runs, seen) = ([beginning], Set<State>())
+        var runs = [beginning]
+        var seen = Set<State>()
         for level in 0...depth {
             var longer: [[Step]] = []
             for steps in runs {

@@ -148,7 +148,8 @@ package final class RandomRun {
         let id = random.pick(cluster.configuration.allMembers)
         let key = random.pick(Self.keys)
         let last = random.pick(Self.keys)
-        let (from, to) = (min(key, last), max(key, last) + "~")
+        let from = min(key, last)
+        let to = max(key, last) + "~"
         switch random.roll(20) {
         case 0..<9 where hasUsers && !cluster.temporaryUsers.isEmpty:
             let write = ClientRequest.Kind.put(key: key, value: Array("g\(asked)".utf8))
@@ -334,7 +335,8 @@ package final class RandomRun {
     private func changeMembers(at leader: MemberID) {
         guard let raft = cluster.member(leader).raft, raft.role == .leader else { return }
         if changesJointly { return changeJointly(raft) }
-        let (voters, learners) = (raft.configuration.voters.incoming.members, raft.configuration.learners.members)
+        let voters = raft.configuration.voters.incoming.members
+        let learners = raft.configuration.learners.members
         if let learner = learners.first {
             // Sometimes a learner is removed instead of promoted.
             cluster.changeMembership(at: leader, random.roll(5) == 0 ? .removeNode : .addNode, learner)

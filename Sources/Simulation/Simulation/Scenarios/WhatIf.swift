@@ -58,7 +58,8 @@ package final class WhatIf {
     package func skipping(_ name: String) -> WhatIf? {
         guard events.contains(where: { $0.name == name }) else { return nil }
         let second = WhatIf()
-        (second.skipped, second.generators) = (name, generators)
+        second.skipped = name
+        second.generators = generators
         return second
     }
 

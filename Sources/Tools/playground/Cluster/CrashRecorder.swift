@@ -24,7 +24,8 @@ enum CrashRecorder {
         let time = TraceTime(monotonic: SystemClock.nanosecondsSinceBoot, wall: SystemClock.wallNanoseconds)
         kill()
         guard let member = id(of: name, in: cluster) else { return }
-        let (disk, names) = (FileSystem(), TraceFileNames(member: member, directory: cluster.traceDirectory))
+        let disk = FileSystem()
+        let names = TraceFileNames(member: member, directory: cluster.traceDirectory)
         guard let path = try? names.traceFiles(on: disk).last, let last = lastRecord(of: path, on: disk),
             let position = names.position(ofFileNamed: String(path.dropFirst(cluster.traceDirectory.utf8.count + 1)))
         else { return }

@@ -92,7 +92,8 @@ struct LocalCluster: Sendable {
         guard !name.isEmpty, name.utf8.count < 40, !name.hasPrefix("."), name.allSatisfy(isPlain) else {
             throw PlaygroundError("a tag consists of letters, digits, `-`, `_` and `.`, and `\(name)` does not")
         }
-        let (disk, directory) = (FileSystem(), Self.directory(of: name))
+        let disk = FileSystem()
+        let directory = Self.directory(of: name)
         try disk.wrapDiskErrors { () throws(DiskError) in try disk.createDirectories(directory) }
         let port = try Ports.choose(for: directory, members: options.size)
         var flags = ["--initial-cluster-token", name, "--trace-dir", joinPath(directory, "trace")]
@@ -119,7 +120,8 @@ struct LocalCluster: Sendable {
 
     /// One certificate for all members, which clients use as the CA. Returns the flags for it.
     private static func createCertificate(in directory: String) throws(PlaygroundError) -> [String] {
-        let (certificate, key) = (joinPath(directory, "certificate.pem"), joinPath(directory, "key.pem"))
+        let certificate = joinPath(directory, "certificate.pem")
+        let key = joinPath(directory, "key.pem")
         do throws(TLSError) {
             try SelfSigned.write(
                 certificate: certificate, key: key, hosts: ["localhost", "127.0.0.1"],

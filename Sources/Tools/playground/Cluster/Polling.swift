@@ -61,7 +61,8 @@ extension Session {
 
     fileprivate var reasonForWaiting: String {
         let voters = statuses().filter { $0.reply?.isLearner != true }
-        let (majority, replying) = (voters.count / 2 + 1, voters.filter { $0.reply != nil })
+        let majority = voters.count / 2 + 1
+        let replying = voters.filter { $0.reply != nil }
         if replying.count < majority {
             let names = replying.map(\.member.name).joined(separator: ", ")
             return "the cluster needs \(majority) of its \(voters.count) members. "

@@ -17,7 +17,8 @@
 import EventLoop
 
 enum Ports {
-    private static let (first, ranges) = (10_000, 220)
+    private static let first = 10_000
+    private static let ranges = 220
 
     /// The first port of a range for a cluster in this directory.
     static func choose(for directory: String, members: Int) throws(PlaygroundError) -> Int {

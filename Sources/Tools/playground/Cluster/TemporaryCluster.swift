@@ -29,7 +29,8 @@ struct TemporaryCluster {
     init(_ options: LocalCluster.Options) throws(PlaygroundError) {
         try Self.removeAbandoned()
         let disk = FileSystem()
-        var (name, number) = ("demo", 1)
+        var name = "demo"
+        var number = 1
         while LocalCluster(named: name) != nil {
             number += 1
             name = "demo-\(number)"

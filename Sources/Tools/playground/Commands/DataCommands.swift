@@ -57,11 +57,14 @@ extension Session {
     func queryEndpoints(_ command: PromptCommand) throws(PlaygroundError) {
         var report = EndpointReport(command)
         for member in cluster.members where command.endpoints?.contains(member.name) != false {
-            let (call, start) = (report.call, SystemClock.wallNanoseconds)
+            let call = report.call
+            let start = SystemClock.wallNanoseconds
             let (text, isError): (String, Bool)
             do {
-                (text, isError) = (try call.formatResponse(send(call.request, as: call.path, attempts: 1) { member }), false)
-            } catch { (text, isError) = (String("\(error)".prefix { $0 != "\n" }), true) }
+                text = try call.formatResponse(send(call.request, as: call.path, attempts: 1) { member })
+                isError = false
+            } catch { text = String("\(error)".prefix { $0 != "\n" })
+isError = true }
             report.add(text, isError: isError, from: member.name, after: SystemClock.wallNanoseconds - start)
         }
         printLine(table(of: report.rows.joined(separator: "\n"), titles: command.tableHeader), isTable: !command.tableHeader.isEmpty)

@@ -57,7 +57,8 @@ final class LoadGenerator: Sendable {
         let all = DeleteRangeRequest(key: "load/", rangeEnd: "load0")
         _ = try? client.call(all)
         var confirmed: Set<ByteSlice> = []
-        var (number, open) = (0, 0)
+        var number = 0
+        var open = 0
         let timer = Timer(on: client.loop) {
             if shared.isStopping.load(ordering: .acquiring) {
                 if open == 0 { client.loop.stop() }

@@ -118,7 +118,8 @@ extension Session {
         for member in cluster.members where ["promote", "remove"].contains(command.words[0]) {
             ids[member.name] = try entry(of: member)?.id
         }
-        let (name, all) = (command.words.last ?? "", cluster.members)
+        let name = command.words.last ?? ""
+        let all = cluster.members
         let new = MemberProcess(Int(name.dropFirst()) ?? 0, of: cluster)
         let call = try wrapParseErrors { () throws(PromptError) in
             try EtcdctlCall.member(command, ids: ids) { _ throws(PromptError) in

@@ -56,7 +56,8 @@ struct Prompt {
 
     /// Nil if the user has left.
     private mutating func readLine() -> String? {
-        let (output, prompt) = (StandardStream.output, "playground> ")
+        let output = StandardStream.output
+        let prompt = "playground> "
         let grammar = session.grammar
         var editor = editor
         defer {

@@ -63,7 +63,9 @@ final class StatusPanel: Sendable {
             let current = StandardStream.output.rows ?? rows
             if lines.count != height || current != rows {
                 StandardStream.output.write(reserve(lines.count, of: current, instead: height))
-                (height, rows, shown) = (lines.count, current, [])
+                height = lines.count
+                rows = current
+                shown = []
             }
             if lines != shown { StandardStream.output.write(paint(lines, at: rows)) }
             shown = lines

@@ -140,7 +140,8 @@ final class LivePage: HTTPService {
         let isOwn = exchange.head["sec-fetch-site"]?.lossyText == "same-origin"
         if let origin = exchange.head["origin"]?.lossyText, !origins.contains(origin), !isOwn { return false }
         // Compare all bytes, so that the time of the response does not reveal how many were right.
-        let (given, wanted) = (parameter("token", of: exchange).utf8, token.utf8)
+        let given = parameter("token", of: exchange).utf8
+        let wanted = token.utf8
         return given.count == wanted.count && zip(given, wanted).reduce(0) { $0 | ($1.0 ^ $1.1) } == 0
     }
 
@@ -154,7 +155,8 @@ final class LivePage: HTTPService {
         let time = Int64(parameter("at", of: exchange).prefix(12))
         let isRingOnly = parameter("details", of: exchange).isEmpty
         let now = SystemClock.wallNanoseconds
-        (reader.running, reader.runningCheckedAt) = (cluster.runningMemberNames, now)
+        reader.running = cluster.runningMemberNames
+        reader.runningCheckedAt = now
         try reader.update(cluster.traceFiles())
         let outline = try reader.overview()
         self.outline = outline

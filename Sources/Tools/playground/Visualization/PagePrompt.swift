@@ -97,7 +97,9 @@ final class PagePrompt: Sendable {
         var command = command
         do throws(PlaygroundError) {
             let session = try Session(cluster, background)
-            (session.pageCommand, session.isInteractive, session.ownsMembers) = (command, true, ownsMembers)
+            session.pageCommand = command
+            session.isInteractive = true
+            session.ownsMembers = ownsMembers
             defer {
                 command.output += session.pageCommand?.output ?? []
                 session.client.close()

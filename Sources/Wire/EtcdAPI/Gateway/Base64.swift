@@ -71,7 +71,8 @@ package enum Base64 {
                 for shift: UInt32 in [16, 8, 0] {
                     bytes.append(UInt8(truncatingIfNeeded: group >> shift))
                 }
-                (group, collected) = (0, 0)
+                group = 0
+                collected = 0
             }
         }
         guard collected == 0 else { throw Malformed(offset: text.count - collected) }

@@ -12,7 +12,8 @@ struct ByteViewTests {
             ("\u{7F}", "\u{80}", -1), ("same", "same", 0),
         ])
     func order(left: String, right: String, expected: Int) {
-        let (a, b) = (ByteSlice(utf8: left), ByteSlice(utf8: right))
+        let a = ByteSlice(utf8: left)
+        let b = ByteSlice(utf8: right)
         #expect(a.view.compare(b.view).signum() == expected)
         #expect((a < b) == (expected < 0))
         #expect((a == b) == (expected == 0))

@@ -128,7 +128,9 @@ struct JSONConformanceTests {
             ByteSlice([UInt8](repeating: 0x5B, count: depth) + [UInt8](repeating: 0x5D, count: depth))
         }
         func error(at offset: Int) -> JSONError { JSONError(byte: 0x5B, "exceeded max depth", at: offset) }
-        let (fitting, tooDeep, deepest) = (nested(128), nested(129), nested(10_000))
+        let fitting = nested(128)
+        let tooDeep = nested(129)
+        let deepest = nested(10_000)
         _ = try JSONValue(parsing: fitting.view)
         #expect(throws: error(at: 128)) { try JSONValue(parsing: tooDeep.view) }
         var reader = JSONReader(deepest.view)

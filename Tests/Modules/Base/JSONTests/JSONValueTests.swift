@@ -267,7 +267,8 @@ struct JSONValueTests {
         let text = ByteSlice(utf8: brackets.0 + "7" + brackets.1)
         var outline = JSONReader(text.view, notesExtents: true)
         #expect(try outline.skipValue() == text.view)
-        var (offset, tokens) = (0, 0)
+        var offset = 0
+        var tokens = 0
         for level in 1...depth {
             var reader = JSONReader(text.view, at: offset, knowing: outline.extents)
             #expect(try reader.next() == .beginArray)

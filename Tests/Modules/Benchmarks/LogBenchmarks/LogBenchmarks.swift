@@ -75,8 +75,10 @@ struct LogBenchmarks {
         let data = ByteSlice([UInt8](repeating: 0x5A, count: 290))
         let frame = 312
         let block = ByteSlice([UInt8](repeating: 0xA5, count: frame * records))
-        var (ours, theirs) = (Times(), Times())
-        var (index, offset) = (UInt64(0), 0)
+        var ours = Times()
+        var theirs = Times()
+        var index = UInt64(0)
+        var offset = 0
         var batch = LogBatch()
         for _ in 0..<rounds {
             let start = SystemClock.monotonicNanoseconds

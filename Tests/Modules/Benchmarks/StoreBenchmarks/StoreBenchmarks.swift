@@ -204,7 +204,9 @@ struct StoreBenchmarks {
         for _ in 0..<3 { _ = try work.put(Workload.puts(0..<count, keyBytes: 16, valueBytes: 64)) }
         try work.commit()
         try work.store.compact(at: work.store.revision, in: &work.backend, header: work.header, into: &work.buffer)
-        var (longest, total, steps) = (0, 0, 0)
+        var longest = 0
+        var total = 0
+        var steps = 0
         while work.store.isCompacting {
             let before = cpuNanoseconds()
             var slice = Budget(WorkLimits().slice)

@@ -72,7 +72,8 @@ extension RealProcesses {
             arguments: [(Cluster.ours, SIGKILL), (Cluster.ours, SIGTERM), (Cluster.real, SIGKILL)])
         func watch(program: String, signal: Int32) throws {
             let cluster = try Cluster(of: program)
-            let (watching, writing) = (try cluster.client(), try cluster.client())
+            let watching = try cluster.client()
+            let writing = try cluster.client()
             defer {
                 watching.close()
                 writing.close()
@@ -112,7 +113,8 @@ extension RealProcesses {
         @Test("TLS with a certificate of each side")
         func encrypted() throws {
             let directory = try TemporaryDirectory()
-            let (certificate, key) = (directory.path + "/cert.pem", directory.path + "/key.pem")
+            let certificate = directory.path + "/cert.pem"
+            let key = directory.path + "/key.pem"
             try SelfSigned.write(
                 certificate: certificate, key: key, hosts: ["127.0.0.1"], now: Int(EventLoop.calendarSeconds))
             let cluster = try Cluster(

@@ -32,7 +32,9 @@ private final class FragmentingService: GRPCCallHandler {
 @Suite struct FragmentTests {
     @Test("after a stream breaks between fragments, their revision is requested again, and reported once and whole")
     func reconnection() throws {
-        let (loop, grpc, service) = (EventLoop(), GRPCServer(), FragmentingService())
+        let loop = EventLoop()
+        let grpc = GRPCServer()
+        let service = FragmentingService()
         grpc.stream("/etcdserverpb.Watch/Watch") { _ in service }
         let server = HTTPServer(on: loop, limits: HTTPLimits(), service: grpc)
         let address = try server.listen(at: Endpoint("127.0.0.1:0")!.resolve()[0])

@@ -15,7 +15,8 @@ private final class FailingServer {
     private let server: HTTPServer
     let client: EtcdCaller
     /// How often a request arrived.
-    private(set) var (puts, ranges) = (0, 0)
+    private(set) var puts = 0
+    private(set) var ranges = 0
 
     init(failing status: GRPCStatus, times: Int) throws {
         server = HTTPServer(on: loop, limits: HTTPLimits(), service: grpc)

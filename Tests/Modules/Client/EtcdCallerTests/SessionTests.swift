@@ -176,7 +176,8 @@ private final class SessionServer: GRPCCallHandler {
     @Test("a reply to a renewal counts although the client has meanwhile asked another member")
     func slowMember() throws {
         let server = try SessionServer()
-        (server.ttl, server.delay) = (60, 1_500_000_000)
+        server.ttl = 60
+        server.delay = 1_500_000_000
         var results: [Result<LeaseKeepAliveResponse, GRPCStatus>] = []
         server.client.keepAlive(7) { results.append($0) }
         #expect(server.loop.run { !results.isEmpty })

@@ -42,7 +42,8 @@ enum QuorumConformance {
         }
         let result = joint.committed { known[$0] ?? .zero }
         var swapped = joint
-        (swapped.incoming, swapped.outgoing) = (joint.outgoing, joint.incoming)
+        swapped.incoming = joint.outgoing
+        swapped.outgoing = joint.incoming
         guard swapped.committed({ known[$0] ?? .zero }) == result else {
             throw Difference(description: "the halves of a joint quorum are not treated alike")
         }

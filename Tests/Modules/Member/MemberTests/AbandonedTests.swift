@@ -152,7 +152,8 @@ struct AbandonedTests {
     @Test("a cancelled hash of the whole file releases its pages")
     func abandonedHash() throws {
         var options = TestShell.options
-        (options.work.turn, options.work.slice) = (4, 1)
+        options.work.turn = 4
+        options.work.slice = 1
         let shell = try FirstStepsTests.ready(options)
         for number in 0..<300 { shell.put("k\(number)", "v") }
         shell.runUntilIdle()

@@ -81,7 +81,8 @@ struct CallerTests {
 
     @Test("CVE-2026-33413: every call of the table has a rule, and follows it for each user and without one")
     func table() throws {
-        let (alice, carol) = (Credentials.certificate("alice"), Credentials.certificate("carol"))
+        let alice = Credentials.certificate("alice")
+        let carol = Credentials.certificate("carol")
         let denied = "\(APIError.permissionDenied.text)"
         #expect(EtcdAPISchema.calls.allSatisfy { $0.permission != nil }, "a call without a rule")
         var count = 0
@@ -174,7 +175,8 @@ struct CallerTests {
         #expect(Self.outcome(shell, .command(.authRoleGrantPermission), grant, .server) == "")
         let put = PutRequest(key: "w", prevKV: true)
         let delete = DeleteRangeRequest(key: "w", prevKV: true)
-        let (alice, denied) = (Credentials.certificate("alice"), "\(APIError.permissionDenied.text)")
+        let alice = Credentials.certificate("alice")
+        let denied = "\(APIError.permissionDenied.text)"
         #expect(Self.outcome(shell, .put, PutRequest(key: "w"), alice) == "")
         #expect(Self.outcome(shell, .put, put, alice) == denied)
         #expect(Self.outcome(shell, .deleteRange, delete, alice) == denied)
@@ -268,7 +270,8 @@ struct CallerTests {
     @Test("a token ends with a snapshot that contains a new password, but with no other one", arguments: [false, true])
     func tokenAfterSnapshot(changesPassword: Bool) throws {
         var options = TestShell.options
-        (options.snapshotCount, options.keptEntries) = (10, 1)
+        options.snapshotCount = 10
+        options.keptEntries = 1
         let (group, leader, follower) = try ReadTests.three(options)
         Self.addUsers(at: leader, group.runUntilIdle)
         leader.send(.command(.authenticate), AuthenticateRequest(name: "alice", password: "pw-alice"))

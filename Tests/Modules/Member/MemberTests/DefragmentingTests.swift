@@ -31,7 +31,8 @@ struct DefragmentingTests {
     @Test("the file becomes smaller while the member serves other requests")
     func online() throws {
         let shell = try full()
-        let (bytes, length) = (shell.member.backendBytes, shell.disks.length)
+        let bytes = shell.member.backendBytes
+        let length = shell.disks.length
         #expect(bytes > 7 << 20 && shell.member.backendBytesInUse < bytes / 10)
         let request = shell.send(.defragment, DefragmentRequest())
         var turns = 0

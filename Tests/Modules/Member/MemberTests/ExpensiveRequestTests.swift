@@ -91,10 +91,12 @@ private struct Request {
             name = { "range \(range)" }
         case 2: (kind, name) = Self.call(.txn, Self.txn(&choices, keys, revision, depth: 0))
         case 3:
-            let (width, depth) = (2 + choices.below(44), 1 + choices.below(5))
+            let width = 2 + choices.below(44)
+            let depth = 1 + choices.below(5)
             var next = 0
             let isDeletion = choices.once(in: 2)
-            let (around, padding) = (choices.pick([0, 0, 5, 50]), choices.pick([0, 0, 100, 10_000]))
+            let around = choices.pick([0, 0, 5, 50])
+            let padding = choices.pick([0, 0, 100, 10_000])
             // As many operations as the limits for their total and for the size of a request allow.
             let most = min(31_000 / (depth + around) / (1 + padding / 256), 1_400_000 / (20 + padding))
             var txn = Self.wide(width, depth, &next, upTo: most, padding: padding, isDeletion: isDeletion)
@@ -129,7 +131,8 @@ private struct Request {
         case 16: (kind, name) = Self.call(.leaseKeepAlive, LeaseKeepAliveRequest(id: Self.lease(&choices)))
         case 18, 19:
             // 127 gets or comparisons of the keys with long histories or long values.
-            let (isGet, count) = (choices.once(in: 2), choices.pick([1, 127]))
+            let isGet = choices.once(in: 2)
+            let count = choices.pick([1, 127])
             var get = builder(&choices)
             (get.key, get.rangeEnd) = choices.pick([(MeasuredMember.key(0), MeasuredMember.key(MeasuredMember.longCount)), ("k", "l")])
             let compare = Compare(
@@ -217,7 +220,8 @@ private struct Request {
 
     private static func txn(_ choices: inout Choices, _ keys: Int, _ revision: Revision, depth: Int) -> TxnRequest {
         var txn = TxnRequest()
-        let (compares, operations) = (choices.pick([0, 1, 10, 120]), choices.pick([1, 3, 30, 120 - 30 * depth]))
+        let compares = choices.pick([0, 1, 10, 120])
+        let operations = choices.pick([1, 3, 30, 120 - 30 * depth])
         for _ in 0..<compares {
             let range = end(&choices, of: key(&choices, keys))
             // True for all keys, so that the whole range is compared.
@@ -336,15 +340,18 @@ private final class MeasuredMember {
     }
 
     func execute(_ next: Request) {
-        (longest, mostWork, turns, isMeasuring) = (0, 0, 0, true)
-        (longestWait, jobs) = (0, 0)
+        longest = 0
+        mostWork = 0
+        turns = 0
+        isMeasuring = true
+        longestWait = 0
+        jobs = 0
         defer { #expect(jobs == 0 || !next.isRead, "a read needs a job: \(next.name().prefix(400))") }
         switch next.kind {
         case .call(let method, let message): call(method, message)
         case .watch(let watch):
-            let (stream, message) = (
-                WatchStreamID(rawValue: 2), WatchRequest(requestUnion: .createRequest(watch)).encoded()
-            )
+            let stream = WatchStreamID(rawValue: 2)
+            let message = WatchRequest(requestUnion: .createRequest(watch)).encoded()
             shell.member.openWatch(stream)
             turn { $0.watchRequest(stream, message.view, from: self.client, into: &$1) }
             finish()
@@ -353,7 +360,8 @@ private final class MeasuredMember {
     }
 
     private func call(_ method: Member.Method, _ message: ByteSlice) {
-        (request, isWaiting) = (request + 1, true)
+        request = request + 1
+        isWaiting = true
         turn {
             $0.request(method, message.view, as: RequestID(rawValue: self.request << 32), from: self.client, into: &$1)
         }
@@ -377,7 +385,9 @@ private final class MeasuredMember {
         shell.member.finishTurn(into: &shell.output)
         let time = Self.microseconds - start
         if isMeasuring {
-            (longest, mostWork, turns) = (max(longest, time), max(mostWork, shell.member.lastTurnWork), turns + 1)
+            longest = max(longest, time)
+            mostWork = max(mostWork, shell.member.lastTurnWork)
+            turns = turns + 1
             longestWait = max(longestWait, time)
         }
         for case .stop(let reason) in shell.output.effects { preconditionFailure("the member has stopped: \(reason)") }
@@ -394,7 +404,8 @@ private final class MeasuredMember {
             if let job {
                 let start = Self.microseconds
                 job.run()
-                (longestWait, jobs) = (max(longestWait, Self.microseconds - start), jobs + 1)
+                longestWait = max(longestWait, Self.microseconds - start)
+                jobs = jobs + 1
                 turn { $0.takeBack(job, into: &$1) }
             }
             if ticket > .zero || !pages.isEmpty || job != nil { continue }
@@ -404,7 +415,8 @@ private final class MeasuredMember {
     }
 
     private func takeEffects() -> (ticket: Raft.Ticket, pages: [UInt64]) {
-        var (ticket, pages) = (Raft.Ticket.zero, [UInt64]())
+        var ticket = Raft.Ticket.zero
+        var pages = [UInt64]()
         for effect in shell.output.effects {
             switch effect {
             case .persist(let write): ticket = max(ticket, write.ticket)

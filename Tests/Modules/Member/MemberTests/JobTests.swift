@@ -75,7 +75,8 @@ struct JobTests {
     func order() throws {
         let shell = try FirstStepsTests.ready(Self.options)
         let deletion = try leave(shell, shell.runUntilIdle)
-        let (read, cancelled) = (shell.get("k10", serializable: true), shell.put("a", "no"))
+        let read = shell.get("k10", serializable: true)
+        let cancelled = shell.put("a", "no")
         shell.member.cancel(cancelled)
         let write = shell.put("b", "yes")
         shell.runUntilIdle()
@@ -160,7 +161,8 @@ struct JobTests {
     @Test("a snapshot that arrives during a job replaces its result")
     func snapshot() throws {
         var options = Self.options
-        (options.snapshotCount, options.keptEntries) = (10, 1)
+        options.snapshotCount = 10
+        options.keptEntries = 1
         let group = try Group(3, options: options)
         let leader = try group.elect()
         let follower = try #require(group.shells.values.first { $0 !== leader })
@@ -185,7 +187,9 @@ struct JobTests {
     @Test("a snapshot ends a read in slices, which would otherwise mix two databases")
     func snapshotDuringRead() throws {
         var options = TestShell.options
-        (options.snapshotCount, options.keptEntries, options.work.slice) = (10, 1, 2)
+        options.snapshotCount = 10
+        options.keptEntries = 1
+        options.work.slice = 2
         let (group, leader, follower) = try ReadTests.three(options)
         // This write is applied, but its client never reads the long response.
         follower.readsPieces = false
@@ -215,7 +219,8 @@ struct JobTests {
         arguments: [false, true])
     func comparisons(isNested: Bool) throws {
         var options = Self.options
-        (options.work.turn, options.work.slice) = (40, 10)
+        options.work.turn = 40
+        options.work.slice = 10
         let shell = try FirstStepsTests.ready(options)
         for number in 100..<400 { shell.put("k\(number)", "v") }
         shell.runUntilIdle()
@@ -224,7 +229,9 @@ struct JobTests {
         let compare = Compare(result: .equal, target: .value, key: "k", targetUnion: .value("v"), rangeEnd: "l")
         let request = TxnRequest(
             compare: [compare], success: isNested ? [RequestOp(request: .requestTxn(.init()))] : [])
-        let (id, cancelled, put) = (shell.send(.txn, request), shell.send(.txn, request), shell.put("k399", "other"))
+        let id = shell.send(.txn, request)
+        let cancelled = shell.send(.txn, request)
+        let put = shell.put("k399", "other")
         shell.turn()
         shell.syncLog()
         shell.turn()
@@ -236,19 +243,22 @@ struct JobTests {
         let responses = shell.responses()
         #expect(responses.first == "#\(put.rawValue) put at 302" && responses.count == 3)
         #expect(responses.last == "#\(id.rawValue) txn yes, \(isNested ? 1 : 0) at 301")
-        let (isCompacting, entries) = (shell.member.isCompacting, shell.member.lastEntry - last)
+        let isCompacting = shell.member.isCompacting
+        let entries = shell.member.lastEntry - last
         #expect(shell.counts["job"] == nil && !isCompacting && entries == (isNested ? 4 : 2))
     }
 
     @Test("a watcher that catches up on a large deletion needs no job, and gets its events together")
     func catchingUp() throws {
         var options = Self.options
-        (options.work.turn, options.work.history) = (40, 10)
+        options.work.turn = 40
+        options.work.history = 10
         let shell = try FirstStepsTests.ready(options)
         for number in 100..<400 { shell.put("k\(number)", "v") }
         shell.send(.deleteRange, Self.deletion)
         shell.runUntilIdle()
-        (shell.counts, shell.collected) = ([:], [])
+        shell.counts = [:]
+        shell.collected = []
         for stream in [1, 2] as [UInt64] {
             shell.member.openWatch(WatchStreamID(rawValue: stream))
             let request = WatchCreateRequest(key: "k", rangeEnd: "l", startRevision: 302, prevKV: true)
@@ -258,7 +268,8 @@ struct JobTests {
         shell.member.closeWatch(WatchStreamID(rawValue: 1))
         shell.put("k1", "later")
         shell.runUntilIdle()
-        let (events, rule) = (shell.responses().filter { $0.contains("@") }, shell.member.violatedInvariant)
+        let events = shell.responses().filter { $0.contains("@") }
+        let rule = shell.member.violatedInvariant
         let deletions = (100..<400).map { " delete k\($0)@302" }.joined()
         #expect(
             events == ["watch 2/0" + deletions, "watch 2/0 put k1@303"] && shell.counts["job"] == nil && rule == nil)
@@ -278,7 +289,8 @@ struct JobTests {
         _ = shell.responses()
         shell.holdsJobs = false
         shell.runUntilIdle()
-        let (keys, leftover) = (shell.member.existingKeyCount, shell.member.violatedInvariant ?? shell.member.leftover)
+        let keys = shell.member.existingKeyCount
+        let leftover = shell.member.violatedInvariant ?? shell.member.leftover
         #expect(shell.responses() == ["#\(late.rawValue) put at 23"] && keys == 1 && leftover == nil)
     }
 
@@ -322,7 +334,8 @@ struct JobTests {
             let events = memory.records.map { String("\($0.event)".prefix { $0 != "(" }) }
             return (shell.responses(), events.sorted(), shell.counts["job"] ?? 0)
         }
-        let (inline, background) = (try run(expensive: 10_000), try run(expensive: 1))
+        let inline = try run(expensive: 10_000)
+        let background = try run(expensive: 1)
         #expect(inline.jobs == 0 && background.jobs >= 12)
         #expect(inline.responses == background.responses && inline.events == background.events)
     }

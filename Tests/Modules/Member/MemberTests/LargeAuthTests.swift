@@ -17,7 +17,8 @@ struct LargeAuthTests {
     /// A member with 1,000 users, who all have the role `web`.
     private static func crowded() throws -> TestShell {
         var options = TestShell.options
-        (options.work.turn, options.work.slice) = (turnWork, turnWork / 10)
+        options.work.turn = turnWork
+        options.work.slice = turnWork / 10
         options.work.expensive = 1_000
         let shell = try FirstStepsTests.ready(options)
         shell.send(.command(.authRoleAdd), AuthRoleAddRequest(name: "web"))

@@ -48,9 +48,13 @@ struct LimitTests {
     @Test("while applying lags, two gates decide whether leases are revoked and renewed", arguments: [false, true])
     func leasesInCongestion(isOn: Bool) throws {
         var options = TestShell.options
-        (options.backlogEntries, options.prefersRevocations, options.renewsBeforeApplying) = (10, isOn, isOn)
+        options.backlogEntries = 10
+        options.prefersRevocations = isOn
+        options.renewsBeforeApplying = isOn
         var limits = Backend.Limits()
-        (limits.batchesInFlight, limits.changes, limits.residentBytes) = (1, 1, 0)
+        limits.batchesInFlight = 1
+        limits.changes = 1
+        limits.residentBytes = 0
         let shell = try TestShell(MemoryDisks(initialMembers: 1), options: options, limits: limits)
         shell.runUntilIdle()
         shell.send(.leaseGrant, LeaseGrantRequest(ttl: 100, id: 7))
@@ -141,7 +145,8 @@ struct LimitTests {
     @Test("a long list of leases is sorted in short turns")
     func longLeaseList() throws {
         var options = TestShell.options
-        (options.work.turn, options.work.slice) = (500, 50)
+        options.work.turn = 500
+        options.work.slice = 50
         let shell = try FirstStepsTests.ready(options)
         // Leases with greater IDs expire earlier.
         for number in 1...8_000 as ClosedRange<Int64> {
@@ -179,7 +184,8 @@ struct LimitTests {
     @Test("other requests are served during a long range, which still shows a single revision")
     func longRange() throws {
         var options = TestShell.options
-        (options.work.turn, options.work.slice) = (40, 10)
+        options.work.turn = 40
+        options.work.slice = 10
         let shell = try FirstStepsTests.ready(options)
         for number in 0..<1000 { shell.put("k\(1000 + number)", "v") }
         shell.runUntilIdle()
@@ -382,7 +388,8 @@ struct PlumbingTests {
     @Test("after a snapshot, the log is freed in several turns")
     func longLog() throws {
         var options = TestShell.options
-        (options.snapshotCount, options.keptEntries) = (1_000_000, 0)
+        options.snapshotCount = 1_000_000
+        options.keptEntries = 0
         let shell = try FirstStepsTests.ready(options)
         for number in 1...25_000 {
             shell.put("a", "1")

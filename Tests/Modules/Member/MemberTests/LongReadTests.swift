@@ -156,7 +156,8 @@ struct LongReadTests {
         shell.runUntilIdle()
         for _ in 0..<20 { shell.send(.rangeStream, RangeRequest(key: "k", rangeEnd: "l", sortTarget: .mod)) }
         shell.runUntilIdle()
-        let (held, unread) = (shell.member.bytesForClients ?? 0, 20 - shell.errors.count)
+        let held = shell.member.bytesForClients ?? 0
+        let unread = 20 - shell.errors.count
         #expect((1..<20).contains(unread) && (unread * 4000 * 32...options.readBytes).contains(held))
     }
 

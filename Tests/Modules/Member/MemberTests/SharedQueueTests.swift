@@ -17,7 +17,8 @@ import Testing
             _ = send(ClientConnection())
             shell.execute()
         }
-        let (greedy, other) = (send(ClientConnection()), send(modest))
+        let greedy = send(ClientConnection())
+        let other = send(modest)
         shell.execute()
         #expect(shell.errors[greedy] == .tooManyRequests && shell.errors[other] == nil)
     }

@@ -156,7 +156,9 @@ struct SlowNetworkTests {
     @Test("a leader keeps the entries after a snapshot for its follower, up to a bound", arguments: [false, true])
     func catchingUp(exceedsBound: Bool) throws {
         var options = TestShell.options
-        (options.snapshotCount, options.keptEntries, options.catchUpBytes) = (10, 2, 20_000)
+        options.snapshotCount = 10
+        options.keptEntries = 2
+        options.catchUpBytes = 20_000
         let (group, leader, follower) = try ReadTests.three(options)
         func writeWithoutFollower(_ count: Int) {
             group.isolated = [follower.member.id.rawValue]
@@ -208,8 +210,10 @@ struct SlowNetworkTests {
     @Test("a leader also keeps a follower's backlog of entries, unless the follower dies", arguments: [false, true])
     func backlog(dies: Bool) throws {
         var options = TestShell.options
-        (options.snapshotCount, options.keptEntries) = (10, 20)
-        (options.raft.maxMessageBytes, options.raft.maxInflightMessages) = (1, 2)
+        options.snapshotCount = 10
+        options.keptEntries = 20
+        options.raft.maxMessageBytes = 1
+        options.raft.maxInflightMessages = 2
         let (group, leader, follower) = try ReadTests.three(options)
         for round in 0..<50 {
             // The follower's disk finishes only one fsync, when it's already ten entries behind.
@@ -223,7 +227,8 @@ struct SlowNetworkTests {
             group.isolated = [follower.member.id.rawValue]
             group.wait(milliseconds: 31_000)
         }
-        (group.isolated, follower.diskHangs) = ([], false)
+        group.isolated = []
+        follower.diskHangs = false
         #expect(group.catchUp(follower, from: leader) == (dies ? 1 : 0))
     }
 

@@ -241,7 +241,8 @@ struct StartingTests {
             leader.turn()
         }
         group.runUntilIdle()
-        let (isLeader, id) = (leader.isLeader, leader.member.id)
+        let isLeader = leader.isLeader
+        let id = leader.member.id
         #expect(isLeader)
         let follower = try #require(group.shells.values.first { $0 !== leader })
         #expect(follower.member.committed > 3)

@@ -51,7 +51,8 @@ struct VersionTests {
         let kept = try start(disks, nil).member.versions
         #expect(kept.announced.version == .v3_5 && kept.cluster == .v3_5)
         let shell = try start(disks, .v3_7)
-        let (storage, log) = (shell.member.versions.storage, shell.member.raft.log)
+        let storage = shell.member.versions.storage
+        let log = shell.member.raft.log
         #expect(storage == .v3_7 && disks.snapshot.metadata.index >= lastOld && log.base.index == lastOld)
         let steps = log.entries.compactMap { entry -> String? in
             guard case .clusterVersionSet(let request)? = try? InternalRaftRequest(decoding: entry.data).command else {
@@ -138,7 +139,8 @@ struct VersionTests {
 
     @Test("from 3.6 on, a checkpoint is stored without a flag", arguments: [ClusterVersion.v3_5, .v3_6, .v3_7])
     func checkpoint(version: ClusterVersion) throws {
-        let (disks, lease) = (MemoryDisks(initialMembers: 1), LeaseID(rawValue: 1))
+        let disks = MemoryDisks(initialMembers: 1)
+        let lease = LeaseID(rawValue: 1)
         func stored() throws -> [UInt8]? {
             let backend = try disks.openDatabase()
             let key = ByteSlice([0, 0, 0, 0, 0, 0, 0, 1])

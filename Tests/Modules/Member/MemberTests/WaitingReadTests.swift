@@ -61,7 +61,8 @@ struct WaitingReadTests {
     @Test("a transaction in slices compares the state at which it was checked", arguments: Loss.allCases)
     func transactions(_ loss: Loss) throws {
         var options = TestShell.options
-        (options.work.turn, options.work.slice) = (20, 2)
+        options.work.turn = 20
+        options.work.slice = 2
         let shell = try FirstStepsTests.ready(options)
         let alice = try Self.logIn(at: shell, shell.runUntilIdle)
         var slow = Self.guess
@@ -130,7 +131,8 @@ struct WaitingReadTests {
         "a range in slices keeps the revision at which it was checked", arguments: [Member.Method.range, .rangeStream])
     func slices(_ method: Member.Method) throws {
         var options = TestShell.options
-        (options.work.turn, options.work.slice) = (20, 2)
+        options.work.turn = 20
+        options.work.slice = 2
         let shell = try FirstStepsTests.ready(options)
         for number in 100..<600 { shell.put("c\(number)", "v") }
         let alice = try Self.logIn(at: shell, shell.runUntilIdle)
@@ -160,9 +162,8 @@ struct WaitingReadTests {
         leader.send(.put, PutRequest(key: "b", lease: 1), from: .server)
         group.runUntilIdle()
         let request = LeaseTimeToLiveRequest(id: 1, keys: true)
-        let (there, here) = (
-            leader.send(.leaseTimeToLive, request, from: .server), follower.send(.leaseTimeToLive, request, from: alice)
-        )
+        let there = leader.send(.leaseTimeToLive, request, from: .server)
+        let here = follower.send(.leaseTimeToLive, request, from: alice)
         follower.execute()
         follower.leaseForwards = []
         group.runUntilIdle()

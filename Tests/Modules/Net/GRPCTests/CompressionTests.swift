@@ -28,7 +28,8 @@ internal import Testing
     @Test("messages count with their decompressed size, so one read can take several turns")
     func manyFrames() throws {
         let test = try TestServer()
-        var (before, most) = (0, 0)
+        var before = 0
+        var most = 0
         test.loop.reportTurns(every: 0) { _ in
             most = max(most, test.recorder.messages.count - exchange(&before, with: test.recorder.messages.count))
         }

@@ -25,7 +25,8 @@ extension TestServer {
     @Test("a connection that does not read waits for its own share, in order, and others do not wait for it")
     func waiting() throws {
         let test = try TestServer(memory: 128 * megabyte)
-        let (greedy, other) = (try test.open(streams: 10), try test.open(streams: 1))
+        let greedy = try test.open(streams: 10)
+        let other = try test.open(streams: 1)
         var begun: [Int] = []
         for (number, exchange) in (greedy.exchanges + other.exchanges).enumerated() {
             exchange.reserve(megabyte, for: .responses) { begun.append(number) }
@@ -42,7 +43,9 @@ extension TestServer {
     @Test("when the budget is full, large work waits and short work continues; what never fits is refused")
     func full() throws {
         let test = try TestServer(memory: 4 * megabyte)
-        let (first, second, third) = (try test.open(streams: 1), try test.open(streams: 1), try test.open(streams: 1))
+        let first = try test.open(streams: 1)
+        let second = try test.open(streams: 1)
+        let third = try test.open(streams: 1)
         var begun: [String] = []
         #expect(!first.exchanges[0].reserve(3 * megabyte + 1, for: .conversions) { begun.append("too large") })
         first.exchanges[0].reserve(2_900_000, for: .conversions) { begun.append("first") }
@@ -60,7 +63,8 @@ extension TestServer {
         let test = try TestServer(memory: 4 * megabyte)
         let memory = test.server.clientMemory
         do {
-            let (large, small) = (try test.open(streams: 3), try test.open(streams: 1))
+            let large = try test.open(streams: 3)
+            let small = try test.open(streams: 1)
             for exchange in large.exchanges + small.exchanges { exchange.send { $0.append(zeros: megabyte) } }
             #expect(memory.counts == [.closed: 1])
             #expect(test.loop.run(forAtMost: 60) { large.exchanges.allSatisfy(\.isEnded) })
@@ -75,9 +79,9 @@ extension TestServer {
     )
     func slowReaders() throws {
         let test = try TestServer(memory: 16 * megabyte)
-        let (slow, idle, converting) = (
-            try test.open(streams: 4), try test.open(streams: 20), try test.open(streams: 1)
-        )
+        let slow = try test.open(streams: 4)
+        let idle = try test.open(streams: 20)
+        let converting = try test.open(streams: 1)
         let other = try test.open(streams: 1)
         converting.exchanges[0].hold(6 * megabyte, for: .conversions)
         for exchange in slow.exchanges { exchange.send { $0.append(zeros: megabyte) } }

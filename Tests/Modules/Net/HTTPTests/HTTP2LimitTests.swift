@@ -309,7 +309,8 @@ struct ReceivedFrame: CustomStringConvertible {
     func manyStreamsEnd() throws {
         let test = try TestServer()
         let client = crowd(test)
-        var (ended, most) = (0, 0)
+        var ended = 0
+        var most = 0
         test.loop.reportTurns(every: 0) { _ in
             most = max(most, test.service.ended.count - ended)
             ended = test.service.ended.count

@@ -106,8 +106,10 @@ struct Check: Sendable {
             var text = ""
             client.fetch(words[0], words[1], fields: check.fields, body: check.body) { reply in
                 switch reply {
-                case .reply(let code, _, let body): (status, text) = (code, body.lossyText)
-                case .failed(let reason, _): (status, text) = (0, reason)
+                case .reply(let code, _, let body): status = code
+text = body.lossyText
+                case .failed(let reason, _): status = 0
+text = reason
                 }
             }
             #expect(loop.run { status >= 0 })

@@ -90,7 +90,8 @@ struct PeersTests {
         #expect(
             cluster[1].reports == [.connected(2), .connected(3)]
                 || cluster[1].reports == [.connected(3), .connected(2)])
-        let (sent, arrived) = (cluster[1].peers.counters(of: 2), target.peers.counters(of: 1))
+        let sent = cluster[1].peers.counters(of: 2)
+        let arrived = target.peers.counters(of: 1)
         #expect(sent.sentBytes > 500 && arrived.receivedBytes >= sent.sentBytes)
         #expect(cluster.loop.run { cluster[1].peers.counters(of: 2).roundTrip ?? 0 > 0 })
     }
@@ -122,7 +123,8 @@ struct PeersTests {
     @Test("when connections are lost, the streams are opened again")
     func reconnect() throws {
         let cluster = try Cluster(2)
-        let (first, second) = (cluster[1], cluster[2])
+        let first = cluster[1]
+        let second = cluster[2]
         // The second member closes its port and all connections to it, including the streams to the first.
         second.server.closeAll()
         #expect(cluster.loop.run { first.hasLogged("connection refused") })
@@ -149,7 +151,8 @@ struct PeersTests {
         options.redialInterval = 1_000_000
         options.readTimeout = 60_000_000_000
         let cluster = try Cluster(1, options)
-        let (member, sent) = (cluster[1], message(.app, from: 7, to: 1))
+        let member = cluster[1]
+        let sent = message(.app, from: 7, to: 1)
         let cutter = TruncatingPeer(sending: sent)
         let listener = try Listener(at: Endpoint("127.0.0.1:0")!.resolve()[0], on: cluster.loop) { socket in
             socket.handler = cutter
@@ -188,7 +191,8 @@ struct PeersTests {
         var frames = ByteBuffer()
         var writer = FrameWriter(.messages)
         for type in [MessageType.snap, .vote] { writer.write(message(type, from: 7, to: 1), into: &frames) }
-        let (faulty, sent) = (UnresponsivePeer(), frames.slice())
+        let faulty = UnresponsivePeer()
+        let sent = frames.slice()
         let listener = try Listener(at: Endpoint("127.0.0.1:0")!.resolve()[0], on: cluster.loop) {
             faulty.accept($0, sending: sent)
         }
@@ -202,7 +206,8 @@ struct PeersTests {
     @Test("a peer whose machine has lost power is disconnected, although its connections stay open")
     func powerFailure() throws {
         let cluster = try Cluster(1)
-        let (mute, dead) = (UnresponsivePeer(), UnresponsivePeer())
+        let mute = UnresponsivePeer()
+        let dead = UnresponsivePeer()
         let listener = try Listener(at: Endpoint("127.0.0.1:0")!.resolve()[0], on: cluster.loop) { socket in
             if mute.accepted < 2 { mute.accept(socket) } else { dead.hold(socket) }
         }
@@ -218,7 +223,8 @@ struct PeersTests {
     @Test("requested faults lose or delay the messages of one direction, and end")
     func faults() throws {
         let cluster = try Cluster(2)
-        let (first, second) = (cluster[1], cluster[2])
+        let first = cluster[1]
+        let second = cluster[2]
         let faults = Faults()
         first.peers.faults = faults
         func exchange() {
@@ -286,7 +292,8 @@ struct PeersTests {
     @Test("appends wait for a congested stream, without duplicates and without a report to Raft")
     func backpressure() throws {
         var options = TestMember.quick
-        (options.readTimeout, options.maxQueuedBytes) = (60_000_000_000, 1 << 20)
+        options.readTimeout = 60_000_000_000
+        options.maxQueuedBytes = 1 << 20
         let cluster = try Cluster(2, options)
         var append = message(.app, from: 1, to: 2, bytes: 100_000)
         // Raft sends 40 appends, which is more than a stream's buffer holds, then goes back and repeats most of them.

@@ -131,7 +131,8 @@ struct SnapshotTests {
     @Test("an image of 50 MB arrives unchanged, while both members keep only a small part in memory")
     func large() throws {
         let cluster = try Cluster(2)
-        let (source, sink) = (Source(parts: 200, on: cluster.loop), Sink(on: cluster.loop))
+        let source = Source(parts: 200, on: cluster.loop)
+        let sink = Sink(on: cluster.loop)
         cluster[2].sink = sink
         sink.isStuck = true
         let name = cluster[1].peers.sendSnapshot(message(), from: source)
@@ -222,7 +223,8 @@ struct SnapshotTests {
         arguments: [true, false])
     func lastWrite(isComplete: Bool) throws {
         let cluster = try Cluster(1)
-        let (member, sink) = (cluster[1], Sink(on: cluster.loop))
+        let member = cluster[1]
+        let sink = Sink(on: cluster.loop)
         member.sink = sink
         sink.isStuck = true
         let bytes = message(from: 5, to: 1).encoded()

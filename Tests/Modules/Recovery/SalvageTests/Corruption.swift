@@ -50,7 +50,8 @@ enum Corruption: CaseIterable {
         }
         let used = (0..<file.count / Self.page).filter { page($0, of: file) != [UInt8](repeating: 0, count: Self.page) }
         guard !used.isEmpty else { return file }
-        let (target, other) = (random.pick(used), random.pick(used))
+        let target = random.pick(used)
+        let other = random.pick(used)
         let start = target * Self.page
         // Headers are short, and would rarely be hit.
         let offset = start + random.roll(random.pick([64, 512, Self.page]))

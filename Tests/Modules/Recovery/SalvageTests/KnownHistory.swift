@@ -44,10 +44,12 @@ final class KnownHistory {
 
     init(seed: UInt64, size: Int, requests: Int = 220) throws {
         var settings = Cluster.Settings()
-        (settings.size, settings.checksRules) = (size, false)
+        settings.size = size
+        settings.checksRules = false
         cluster = Cluster(settings, seed: seed)
         random = RandomGenerator(seed: seed)
-        (members, oldDatabases) = (cluster.ids.map { _ in [:] }, cluster.ids.map { _ in [] })
+        members = cluster.ids.map { _ in [:] }
+        oldDatabases = cluster.ids.map { _ in [] }
         settle()
         for step in 1...requests {
             act(at: cluster.leader ?? 1)
@@ -135,7 +137,8 @@ final class KnownHistory {
     }
 
     private func act(at id: MemberID) {
-        let (key, lease) = (anyKey(), LeaseID(rawValue: Int64(random.roll(1...6))))
+        let key = anyKey()
+        let lease = LeaseID(rawValue: Int64(random.roll(1...6)))
         switch random.roll(100) {
         case 0..<25: send(.put, put(key), to: id)
         case 25..<33: send(.put, put(key, lease: lease), to: id)

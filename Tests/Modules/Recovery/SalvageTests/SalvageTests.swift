@@ -37,7 +37,8 @@ private struct Trial: CustomStringConvertible {
             }
         }
         for _ in 0..<(isIntact ? 0 : random.roll(1...3)) {
-            let (corruption, index) = (random.pick(Corruption.allCases), random.roll(members.count))
+            let corruption = random.pick(Corruption.allCases)
+            let index = random.roll(members.count)
             corruption.apply(to: &members[index], old: history.oldDatabases[chosen[index]], &random)
             corruptions.append(corruption)
         }

@@ -45,7 +45,8 @@ private struct WrittenLog {
 
     mutating func change(_ index: UInt64, _ type: ConfChangeType, _ member: MemberID) {
         var change = ConfChange()
-        (change.type, change.nodeID) = (type, member)
+        change.type = type
+        change.nodeID = member
         change.context = ByteSlice(utf8: #"{"id":\#(member),"isLearner":\#(type == .addLearnerNode)}"#)
         add(
             .entry,

@@ -43,7 +43,8 @@ struct Outcome {
             until: revision.map(Revision.init(rawValue:)))
         let database = try makeDatabase()
         let raised = try salvaged.write(to: database, raise: 1_000_000)
-        (findings, self.raised) = (salvaged.findings, raised)
+        findings = salvaged.findings
+        self.raised = raised
         try read(database, raisedTo: raised)
     }
 
@@ -157,7 +158,8 @@ struct OutcomeChecker {
             if corruptions.contains(.databaseBit), isRenamed { return .damageWithoutTrace }
         }
         if mayHide, isUnverified { return .damageWithoutTrace }
-        let (ours, true_) = (found.map { "\($0.modRevision)" } ?? "none", truth.map { "\($0.modRevision)" } ?? "none")
+        let ours = found.map { "\($0.modRevision)" } ?? "none"
+        let true_ = truth.map { "\($0.modRevision)" } ?? "none"
         return .wrong("\(key) is from revision \(ours) instead of \(true_)")
     }
 

@@ -106,7 +106,8 @@ extension Processes {
                 // The gateway counts as a client of an unknown version.
                 _ = try server.curl("/v3/kv/range", "-d", #"{"key":"YQ=="}"#)
             }
-            let (ours, real) = (try servers[0].curl("/metrics"), try servers[1].curl("/metrics"))
+            let ours = try servers[0].curl("/metrics")
+            let real = try servers[1].curl("/metrics")
             func lines(_ text: String, _ isWanted: (Substring) -> Bool) -> Set<Substring> {
                 Set(text.split(separator: "\n").filter(isWanted))
             }

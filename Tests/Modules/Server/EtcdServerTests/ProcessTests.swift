@@ -78,7 +78,8 @@ extension Processes {
 
         @Test("if an address is in use, the server exits with status 1 and creates no files")
         func taken() throws {
-            let (directory, other) = (try TemporaryDirectory(), try TemporaryDirectory())
+            let directory = try TemporaryDirectory()
+            let other = try TemporaryDirectory()
             let first = try ServerProcess(Program.ours, in: directory)
             let result = try runCommand([
                 Program.ours, "--data-dir", other["data"], "--listen-client-urls", first.endpoint,

@@ -54,7 +54,8 @@ extension OnRealFiles {
         @Test("requested faults delay a sync, or make it fail")
         func faults() throws {
             let scratch = try TemporaryDirectory()
-            let (inbox, faults) = (Inbox(), Faults())
+            let inbox = Inbox()
+            let faults = Faults()
             let log = try scratch.directory(segmentBytes: 1 << 20).openLog()
             let thread = LogThread(log, faults: faults, report: inbox.reporter)
             let hang = faults.begin(Fault(.hangDisk))

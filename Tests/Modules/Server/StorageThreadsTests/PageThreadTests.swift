@@ -36,7 +36,8 @@ extension OnRealFiles {
                 var reported: UInt64 = 0
                 for round in 0..<40 {
                     for number in 0..<200 {
-                        let (key, value) = (key(round * 200 + number), ByteSlice(utf8: "value \(round) \(number)"))
+                        let key = key(round * 200 + number)
+                        let value = ByteSlice(utf8: "value \(round) \(number)")
                         try file.put(key.view, value.view, in: bucket)
                     }
                     let batch = try #require(try file.freeze())
@@ -184,7 +185,8 @@ extension OnRealFiles {
             let name: ByteSlice = "key"
             let bucket = try file.createBucket(name.view, in: .root)
             for number in 0..<5000 {
-                let (key, value) = (key(number), ByteSlice([UInt8](repeating: 7, count: 200)))
+                let key = key(number)
+                let value = ByteSlice([UInt8](repeating: 7, count: 200))
                 try file.put(key.view, value.view, in: bucket)
             }
             let batch = try #require(try file.freeze())
@@ -221,7 +223,8 @@ extension OnRealFiles {
             let name: ByteSlice = "key"
             let bucket = try file.createBucket(name.view, in: .root)
             for number in 0..<1000 {
-                let (key, value) = (key(number), ByteSlice([UInt8](repeating: 7, count: 200)))
+                let key = key(number)
+                let value = ByteSlice([UInt8](repeating: 7, count: 200))
                 try file.put(key.view, value.view, in: bucket)
             }
             let batch = try #require(try file.freeze())

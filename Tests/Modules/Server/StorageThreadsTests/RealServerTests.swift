@@ -58,7 +58,8 @@ extension OnRealFiles {
             try FileManager.default.createDirectory(atPath: scratch["golden"], withIntermediateDirectories: true)
             try runCommand(["tar", "-xzf", archive, "-C", scratch["golden"]]).checked()
             let disk = FileSystem()
-            let (wal, snap) = (scratch["golden/member/wal"], scratch["golden/member/snap"])
+            let wal = scratch["golden/member/wal"]
+            let snap = scratch["golden/member/snap"]
             let snapshot = try #require(
                 try SnapshotFiles.newest(among: try LogReader.survey(wal, on: disk), in: snap, on: disk))
             let start = LogPosition(term: snapshot.metadata.term, index: snapshot.metadata.index)

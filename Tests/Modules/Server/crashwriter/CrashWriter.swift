@@ -101,7 +101,8 @@ struct StubMember: ~Copyable {
         let promised = try disk.open(joinPath(directory, "promised"), .creatingIfMissing)
         var storage = try files.open(
             files.openDatabase().get(), beginningWith: FirstEntries(of: 1, in: 1, [], HardState()))
-        let (persistentState, database) = (storage.persistentState, storage.database)
+        let persistentState = storage.persistentState
+        let database = storage.database
         let log = LogThread(try storage.beginWriting()) { inbox.put($0) }
 
         var tree = try BoltFile(mapping: database.mapping.reserved, fileLength: database.mapping.count)
@@ -186,7 +187,8 @@ struct StubMember: ~Copyable {
     private mutating func apply() throws {
         while applied < durable {
             applied += 1
-            let (key, value) = (Contents.key(applied), Contents.data(applied, terms[applied] ?? 0))
+            let key = Contents.key(applied)
+            let value = Contents.data(applied, terms[applied] ?? 0)
             try tree.put(key.view, value.view, in: bucket)
         }
     }

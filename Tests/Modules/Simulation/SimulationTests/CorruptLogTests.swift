@@ -7,7 +7,8 @@ import Testing
 struct CorruptLogTests {
     @Test("a member with a damaged log has forgotten nothing, or refuses to start and changes no file")
     func rules() async {
-        let (first, runs) = (RandomFaultTests.firstSeed, max(1, RandomFaultTests.seeds / 8))
+        let first = RandomFaultTests.firstSeed
+        let runs = max(1, RandomFaultTests.seeds / 8)
         let (sum, broken) = await RandomFaultTests.run(first..<(first + runs)) { RandomRun(seed: $0, corruptsLogs: true) }
         print("damaged logs, \(runs) runs: \(sum[.corruptLogs]) damaged, \(sum[.refusedStarts]) starts refused")
         for (seed, violation) in broken.prefix(5) {

@@ -413,7 +413,8 @@ struct SimulatedDiskTests {
                 try file.syncData()
                 contents[file.path] = SyncedContent(bytes: try text(disk, file.path))
             default:
-                let (count, offset) = (1 + random.roll(1500), random.roll(5000))
+                let count = 1 + random.roll(1500)
+                let offset = random.roll(5000)
                 try write(file, Character(UnicodeScalar(UInt8(97 + random.roll(26)))), count, at: offset)
                 contents[file.path]?.touched.formUnion((offset / 512)...((offset + count - 1) / 512))
             }

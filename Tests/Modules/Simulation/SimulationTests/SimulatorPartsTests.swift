@@ -65,7 +65,10 @@ struct SimulatorPartsTests {
         let rough = NetworkConditions(
             dropPerMille: 100, doublePerMille: 100, delay: 1...10, latePerMille: 100, lateDelay: 100...200)
         var network = Network(conditions: rough, random: RandomGenerator(seed: 3))
-        var (dropped, doubled, late, overtaken) = (0, 0, 0, 0)
+        var dropped = 0
+        var doubled = 0
+        var late = 0
+        var overtaken = 0
         var latest = 0
         for number in 0..<10_000 {
             let delays = network.send(over: Link(from: 1, to: 2))

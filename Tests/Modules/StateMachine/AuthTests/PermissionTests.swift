@@ -58,7 +58,8 @@ struct PermissionTests {
                 let wanted = Span.random(&generator)
                 let selected = (Self.keys + ["zzz"]).filter { wanted.contains($0) }
                 let isAllowed = selected.allSatisfy { key in granted.contains { $0.contains(key) } }
-                let (first, end) = (ByteSlice(utf8: wanted.first), ByteSlice(utf8: wanted.end))
+                let first = ByteSlice(utf8: wanted.first)
+                let end = ByteSlice(utf8: wanted.end)
                 let error = rig.auth.rejection(of: caller, .read, first.view, end.view)
                 #expect((error == nil) == isAllowed, "\(wanted) with \(granted)")
                 outcomes[isAllowed ? 1 : 0] += 1

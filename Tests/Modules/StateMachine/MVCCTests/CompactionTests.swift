@@ -63,7 +63,8 @@ struct CompactionTests {
 
     @Test("compactions finish even if they're requested faster than the keys can be scanned")
     func overlapping() throws {
-        let (fixture, prompt) = (try Fixture(), try Fixture())
+        let fixture = try Fixture()
+        let prompt = try Fixture()
         var finished: Set<Revision> = []
         for number in 0..<100 {
             for store in [fixture, prompt] {

@@ -26,7 +26,8 @@ struct LongResponseTests {
     @Test("the pieces are right while all keys are overwritten and compacted", arguments: 1...20)
     func pieces(seed: UInt64) throws {
         var random = RandomGenerator(seed: seed)
-        let (whole, paced) = (try Fixture(), try Fixture())
+        let whole = try Fixture()
+        let paced = try Fixture()
         for number in 0..<20 {
             let value = ByteSlice([UInt8](repeating: UInt8(random.roll(3)), count: 900 + random.roll(300)))
             for fixture in [whole, paced] { try fixture.put(PutRequest(key: key(number * 7 % 20), value: value)) }
@@ -39,7 +40,8 @@ struct LongResponseTests {
             RequestOp(request: .requestDeleteRange(DeleteRangeRequest(key: key(10), rangeEnd: "l", prevKV: true))),
             someRange(&random),
         ])
-        var (slices, isInterfering) = (0, false)
+        var slices = 0
+        var isInterfering = false
         paced.budget = 1 + random.roll(6)
         paced.whileResponding = { [self] fixture in
             guard !isInterfering else { return }

@@ -70,7 +70,8 @@ struct StoreModel {
         for record in stored where record.main <= revision {
             if record.main <= compacted, !keep.isEmpty, keep[record.key] != record { continue }
             if record.main == compacted, record.keyValue == nil { continue }
-            let (key, value) = (record.storedKey, record.storedValue)
+            let key = record.storedKey
+            let value = record.storedValue
             hash = CRC32C.checksum(key.view, continuing: hash)
             hash = CRC32C.checksum(value.view, continuing: hash)
         }
@@ -93,8 +94,10 @@ struct StoreModel {
         var keyValues = living(at: at).filter { contains($0.key, request.key, request.rangeEnd) }
         var response = RangeResponse(header: header(now, isInner: current != nil), count: Int64(keyValues.count))
         if request.countOnly { return .success(response) }
-        let (low, high) = (request.minModRevision, request.maxModRevision)
-        let (first, last) = (request.minCreateRevision, request.maxCreateRevision)
+        let low = request.minModRevision
+        let high = request.maxModRevision
+        let first = request.minCreateRevision
+        let last = request.maxCreateRevision
         let isFiltered = low != 0 || high != 0 || first != 0 || last != 0
         if request.limit > 0, request.sortOrder == .unordered, !isFiltered {
             keyValues = Array(keyValues.prefix(Int(request.limit) + 1))
@@ -216,21 +219,28 @@ struct StoreModel {
         var bytes = ByteSlice()
         var matching: Compare.CompareTarget?
         switch compare.targetUnion {
-        case .version(let number): (right, matching) = (number, .version)
-        case .createRevision(let number): (right, matching) = (number.rawValue, .create)
-        case .modRevision(let number): (right, matching) = (number.rawValue, .mod)
-        case .lease(let number): (right, matching) = (number.rawValue, .lease)
-        case .value(let value): (bytes, matching) = (value, .value)
+        case .version(let number): right = number
+matching = .version
+        case .createRevision(let number): right = number.rawValue
+matching = .create
+        case .modRevision(let number): right = number.rawValue
+matching = .mod
+        case .lease(let number): right = number.rawValue
+matching = .lease
+        case .value(let value): bytes = value
+matching = .value
         case nil: break
         }
-        if matching != compare.target { (right, bytes) = (0, ByteSlice()) }
+        if matching != compare.target { right = 0
+bytes = ByteSlice() }
         var left: Int64 = 0
         switch compare.target {
         case .version: left = keyValue.version
         case .create: left = keyValue.createRevision.rawValue
         case .mod: left = keyValue.modRevision.rawValue
         case .lease: left = keyValue.lease.rawValue
-        case .value: (left, right) = (Int64(keyValue.value.view.compare(bytes.view)), 0)
+        case .value: left = Int64(keyValue.value.view.compare(bytes.view))
+right = 0
         default: left = right
         }
         return switch compare.result {

@@ -182,7 +182,8 @@ private final class Trial {
         var index = 0
         while history.isValid {
             guard index < stored.count else { break }
-            let (key, value) = (stored[index].storedKey, stored[index].storedValue)
+            let key = stored[index].storedKey
+            let value = stored[index].storedValue
             #expect(history.storedBytes == key.view && history.value == value.view, "\(label): record \(index)")
             index += 1
             try history.next()

@@ -28,7 +28,8 @@ struct PageCountTests {
 
     @Test("each key is visited a few times, also if members take turns and others write", arguments: [1, 3])
     func linear(members: Int) throws {
-        let (keys, stores) = (1_000, try (0..<members).map { _ in try filled(1_000) })
+        let keys = 1_000
+        let stores = try (0..<members).map { _ in try filled(1_000) }
         var request = RangeRequest(key: "k", rangeEnd: "l", limit: 10, revision: stores[0].store.revision)
         var work = 0
         for number in 0..<keys / 10 {

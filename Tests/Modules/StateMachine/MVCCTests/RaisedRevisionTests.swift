@@ -38,7 +38,8 @@ import Testing
     /// After the compaction, only the put of b and the raise are left.
     private func hashOfEverything(in backend: borrowing Backend) throws -> UInt32 {
         var cursor = try backend.tree(.key).cursor()
-        var (hash, count) = (CRC32C.checksum("key"), 0)
+        var hash = CRC32C.checksum("key")
+        var count = 0
         try cursor.first()
         while cursor.isValid {
             hash = CRC32C.checksum(cursor.value, continuing: CRC32C.checksum(cursor.key, continuing: hash))

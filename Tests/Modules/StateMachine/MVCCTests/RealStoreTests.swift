@@ -70,21 +70,17 @@ struct RealStoreTests {
         case 0..<4:
             let request = random.put()
             guard RequestCheck.check(try view(request)) == nil else { return }
-            var (mine, theirs) = (
-                try ours { try fixture.put(request) },
-                try real.call("/v3/kv/put", request, "PutRequest", "PutResponse", as: PutResponse.self)
-            )
+            var mine = try ours { try fixture.put(request) }
+            var theirs = try real.call("/v3/kv/put", request, "PutRequest", "PutResponse", as: PutResponse.self)
             mine = mine.map { PutResponse(header: masked($0.header), prevKV: $0.prevKV) }
             theirs = theirs.map { PutResponse(header: masked($0.header), prevKV: $0.prevKV) }
             #expect(mine == theirs, "\(label) \(request)")
         case 4:
             let request = random.delete()
-            var (mine, theirs) = (
-                try ours { try fixture.delete(request) },
-                try real.call(
+            var mine = try ours { try fixture.delete(request) }
+            var theirs = try real.call(
                     "/v3/kv/deleterange", request, "DeleteRangeRequest", "DeleteRangeResponse",
                     as: DeleteRangeResponse.self)
-            )
             mine = mine.map { DeleteRangeResponse(header: masked($0.header), deleted: $0.deleted, prevKVs: $0.prevKVs) }
             theirs = theirs.map {
                 DeleteRangeResponse(header: masked($0.header), deleted: $0.deleted, prevKVs: $0.prevKVs)
@@ -92,10 +88,8 @@ struct RealStoreTests {
             #expect(mine == theirs, "\(label) \(request)")
         case 5, 6:
             let request = random.range()
-            var (mine, theirs) = (
-                try ours { try fixture.range(request, budget: 2) },
-                try real.call("/v3/kv/range", request, "RangeRequest", "RangeResponse", as: RangeResponse.self)
-            )
+            var mine = try ours { try fixture.range(request, budget: 2) }
+            var theirs = try real.call("/v3/kv/range", request, "RangeRequest", "RangeResponse", as: RangeResponse.self)
             mine = mine.map { RangeResponse(header: masked($0.header), kvs: $0.kvs, more: $0.more, count: $0.count) }
             theirs = theirs.map {
                 RangeResponse(header: masked($0.header), kvs: $0.kvs, more: $0.more, count: $0.count)

@@ -26,7 +26,9 @@ private func promotion(of id: MemberID) -> ConfChange {
 
 private func put(_ path: String, _ value: String) -> V2Request {
     var request = V2Request()
-    (request.method, request.path, request.val) = ("PUT", path, value)
+    request.method = "PUT"
+    request.path = path
+    request.val = value
     return request
 }
 

@@ -173,7 +173,8 @@ struct RuleTests {
             }
             return best
         }
-        let (one, many) = (try time(puts: 1), try time(puts: 100))
+        let one = try time(puts: 1)
+        let many = try time(puts: 100)
         #expect(many < one * 20, "\(one) for one put, and \(many) for 100")
     }
 }

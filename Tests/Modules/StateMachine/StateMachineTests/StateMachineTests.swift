@@ -107,7 +107,8 @@ struct StateMachineTests {
     @Test("after a restart, whatever the database contains, the log leads to the same members, version and keys")
     func replayed() throws {
         var old = V2Request()
-        (old.method, old.path) = ("PUT", "/0/members/1/attributes")
+        old.method = "PUT"
+        old.path = "/0/members/1/attributes"
         old.val = #"{"name":"m1","clientURLs":["http://c:1"]}"#
         let new = ClusterMemberAttrSetRequest(
             memberID: 2, memberAttributes: MemberAttributes(name: "m2", clientURLs: ["http://c:2"]))

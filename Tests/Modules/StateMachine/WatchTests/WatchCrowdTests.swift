@@ -269,7 +269,8 @@ struct WatchCrowdTests {
         rig.open(1)
         for number in 0..<count { try rig.watch(request(number)) }
         rig.received[1] = []
-        (rig.work.slice, rig.work.expensive) = (10, 100)
+        rig.work.slice = 10
+        rig.work.expensive = 100
         return rig
     }
 

@@ -289,7 +289,8 @@ struct BatchTests {
     func unreadable(name: String) throws {
         let file = MemoryFile()
         var backend = try file.open()
-        let (key, bad) = (ByteSlice(utf8: name), ByteSlice(utf8: "[1]"))
+        let key = ByteSlice(utf8: name)
+        let bad = ByteSlice(utf8: "[1]")
         try backend.put(key.view, bad.view, in: .meta)
         try backend.commit(to: file)
         #expect {

@@ -45,9 +45,8 @@ struct CopyTests {
                 bytes.append(piece)
                 // The writer continues to change and commit. Without the pin it would reuse the pages of this
                 // version.
-                let (key, value) = (
-                    ByteSlice(utf8: "k\(random.roll(300))"), ByteSlice([UInt8](repeating: 9, count: 600))
-                )
+                let key = ByteSlice(utf8: "k\(random.roll(300))")
+                let value = ByteSlice([UInt8](repeating: 9, count: 600))
                 try file.put(key.view, value.view, in: bucket)
                 try file.commit(to: disk)
             }

@@ -217,7 +217,8 @@ final class CrashRig {
 
     private func recover(_ after: SimulatedDisk, _ note: String) throws {
         let database = try DatabaseFile.open("/db", on: after, reserving: 2 << 20).get()
-        let (file, mapping) = (database.file, database.mapping)
+        let file = database.file
+        let mapping = database.mapping
         defer { withExtendedLifetime((file, mapping)) {} }
         let version = try FrozenVersion(mapping: mapping.reserved, fileLength: try file.size())
         let transaction = version.meta.transaction

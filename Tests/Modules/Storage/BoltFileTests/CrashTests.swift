@@ -12,7 +12,11 @@ struct CrashTests {
     @Test("20271: after any crash the file contains a committed state, not older than the last acknowledged one")
     func everywhere() throws {
         var points: [DiskOperation: Int] = [:]
-        var (recoveries, batches, forward, defragmentations, shortened) = (0, 0, 0, 0, 0)
+        var recoveries = 0
+        var batches = 0
+        var forward = 0
+        var defragmentations = 0
+        var shortened = 0
         try Seeds.each(isOptimized ? 40 : 8) { seed in
             let counts = try CrashRig(seed: seed).run(actions: 150)
             points.merge(counts.points, uniquingKeysWith: +)

@@ -82,7 +82,8 @@ struct DefragmentationTests {
 
     @Test("random files keep their content and have almost no free pages afterwards")
     func content() throws {
-        var (free, all) = (0, 0)
+        var free = 0
+        var all = 0
         for seed in 1...10 as ClosedRange<UInt64> {
             let (disk, model) = try grownFile(seed: seed, pageSize: 1024, buckets: [["a"], ["b"]])
             var file = try disk.open()
@@ -95,7 +96,8 @@ struct DefragmentationTests {
             #expect(file.byteCount < before.1 && disk.length < before.0, "seed \(seed)")
             #expect(disk.length == file.byteCount)
             #expect(file.freePageCount <= file.byteCount / 1024 / 4, "seed \(seed)")
-            (free, all) = (free + file.freePageCount, all + file.byteCount / 1024)
+            free = free + file.freePageCount
+            all = all + file.byteCount / 1024
         }
         // In files this small, the result depends on where the slices end: between 1 and 18 % stay free.
         #expect(free <= all / 12)
@@ -109,7 +111,8 @@ struct DefragmentationTests {
         var file = try disk.open()
         let bucket = try fill(&file, on: disk, 60_000, keeping: step, valueBytes: 200)
         let before = file.byteCount
-        var (longest, turns) = (0, 0)
+        var longest = 0
+        var turns = 0
         try defragment(&file, on: disk) { file in
             longest = max(longest, file.byteCount)
             // Writes continue.

@@ -66,10 +66,12 @@ struct GoldenTests {
     func saved() throws {
         let bytes = try Golden.bytes("etcd-3.5.1-saved.db")
         #expect(bytes.count % 512 == 32)
-        let (savedFile, liveFile) = (MemoryFile(bytes, length: bytes.count - 32), try Golden.file("3.5.1"))
+        let savedFile = MemoryFile(bytes, length: bytes.count - 32)
+        let liveFile = try Golden.file("3.5.1")
         // A version is valid only as long as its mapping, so keep both files until the end.
         defer { withExtendedLifetime((savedFile, liveFile)) {} }
-        let (saved, live) = (try savedFile.version(), try liveFile.version())
+        let saved = try savedFile.version()
+        let live = try liveFile.version()
         #expect(saved.check() == [])
         for entry in try live.root.everything() {
             let name = ByteSlice(entry.key)

@@ -46,7 +46,8 @@ struct InterpolationSearchTests {
             let key = shape.key(UInt64(index), &random)
             let value = [UInt8](repeating: UInt8(truncatingIfNeeded: index), count: index % 40)
             model[key] = value
-            let (keySlice, valueSlice) = (ByteSlice(key), ByteSlice(value))
+            let keySlice = ByteSlice(key)
+            let valueSlice = ByteSlice(value)
             try file.put(keySlice.view, valueSlice.view, in: bucket)
         }
         // Delete some keys, so that the estimates are less exact.

@@ -176,10 +176,12 @@ struct RegressionTests {
         let name = ByteSlice(utf8: "b")
         let bucket = try file.createBucket(name.view)
         for digit in 0..<4 {
-            let (key, value) = (ByteSlice(utf8: "key \(digit)"), ByteSlice([UInt8](repeating: 1, count: 200)))
+            let key = ByteSlice(utf8: "key \(digit)")
+            let value = ByteSlice([UInt8](repeating: 1, count: 200))
             try file.put(key.view, value.view, in: bucket)
         }
-        let (first, large) = (ByteSlice(utf8: "key 0"), ByteSlice([UInt8](repeating: 2, count: 3000)))
+        let first = ByteSlice(utf8: "key 0")
+        let large = ByteSlice([UInt8](repeating: 2, count: 3000))
         try file.put(first.view, large.view, in: bucket)
         try file.commit(to: disk)
         #expect(file.check() == [])

@@ -40,7 +40,8 @@ enum StaleView: CaseIterable, Codable {
     }
 
     private func plantInTree(_ use: (ByteView) -> Void) throws {
-        let (disk, text) = (MemoryFile(), Self.text)
+        let disk = MemoryFile()
+        let text = Self.text
         var file = try disk.open()
         let bucket = try file.createBucket("bucket")
         try file.put("key", text.view, in: bucket)

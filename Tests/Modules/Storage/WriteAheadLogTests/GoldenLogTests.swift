@@ -146,7 +146,8 @@ struct GoldenLogTests {
     func corrupt(row: [String]) throws {
         let length = try #require(Int(row[1]))
         // etcd removes the bytes after a length of zero without a copy.
-        let (starts, repaired) = (row[2] == "true", row[3] == "true" || row[0] == "garbage-after-end")
+        let starts = row[2] == "true"
+        let repaired = row[3] == "true" || row[0] == "garbage-after-end"
         let disk = try LogFixture.disk()
         try place(try Golden.bytes("damaged/\(row[0]).bytes"), length: length, on: disk)
         var last = LogIndex.zero

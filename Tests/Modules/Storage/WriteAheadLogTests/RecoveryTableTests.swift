@@ -133,7 +133,8 @@ struct RecoveryTableTests {
 
     @Test("a record of more than 10 MiB can be read back, and is removed if a crash has interrupted its write")
     func longRecord() throws {
-        let (disk, size) = (try LogFixture.disk(), 16 << 20)
+        let disk = try LogFixture.disk()
+        let size = 16 << 20
         do {
             var log = try LogFixture.create(on: disk, segmentBytes: size)
             let data = ByteSlice([UInt8](repeating: 1, count: 11 << 20))
@@ -197,7 +198,8 @@ struct RecoveryTableTests {
         var end = 0
         let all = try SegmentName.list(in: LogFixture.directory, on: disk)
         let total = try LogReader.walk(all, in: LogFixture.directory, on: disk) { (segment, record) throws(LogError) in
-            if segment.description == name { (last, end) = (record.offset, record.end) }
+            if segment.description == name { last = record.offset
+end = record.end }
         }
         return (last, end, total.records)
     }

@@ -98,7 +98,8 @@ struct SnapshotFileTests {
     func again() throws {
         let disk = try LogFixture.disk()
         try SnapshotFiles.write(snapshot(9, term: 1), in: directory, on: disk)
-        let (random, left) = (Box(RandomGenerator(seed: 1)), Box<[SimulatedDisk]>([]))
+        let random = Box(RandomGenerator(seed: 1))
+        let left = Box<[SimulatedDisk]>([])
         disk.atCrashPoint = { [unowned disk] _ in
             for survival in CrashMode.all { left.value.append(disk.afterCrash(survival, random: &random.value)) }
         }

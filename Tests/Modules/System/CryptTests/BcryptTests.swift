@@ -14,7 +14,8 @@ struct BcryptTests {
             ("abc", "$2a$06$If6bvum7DFjUnE9p2uDeDu0YHzrHM6tf.iqN8.yx.jNN1ILEf7h0i"),
         ])
     func published(password: String, stored: String) {
-        let (right, wrong) = (ByteSlice(utf8: password), ByteSlice(utf8: password + "x"))
+        let right = ByteSlice(utf8: password)
+        let wrong = ByteSlice(utf8: password + "x")
         #expect(stored.utf8.count == 60)
         #expect(Bcrypt.matches(right.view, stored: stored))
         #expect(!Bcrypt.matches(wrong.view, stored: stored))
@@ -29,7 +30,8 @@ struct BcryptTests {
 
     @Test("a password matches its own hash, and the hash depends on the salt")
     func roundTrip() throws {
-        let (one, two) = (ByteSlice([UInt8](repeating: 7, count: 16)), ByteSlice([UInt8](repeating: 8, count: 16)))
+        let one = ByteSlice([UInt8](repeating: 7, count: 16))
+        let two = ByteSlice([UInt8](repeating: 8, count: 16))
         let first = try #require(Bcrypt.hash(ByteView("secret"), cost: 4, salt: one.view))
         let second = try #require(Bcrypt.hash(ByteView("secret"), cost: 4, salt: two.view))
         #expect(first != second && first.hasPrefix("$2a$04$") && first.utf8.count == 60)

@@ -33,7 +33,9 @@ internal import Testing
     @Test("thousands of deadlines that are due at once fire in several turns")
     func manyDeadlines() {
         let loop = EventLoop()
-        var (fired, before, most) = (0, 0, 0)
+        var fired = 0
+        var before = 0
+        var most = 0
         loop.reportTurns(every: 0) { _ in most = max(most, fired - exchange(&before, with: fired)) }
         for _ in 0..<5_500 { loop.deadlines.arm(Deadline { fired += 1 }, after: 20_000_000) }
         let end = EventLoop.preciseNow + 60_000_000_000
@@ -54,7 +56,8 @@ internal import Testing
             }
         }
         let worker = Worker()
-        var (before, most) = (0, 0)
+        var before = 0
+        var most = 0
         worker.loop.reportTurns(every: 0) { _ in most = max(most, worker.calls - exchange(&before, with: worker.calls))
         }
         worker.loop.atEndOfTurn(worker)

@@ -52,7 +52,8 @@ private final class BusyServer {
     /// Lets each client send so many bytes. Returns the most that the server has read in one turn.
     func receive(_ count: Int) -> Int {
         for (sender, socket) in senders { sender.send(count, on: socket) }
-        var (before, most) = (0, 0)
+        var before = 0
+        var most = 0
         loop.reportTurns(every: 0) { [receiver] _ in
             most = max(most, receiver.bytes - before)
             before = receiver.bytes

@@ -130,7 +130,8 @@ private final class EchoHandler: SocketHandler {
         let deaf = NonReadingHandler()
         _ = Socket.connect(to: listener.address, on: loop, handler: deaf)
         run(loop) { (accepted?.queuedBytes ?? 0) > 0 }
-        let (produced, flushes) = (server.produced, server.flushes)
+        let produced = server.produced
+        let flushes = server.flushes
         var waited = 0
         run(loop) {
             // A producer may request a flush as often as it likes, but produces nothing while a write is in progress.

@@ -24,7 +24,8 @@ struct DirectWriteTests {
 
     private func check(_ sizes: [Int], overlap: Int) throws {
         let directory = try TemporaryDirectory()
-        let (disk, path) = (FileSystem(), joinPath(directory.path, "log"))
+        let disk = FileSystem()
+        let path = joinPath(directory.path, "log")
         let file = try disk.open(path, .creatingNew)
         var expected = [UInt8](repeating: 0, count: 100 * 4096)
         try file.preallocate(expected.count)

@@ -72,8 +72,12 @@ private struct RandomCalls<D: Disk> {
     /// Makes one call. It draws all random numbers before the call, so that both disks receive the same calls even
     /// after an error.
     private mutating func call() -> String {
-        let (choice, first, second) = (random.roll(16), name(), name())
-        let (offset, length, letter) = (random.roll(5000), random.roll(2000), UInt8(97 + random.roll(26)))
+        let choice = random.roll(16)
+        let first = name()
+        let second = name()
+        let offset = random.roll(5000)
+        let length = random.roll(2000)
+        let letter = UInt8(97 + random.roll(26))
         let file = files.isEmpty ? nil : files[random.roll(files.count)]
         do {
             switch choice {

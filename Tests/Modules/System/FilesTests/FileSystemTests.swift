@@ -42,7 +42,8 @@ struct FileSystemTests {
     @Test("removing a tree removes a link, and keeps the directory that it points to")
     func linksInTrees() throws {
         let directory = try TemporaryDirectory()
-        let (tree, kept) = (directory.path + "/tree", directory.path + "/kept")
+        let tree = directory.path + "/tree"
+        let kept = directory.path + "/kept"
         try disk.createDirectories(tree + "/inner")
         try disk.createDirectories(kept + "/inner")
         try runCommand(["ln", "-s", kept, tree + "/inner/link"]).checked()

@@ -30,7 +30,8 @@ struct FreeMemoryTests {
         func allocate(megabytes: Int) -> [[UInt8]] {
             (0..<16 * megabytes).map { [UInt8](repeating: UInt8(1 + $0 % 100), count: 64 << 10) }
         }
-        var (lower, upper) = (allocate(megabytes: 100), allocate(megabytes: 100))
+        var lower = allocate(megabytes: 100)
+        var upper = allocate(megabytes: 100)
         #expect(FreeMemory.take() == nil)
         let full = residentMegabytes
         upper.removeAll()

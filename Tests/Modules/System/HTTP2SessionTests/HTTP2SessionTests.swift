@@ -145,7 +145,8 @@ final class End: HTTP2SessionDelegate, HTTP2StreamHandler {
         server.keepsStreams = !reusing
         var used: [ObjectIdentifier] = []
         for ending in [first, second] {
-            for end in [client, server] { (end.log, end.body) = ([], []) }
+            for end in [client, server] { end.log = []
+end.body = [] }
             weak var replying: HTTP2Stream?
             server.whenOpened = { stream in
                 used.append(ObjectIdentifier(stream))
@@ -174,9 +175,8 @@ final class End: HTTP2SessionDelegate, HTTP2StreamHandler {
 
     @Test("a reused stream object keeps nothing of the previous call", arguments: Ending.allCases, Ending.allCases)
     func leftovers(first: Ending, second: Ending) throws {
-        let (reused, new) = (
-            try seen(of: second, after: first, reusing: true), try seen(of: second, after: first, reusing: false)
-        )
+        let reused = try seen(of: second, after: first, reusing: true)
+        let new = try seen(of: second, after: first, reusing: false)
         #expect(reused.reused && !new.reused)
         #expect(reused.log == new.log)
     }

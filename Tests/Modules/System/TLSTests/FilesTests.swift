@@ -23,7 +23,8 @@ struct TLSFilesTests {
     func mistakes() throws {
         try authority.issue("a", commonName: "a")
         try authority.issue("b", commonName: "b")
-        let (pem, key) = (authority.path("a.pem"), authority.path("a.key"))
+        let pem = authority.path("a.pem")
+        let key = authority.path("a.key")
         let missing = try #require(failure(TLSFiles(certificate: "/nowhere/cert.pem", key: key)))
         #expect(missing.kind == .unreadableFile && missing.description.contains("/nowhere/cert.pem"))
         let swapped = try #require(failure(TLSFiles(certificate: key, key: pem)))
@@ -103,7 +104,8 @@ struct TLSFilesTests {
 
     @Test("a self-signed certificate has the same properties as etcd's, and can be used as its own CA")
     func selfSigned() throws {
-        let (cert, key) = (authority.path("cert.pem"), authority.path("key.pem"))
+        let cert = authority.path("cert.pem")
+        let key = authority.path("key.pem")
         let now = Int(Date().timeIntervalSince1970)
         try SelfSigned.write(certificate: cert, key: key, hosts: ["localhost", "10.0.0.1", "::1"], now: now)
         let text = try authority.openssl("x509 -in cert.pem -noout -text")

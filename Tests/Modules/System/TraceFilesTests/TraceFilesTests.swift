@@ -126,7 +126,8 @@ struct TraceFilesTests {
     func idleFiles(count: Int) throws {
         let directory = try TemporaryDirectory()
         var settings = TraceSettings(directory: directory.path)
-        (settings.fileLimitBytes, settings.thinsIdleFiles) = (40_000, true)
+        settings.fileLimitBytes = 40_000
+        settings.thinsIdleFiles = true
         let files = try TraceFiles(settings, member: Self.member)
         let tracer = Tracer(to: TraceRecorder(files.origin, sink: files))
         for number in 1...count {

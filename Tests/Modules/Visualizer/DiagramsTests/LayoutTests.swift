@@ -208,7 +208,8 @@ struct LayoutTests {
         var loader = HistoryLoader()
         for term in UInt64(1)...2 {
             var started = RaftStarted()
-            (started.first, started.configuration.voters) = (1, [7])
+            started.first = 1
+            started.configuration.voters = [7]
             started.entries = [TraceEntry(term: 1, kind: .normal, sizeBytes: 0)]
             let role = RoleChanged(role: .leader, term: Term(rawValue: term), vote: 7, leader: 7, commit: 1, last: 1)
             for (number, event) in [Event.raftStarted(started), .roleChanged(role)].enumerated() {
@@ -239,7 +240,9 @@ struct LayoutTests {
         var records = try ScenarioCache.records("leader-dies")
         for index in records.indices {
             guard case .voteDecided(var reply) = records[index].event, reply.pre, reply.vote == 1 else { continue }
-            (reply.granted, reply.lastTerm, reply.lastIndex) = (false, 1, 1)
+            reply.granted = false
+            reply.lastTerm = 1
+            reply.lastIndex = 1
             records[index].event = .voteDecided(reply)
         }
         let timeline = try text(.timeline, ScenarioCache.history(records), Filter())
@@ -253,7 +256,8 @@ struct LayoutTests {
         let records = real.order.map { event in
             var record = real.record(at: Int(event))
             if case .requestProposed(var proposed) = record.event {
-                (proposed.index, proposed.term) = (.zero, .zero)
+                proposed.index = .zero
+                proposed.term = .zero
                 record.event = .requestProposed(proposed)
             }
             return record
@@ -334,8 +338,12 @@ struct LayoutTests {
 
     @Test("a filter that does not apply to a picture is rejected, not ignored")
     func rejections() {
-        var (all, terms, keys) = (Filter(), Filter(), Filter())
-        (all.showsAll, terms.terms, keys.keys) = (true, 2...2, ["x"])
+        var all = Filter()
+        var terms = Filter()
+        var keys = Filter()
+        all.showsAll = true
+        terms.terms = 2...2
+        keys.keys = ["x"]
         for kind in DiagramKind.allCases {
             #expect((kind.rejection(of: all) != nil) == [.write, .read, .mvcc].contains(kind))
             #expect((kind.rejection(of: terms) != nil) == (kind == .read))

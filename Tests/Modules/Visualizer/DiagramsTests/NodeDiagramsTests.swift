@@ -38,10 +38,14 @@ struct NodeDiagramsTests {
         private func chosen(in history: CausalHistory) -> String? {
             let (methods, isLast): (Set<TraceMethod>, Bool)
             switch self {
-            case .writeCompact: (methods, isLast) = ([.compact], true)
-            case .readRefused, .readThree: (methods, isLast) = ([.range], true)
-            case .readLost: (methods, isLast) = ([.range], false)
-            case .keysOfRequest: (methods, isLast) = ([.put], false)
+            case .writeCompact: methods = [.compact]
+isLast = true
+            case .readRefused, .readThree: methods = [.range]
+isLast = true
+            case .readLost: methods = [.range]
+isLast = false
+            case .keysOfRequest: methods = [.put]
+isLast = false
             default: return nil
             }
             let requests = history.requests(methods)
@@ -120,7 +124,8 @@ struct NodeDiagramsTests {
         ] {
             let request = DiagramRequest(history)
             let path = try #require(history.requests([.put]).last.flatMap(history.writePath))
-            let (start, end) = (try #require(history.time(of: path.received)), try #require(path.flushed))
+            let start = try #require(history.time(of: path.received))
+            let end = try #require(path.flushed)
             let whole = Int64(try #require(history.time(of: end)).monotonic) - Int64(start.monotonic)
             let fall = Waterfall(path, in: history, request.names)
             #expect(fall.total == whole)

@@ -70,7 +70,8 @@ final class ObservedRun {
             latePerMille: random.pick([0, 20]), lateDelay: 100...400)
         let cluster = trace.cluster(settings, seed: random.next())
         voters = Set(cluster.ids)
-        let (start, addition) = (random.roll(1000...2500), random.roll(1500...3500))
+        let start = random.roll(1000...2500)
+        let addition = random.roll(1500...3500)
         var nextFault = 1500
         for now in 1...milliseconds {
             cluster.run(for: 1)

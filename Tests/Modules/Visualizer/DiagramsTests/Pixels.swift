@@ -40,7 +40,8 @@ struct Pixels {
         var packed: [UInt8] = []
         var channels = 0
         while offset + 12 <= png.count {
-            let (size, kind) = (number(offset), number(offset + 4))
+            let size = number(offset)
+            let kind = number(offset + 4)
             if kind == 0x4948_4452 {
                 width = number(offset + 8)
                 height = number(offset + 12)
@@ -65,7 +66,8 @@ struct Pixels {
             let start = y * (stride + 1)
             let filter = bytes[start]
             for x in 0..<stride {
-                let (left, up) = (x >= channels ? Int(row[x - channels]) : 0, Int(above[x]))
+                let left = x >= channels ? Int(row[x - channels]) : 0
+                let up = Int(above[x])
                 let corner = x >= channels ? Int(above[x - channels]) : 0
                 let guess: Int
                 switch filter {
@@ -73,7 +75,9 @@ struct Pixels {
                 case 2: guess = up
                 case 3: guess = (left + up) / 2
                 case 4:
-                    let (a, b, c) = (abs(up - corner), abs(left - corner), abs(left + up - 2 * corner))
+                    let a = abs(up - corner)
+                    let b = abs(left - corner)
+                    let c = abs(left + up - 2 * corner)
                     guess = a <= b && a <= c ? left : b <= c ? up : corner
                 default: guess = 0
                 }
@@ -88,8 +92,11 @@ struct Pixels {
         var found = 0
         for x in stride(from: 0, to: row.count, by: channels) {
             if channels == 4, row[x + 3] < 32 { continue }
-            let (red, green, blue) = (Int(row[x]), Int(row[x + 1]), Int(row[x + 2]))
-            let (low, high) = (min(red, green, blue), max(red, green, blue))
+            let red = Int(row[x])
+            let green = Int(row[x + 1])
+            let blue = Int(row[x + 2])
+            let low = min(red, green, blue)
+            let high = max(red, green, blue)
             if low < 250 { found += 1 }
             if high - low > 24 { coloured += 1 }
         }
@@ -137,7 +144,9 @@ private struct Inflater {
     }
 
     private mutating func symbol(_ code: Code) throws -> Int {
-        var (word, first, index) = (0, 0, 0)
+        var word = 0
+        var first = 0
+        var index = 0
         for length in 1...15 {
             word |= try process(1)
             if word - code.counts[length] < first { return code.symbols[index + word - first] }
@@ -155,7 +164,8 @@ private struct Inflater {
             isLast = try process(1) == 1
             switch try process(2) {
             case 0:
-                (bits, count) = (0, 0)
+                bits = 0
+                count = 0
                 let length = Int(bytes[offset]) | Int(bytes[offset + 1]) << 8
                 output += bytes[offset + 4..<offset + 4 + length]
                 offset += 4 + length
@@ -171,7 +181,9 @@ private struct Inflater {
     }
 
     private mutating func describedBlock() throws {
-        let (literals, distances, words) = (try process(5) + 257, try process(5) + 1, try process(4) + 4)
+        let literals = try process(5) + 257
+        let distances = try process(5) + 1
+        let words = try process(4) + 4
         var lengths = [Int](repeating: 0, count: 19)
         for index in [16, 17, 18, 0, 8, 7, 9, 6, 10, 5, 11, 4, 12, 3, 13, 2, 14, 1, 15].prefix(words) {
             lengths[index] = try process(3)

@@ -141,10 +141,12 @@ struct PlainDiagramsTests {
 
     /// In pixels, with the border.
     private static func extent(of dot: String) -> (width: Int, height: Int) {
-        var (right, bottom) = (0.0, 0.0)
+        var right = 0.0
+        var bottom = 0.0
         for line in dot.split(separator: "\n") where line.contains("pos=") {
             let numbers = line.split { !$0.isNumber && $0 != "." }.dropFirst().prefix(4).compactMap { Double($0) }
-            (right, bottom) = (max(right, numbers[0] + 36 * numbers[2]), max(bottom, numbers[1] + 36 * numbers[3]))
+            right = max(right, numbers[0] + 36 * numbers[2])
+            bottom = max(bottom, numbers[1] + 36 * numbers[3])
         }
         #expect(right > 0, "found no position in the DOT source")
         return (Int(2 * (right + 36)), Int(2 * (bottom + 36)))

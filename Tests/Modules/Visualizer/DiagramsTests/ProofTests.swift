@@ -312,7 +312,9 @@ struct ProofTests {
     /// the resulting error.
     static let rejected: [Kind: [Int: String]] = {
         let none = "these traces contain no "
-        let (write, read, keys) = (none + "write", none + "read", none + "key changes")
+        let write = none + "write"
+        let read = none + "read"
+        let keys = none + "key changes"
         // With a filter for a request, finding its revisions needs more events than its arrival.
         let filtered = [0, 1, 2, 4].map { ($0, "no revision in these traces matches the filter") }
         return [

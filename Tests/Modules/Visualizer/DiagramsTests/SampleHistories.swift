@@ -140,7 +140,10 @@ enum SampleHistories {
     static func restarted() -> CausalHistory {
         let node = RecordedNode(0x8e9e_05c5_2164_694d, name: "n1", clock: .init())
         var started = RaftStarted()
-        (started.term, started.commit, started.applied, started.first) = (2, 4, 4, 1)
+        started.term = 2
+        started.commit = 4
+        started.applied = 4
+        started.first = 1
         node.tracer.emit(started)
         node.read("x", serializable: true, isThere: false)
         return CausalHistory.of([node])
@@ -166,8 +169,13 @@ enum SampleHistories {
         var sent: [TraceMessage] = []
         for (index, node) in nodes.dropFirst().enumerated() {
             var message = TraceMessage()
-            (message.type, message.from, message.to, message.term) = (.app, ids[0], node.id, 2)
-            (message.index, message.entries, message.sizeBytes) = (4, 1, 30)
+            message.type = .app
+            message.from = ids[0]
+            message.to = node.id
+            message.term = 2
+            message.index = 4
+            message.entries = 1
+            message.sizeBytes = 30
             nodes[0].wait(2)
             nodes[0].tracer.emit(
                 RaftMessageSent(message: message, afterTicket: 0),
@@ -192,9 +200,11 @@ enum SampleHistories {
 
     private static func acknowledgement(_ node: RecordedNode) -> TraceMessage {
         var message = TraceMessage()
-        (message.type, message.from, message.to, message.term, message.index) = (
-            .appResp, node.id, 0x8e9e_05c5_2164_694d, 2, 5
-        )
+        message.type = .appResp
+        message.from = node.id
+        message.to = 0x8e9e_05c5_2164_694d
+        message.term = 2
+        message.index = 5
         return message
     }
 

@@ -31,7 +31,9 @@ extension SampleHistories {
         /// Sends a message, which takes 0.2 ms or is lost.
         mutating func send(_ from: Int, _ to: Int, isLost: Bool = false, _ change: (inout TraceMessage) -> Void) {
             var message = TraceMessage()
-            (message.from, message.to, message.term) = (nodes[from].id, nodes[to].id, 2)
+            message.from = nodes[from].id
+            message.to = nodes[to].id
+            message.term = 2
             change(&message)
             sent += 1
             let name = MessageName(ConnectionID(rawValue: sent), 1)
@@ -66,8 +68,11 @@ extension SampleHistories {
         func write(_ node: Int, _ value: String, _ revision: Revision, index: LogIndex) {
             var record = RevisionWritten()
             record.key = TraceBytes(ByteSlice(utf8: "x"))
-            (record.main, record.create, record.version) = (revision, 11, Int(revision.rawValue) - 10)
-            (record.value, record.valueBytes) = (TraceBytes(ByteSlice(utf8: value)), 1)
+            record.main = revision
+            record.create = 11
+            record.version = Int(revision.rawValue) - 10
+            record.value = TraceBytes(ByteSlice(utf8: value))
+            record.valueBytes = 1
             nodes[node].tracer.emit(record)
             nodes[node].tracer.emit(EntryApplied(index: index, term: 2, id: 9, method: .put, revision: revision))
         }
@@ -79,20 +84,29 @@ extension SampleHistories {
         cluster.write(1, "2", 11, index: 6)
         cluster.reply(1, cluster.read(1, serializable: true), at: 11)
         let name = cluster.read(1)
-        let (leader, follower) = (cluster.nodes[0].tracer, cluster.nodes[1].tracer)
+        let leader = cluster.nodes[0].tracer
+        let follower = cluster.nodes[1].tracer
         follower.emit(ReadQueued(request: name, batch: 41, applied: 6))
         follower.emit(ReadIndexRequested(batch: 41, reads: 1), because: name)
         cluster.send(1, 0) { $0.type = .readIndex }
         leader.emit(ReadRoundStarted(round: 41, reads: 1, commit: 7))
-        cluster.send(0, 2) { ($0.type, $0.round) = (.heartbeat, 41) }
-        cluster.send(0, 1) { ($0.type, $0.round) = (.heartbeat, 41) }
-        cluster.send(2, 0) { ($0.type, $0.round) = (.heartbeatResp, 41) }
+        cluster.send(0, 2) { $0.type = .heartbeat
+$0.round = 41 }
+        cluster.send(0, 1) { $0.type = .heartbeat
+$0.round = 41 }
+        cluster.send(2, 0) { $0.type = .heartbeatResp
+$0.round = 41 }
         leader.emit(ReadRoundConfirmed(round: 41))
-        cluster.send(1, 0) { ($0.type, $0.round) = (.heartbeatResp, 41) }
+        cluster.send(1, 0) { $0.type = .heartbeatResp
+$0.round = 41 }
         leader.emit(ReadConfirmed(index: 7, peer: cluster.nodes[1].id))
-        cluster.send(0, 1) { ($0.type, $0.index) = (.readIndexResp, 7) }
+        cluster.send(0, 1) { $0.type = .readIndexResp
+$0.index = 7 }
         let known = follower.emit(ReadIndexKnown(batch: 41, index: 7, applied: 6))
-        cluster.send(0, 1) { ($0.type, $0.index, $0.entries, $0.commit) = (.app, 6, 1, 7) }
+        cluster.send(0, 1) { $0.type = .app
+$0.index = 6
+$0.entries = 1
+$0.commit = 7 }
         cluster.nodes[1].wait(400)
         cluster.write(1, "3", 12, index: 7)
         follower.cause = known
@@ -109,9 +123,12 @@ extension SampleHistories {
         leader.emit(ReadQueued(request: name, batch: 1, applied: 7))
         leader.emit(ReadIndexRequested(batch: 1, reads: 1), because: name)
         leader.emit(ReadRoundStarted(round: 5, reads: 1, commit: 7))
-        cluster.send(0, 1) { ($0.type, $0.round) = (.heartbeat, 5) }
-        cluster.send(0, 2, isLost: true) { ($0.type, $0.round) = (.heartbeat, 5) }
-        cluster.send(1, 0, isLost: true) { ($0.type, $0.round) = (.heartbeatResp, 5) }
+        cluster.send(0, 1) { $0.type = .heartbeat
+$0.round = 5 }
+        cluster.send(0, 2, isLost: true) { $0.type = .heartbeat
+$0.round = 5 }
+        cluster.send(1, 0, isLost: true) { $0.type = .heartbeatResp
+$0.round = 5 }
         cluster.nodes[0].wait(7_000_000)
         if isCancelled { leader.emit(RequestCancelled(request: name), because: name) }
         leader.emit(RequestRejected(request: name, code: 14, why: "etcdserver: request timed out"), because: name)

@@ -27,7 +27,8 @@ struct TextOverlaps {
                 of: /^ *n(\d+) \[pos="(-?[\d.]+),(-?[\d.]+)", width=([\d.]+), height=([\d.]+)/)
             {
                 let center = Point(Double(node.2)!, -Double(node.3)!)
-                let (width, height) = (Double(node.4)! * 72, Double(node.5)! * 72)
+                let width = Double(node.4)! * 72
+                let height = Double(node.5)! * 72
                 positions[Int(node.1)!] = center
                 // The box of a text is slightly larger than the letters.
                 let letters = Rectangle(center: center, width: width - 4, height: height - 3)
@@ -83,8 +84,10 @@ struct Rectangle: Hashable, Sendable {
     /// Whether a straight line passes through the rectangle.
     func isCrossed(from: Point, to: Point) -> Bool {
         // Clip the line at each edge in turn (Liang-Barsky). If anything remains, it is inside.
-        var (first, last) = (0.0, 1.0)
-        let (dx, dy) = (to.x - from.x, to.y - from.y)
+        var first = 0.0
+        var last = 1.0
+        let dx = to.x - from.x
+        let dy = to.y - from.y
         for (slope, distance) in [
             (-dx, from.x - left), (dx, right - from.x), (-dy, from.y - top), (dy, bottom - from.y),
         ] {

@@ -82,10 +82,12 @@ struct DecodedAnimation {
 
     /// The sentences that the diagram contradicts at the beginning or at the end of the time for which they are shown.
     var contradictions: [String] {
-        let (steps, headlines) = (steps, tables["headlines", default: []])
+        let steps = steps
+        let headlines = tables["headlines", default: []]
         if headlines.isEmpty { return ["there are no sentences to check"] }
         return headlines.indices.flatMap { number -> [String] in
-            let (step, words) = (headlines[number]["from"], headlines[number].texts["words"] ?? "")
+            let step = headlines[number]["from"]
+            let words = headlines[number].texts["words"] ?? ""
             let next = number + 1 < headlines.count ? steps[headlines[number + 1]["from"]]["time"] : Int.max
             let first = steps[step...].prefix { $0["time"] == steps[step]["time"] }.endIndex - 1
             let last = steps[step...].prefix { $0["time"] < next }.endIndex - 1
@@ -96,8 +98,10 @@ struct DecodedAnimation {
     private func agrees(_ sentence: String, at step: Int) -> Bool {
         if sentence == "All links are restored" { return facts("cuts", at: step).isEmpty }
         let words = sentence.split(separator: " ").map(String.init)
-        let (subjects, objects) = (words.prefix { names.contains($0) }, words.drop { $0 != "from" }.dropFirst())
-        let (verb, role) = (words.dropFirst(subjects.count).joined(separator: " "), roles(at: step)[words[0]])
+        let subjects = words.prefix { names.contains($0) }
+        let objects = words.drop { $0 != "from" }.dropFirst()
+        let verb = words.dropFirst(subjects.count).joined(separator: " ")
+        let role = roles(at: step)[words[0]]
         if verb.hasPrefix("is no longer") { return Set(peers(cutFrom: words[0], at: step)).isDisjoint(with: objects) }
         if verb.contains("partitioned") {
             return subjects.allSatisfy { peers(cutFrom: $0, at: step) == Array(objects) }

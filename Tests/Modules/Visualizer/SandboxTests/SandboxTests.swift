@@ -221,7 +221,8 @@ struct SandboxTests {
         let setup = ["\(size)", "\(seed)", random.pick(["etcd", "etcd", "paper", "manual"])]
         let sandbox = Sandbox(try Setup(setup))
         let members = (1...size + 1).map { "n\($0)" } + ["leader", "follower"]
-        var (time, script) = (0, setup.joined(separator: " "))
+        var time = 0
+        var script = setup.joined(separator: " ")
         for number in 0..<30 {
             let line = (number == 0 ? "timeout n1" : random.pick(Self.commands))
                 .replacing("A", with: random.pick(members)).replacing("B", with: random.pick(members))

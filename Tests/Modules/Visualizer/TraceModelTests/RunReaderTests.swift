@@ -85,7 +85,8 @@ struct RunReaderTests {
         defer { try? FileManager.default.removeItem(atPath: directory) }
         let outline = try reader(directory).overview()
         #expect(outline.isExcerpt && outline.count < whole.count / 3, "\(outline.count) of \(whole.count)")
-        let (short, full) = (RunSummary(outline), RunSummary(whole))
+        let short = RunSummary(outline)
+        let full = RunSummary(whole)
         #expect(
             short.phases.map(\.value) == full.phases.map(\.value) && short.phases.map(\.end) == full.phases.map(\.end))
         #expect(short.episodes.map(\.start) == full.episodes.map(\.start) && full.episodes.count >= 4)
@@ -112,7 +113,8 @@ struct RunReaderTests {
     func growingFiles() throws {
         let (directory, _) = try Self.files()
         defer { try? FileManager.default.removeItem(atPath: directory) }
-        let (disk, expected) = (FileSystem(), try reader(directory).overview())
+        let disk = FileSystem()
+        let expected = try reader(directory).overview()
         let paths = try HistoryLoader.files(at: directory, on: disk).sorted()
         var follower = try RunReader([], on: disk, budget: 0)
         for (number, path) in paths.enumerated() {

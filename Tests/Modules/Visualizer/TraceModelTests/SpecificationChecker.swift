@@ -169,9 +169,15 @@ struct SpecificationChecker {
         switch name {
         case "InitState":
             let durable = node.durable
-            (node.term, node.vote, node.commit) = (durable.term, durable.vote, durable.commit)
-            (node.log, node.members, node.role) = (durable.log, durable.members, "StateFollower")
-            (node.pending, node.match, node.pendingChange) = ([], [:], 0)
+            node.term = durable.term
+            node.vote = durable.vote
+            node.commit = durable.commit
+            node.log = durable.log
+            node.members = durable.members
+            node.role = "StateFollower"
+            node.pending = []
+            node.match = [:]
+            node.pendingChange = 0
             try check(event, node)
         case "BecomeFollower":
             let term = event["state"]!["term"]!.integer(Int.self)!
@@ -195,7 +201,8 @@ struct SpecificationChecker {
             node.term += 1
             node.vote = id
             node.role = "StateCandidate"
-            (node.responded, node.granted) = ([], [])
+            node.responded = []
+            node.granted = []
             try check(event, node)
         case "BecomeLeader":
             try require(node.role == "StateCandidate", "a candidate becomes leader")
@@ -246,8 +253,10 @@ struct SpecificationChecker {
         let voters = event["prop"]?["cc"]?["newconf"] ?? event["conf"]!.elements![0]
         node.members.voters = Set((voters.elements ?? []).compactMap(\.string))
         mentioned.formUnion(node.members.voters)
-        (node.term, node.vote) = (state["term"]!.integer(Int.self)!, state["vote"]!.string!)
-        (node.commit, node.role) = (state["commit"]!.integer(Int.self)!, event["role"]!.string!)
+        node.term = state["term"]!.integer(Int.self)!
+        node.vote = state["vote"]!.string!
+        node.commit = state["commit"]!.integer(Int.self)!
+        node.role = event["role"]!.string!
         node.log = Array(repeating: Entry(term: 1, members: node.members), count: event["log"]!.integer(Int.self)!)
         node.durable = Durable(
             term: node.term, vote: node.vote, commit: node.commit, log: node.log, members: node.members)
@@ -323,7 +332,9 @@ struct SpecificationChecker {
             throw Violation(line: self.line, rule: "\(line) was sent, and its sender was ready after that")
         }
         let message = inFlight.remove(at: index)
-        if message.term > node.term { (node.term, node.vote, node.role) = (message.term, "0", "StateFollower") }
+        if message.term > node.term { node.term = message.term
+node.vote = "0"
+node.role = "StateFollower" }
         let isOld = message.term < node.term
         var reply = Message(type: "\(message.type)Resp", from: id, to: message.from, term: node.term)
         switch message.type {
@@ -331,7 +342,8 @@ struct SpecificationChecker {
             let isRecent = (message.logTerm, message.index) >= (node.lastTerm, node.log.count)
             reply.reject = isOld || !isRecent || !["0", message.from].contains(node.vote)
             if !reply.reject { node.vote = message.from }
-        case "MsgApp" where isOld, "MsgHeartbeat" where isOld: (reply.type, reply.reject) = ("MsgAppResp", true)
+        case "MsgApp" where isOld, "MsgHeartbeat" where isOld: reply.type = "MsgAppResp"
+reply.reject = true
         case "MsgApp", "MsgHeartbeat":
             try require(node.role != "StateLeader", "a term has one leader")
             node.role = "StateFollower"
@@ -349,9 +361,11 @@ struct SpecificationChecker {
 
     /// A follower handles the entries or the heartbeat of its leader.
     private func append(_ message: Message, _ node: inout Node, _ reply: inout Message) {
-        let (start, end) = (message.index, message.index + message.content.count)
+        let start = message.index
+        let end = message.index + message.content.count
         guard start == 0 || start <= node.log.count && node.log[start - 1].term == message.logTerm else {
-            (reply.type, reply.reject) = ("MsgAppResp", true)
+            reply.type = "MsgAppResp"
+            reply.reject = true
             return
         }
         if start < node.commit {

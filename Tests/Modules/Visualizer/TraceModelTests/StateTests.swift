@@ -148,7 +148,8 @@ struct StateTests {
         }
         let other = ByteSlice(utf8: written)
         strict.load(other.view, named: "theirs")
-        let (one, two) = (quick.finish(), strict.finish())
+        let one = quick.finish()
+        let two = strict.finish()
         #expect(one.count == traced.trace.records.count && one.problems.count == 0)
         #expect(one.order == two.order && one.problems == two.problems)
         for event in 0..<one.count { #expect(one.record(at: event) == two.record(at: event)) }

@@ -217,7 +217,11 @@ private func follow(_ traced: TracedCluster, named name: String) throws -> (Spec
             return received.message.type == .preVoteResp
         }
         var message = TraceMessage()
-        (message.type, message.from, message.to, message.term, message.reject) = (.preVoteResp, 2, 1, 9, true)
+        message.type = .preVoteResp
+        message.from = 2
+        message.to = 1
+        message.term = 9
+        message.reject = true
         records[try #require(indices.first)].event = .raftMessageReceived(RaftMessageReceived(message: message))
         let remarks = TLAExport(TracedCluster.history(of: records)).warnings
         #expect(remarks.count == 1 && remarks[0].hasPrefix("member 1 learned term 9 from a message"), "\(remarks)")
@@ -230,7 +234,8 @@ private func follow(_ traced: TracedCluster, named name: String) throws -> (Spec
         let environment = ProcessInfo.processInfo.environment
         let first = Int(environment["ETCD_TEST_FIRST_SEED"] ?? "") ?? 1
         let count = Int(environment["ETCD_TEST_SEEDS"] ?? "") ?? 20
-        var (followed, lines) = (0, 0)
+        var followed = 0
+        var lines = 0
         for seed in first..<(first + count) {
             let traced = TracedCluster(seed: UInt64(seed)) {
                 $0.size = seed % 2 == 0 ? 3 : 5
@@ -238,7 +243,8 @@ private func follow(_ traced: TracedCluster, named name: String) throws -> (Spec
                     dropPerMille: 60, doublePerMille: 0, delay: 1...30, latePerMille: 20, lateDelay: 50...400)
                 $0.syncTime = 1...20
                 // With pre-votes and CheckQuorum, as in a real cluster.
-                ($0.member.raft.preVote, $0.member.raft.checkQuorum) = (seed % 3 != 0, seed % 3 != 0)
+                $0.member.raft.preVote = seed % 3 != 0
+                $0.member.raft.checkQuorum = seed % 3 != 0
             }
             traced.write(6, at: traced.elect())
             let victim = traced.leader ?? 1

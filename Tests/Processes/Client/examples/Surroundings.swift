@@ -6,7 +6,8 @@ import Raft
 
 let password = "secret"
 let logger = Logger()
-let (storage, network) = (Storage(), Network())
+let storage = Storage()
+let network = Network()
 @MainActor var machine = Machine([])
 
 struct Storage {

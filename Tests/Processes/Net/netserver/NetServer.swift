@@ -102,7 +102,8 @@ final class Producer: GRPCCallHandler {
     private var size = 0
     func call(_ call: GRPCServerCall, received message: ByteView) {
         let numbers = message.lossyText.split(separator: " ").compactMap { Int($0) }
-        (left, size) = (numbers.first ?? 1, numbers.last ?? 1)
+        left = numbers.first ?? 1
+        size = numbers.last ?? 1
         callDrained(call)
     }
     func callDrained(_ call: GRPCServerCall) {

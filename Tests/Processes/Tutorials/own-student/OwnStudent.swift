@@ -29,7 +29,8 @@ struct OwnStudent {
     }
 
     init(_ start: JSONValue) throws {
-        var (stored, options) = (Raft.PersistentState(), Raft.Options())
+        var stored = Raft.PersistentState()
+        var options = Raft.Options()
         stored.confState = ConfState(voters: start.members(named: "members"))
         if let shown = start["snapshot"] {
             let snapshot = try Snapshot(decoding: shown.raw)
@@ -52,7 +53,8 @@ struct OwnStudent {
     }
 
     mutating func step(_ input: JSONValue) throws {
-        let (type, line) = (input["type"]!.string!, ByteSlice(utf8: input.text))
+        let type = input["type"]!.string!
+        let line = ByteSlice(utf8: input.text)
         if ["put", "get", "change"].contains(type) {
             let isEarly = type == "change" && raft.log.applied < raft.log.last.index
             if raft.role != .leader || isEarly { return emit("reply", ["id": input["id"]!, "ok": .bool(false)]) }
@@ -70,7 +72,8 @@ struct OwnStudent {
             let change = ConfChange(type: wanted.contains(other) ? .addNode : .removeNode, nodeID: other, context: line)
             try run(.proposeChange(.single(change)))
         case "compact":
-            let (index, members) = (raft.log.applied, raft.configuration.confState)
+            let index = raft.log.applied
+            let members = raft.configuration.confState
             let metadata = SnapshotMetadata(confState: members, index: index, term: raft.log.term(at: index)!)
             emit("saveSnapshot", ["snapshot": Snapshot(data: state, metadata: metadata).shown])
             try run(.compact(through: index))
@@ -132,7 +135,8 @@ struct OwnStudent {
 
     mutating func send(_ message: Message) throws {
         let isPre = JSONValue.bool(message.type == .preVote || message.type == .preVoteResp)
-        let (index, term) = (JSONValue(message.index), JSONValue(message.logTerm))
+        let index = JSONValue(message.index)
+        let term = JSONValue(message.logTerm)
         if message.type == .voteResp, !message.reject { emit("resetTimer", [:]) }
         switch message.type {
         case .vote, .preVote: emit("vote", ["lastIndex": index, "lastTerm": term, "pre": isPre])
@@ -160,7 +164,8 @@ struct OwnStudent {
         let putIndex = first ?? puts.count
         if command["type"] == .string("put"), first == nil { puts.append(command) }
         if waiting.removeValue(forKey: command.int("id")) != nil {
-            let (value, revision) = (value(of: command, afterPuts: putIndex), JSONValue.number("\(putIndex + 2)"))
+            let value = value(of: command, afterPuts: putIndex)
+            let revision = JSONValue.number("\(putIndex + 2)")
             emit("reply", ["id": command["id"]!, "ok": .bool(true), "value": value, "revision": revision])
         }
         return Raft.Change(entry).map { [.appliedChange($0.asV2, at: entry.index)] } ?? []

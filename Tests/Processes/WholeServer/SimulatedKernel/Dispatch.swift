@@ -49,7 +49,8 @@ struct Arguments {
 
     func store(address: Address, _ index: Int) {
         var result = sockaddr_in()
-        (result.sin_family, result.sin_port) = (sa_family_t(AF_INET), UInt16(address.port).bigEndian)
+        result.sin_family = sa_family_t(AF_INET)
+        result.sin_port = UInt16(address.port).bigEndian
         result.sin_addr.s_addr = UInt32(10 << 24 | address.machine).bigEndian
         store(result, index)
         store(socklen_t(MemoryLayout<sockaddr_in>.size), index + 1)

@@ -147,9 +147,12 @@ package final class Kernel {
 
     /// Waits for a condition that depends only on the descriptors and threads of the calling process.
     func wait(until time: Int = .max, for condition: (() -> Bool)?) {
-        (current.wakesAt, current.condition, current.seenChanges) = (time, condition, -1)
+        current.wakesAt = time
+        current.condition = condition
+        current.seenChanges = -1
         reschedule()
-        (current.wakesAt, current.condition) = (0, nil)
+        current.wakesAt = 0
+        current.condition = nil
     }
 
     /// A system call takes a moment, in which another thread may get the processor.

@@ -79,7 +79,8 @@ package final class Connection: Descriptor {
     private var peer: Connection?
     private var isConnected = false
     private var isClosed = false
-    private var (sentEnd, receivedEnd) = (false, false)
+    private var sentEnd = false
+    private var receivedEnd = false
     private var queue: [(time: Int, packet: Packet, isReserved: Bool)] = []
     private var queuedBytes = 0
     private var input = ByteBuffer()
@@ -119,7 +120,8 @@ package final class Connection: Descriptor {
 
     func connect(to address: Address) {
         network.lastPort += 1
-        (local.port, remote) = (network.lastPort & 0xFFFF, address)
+        local.port = network.lastPort & 0xFFFF
+        remote = address
         send(.open)
     }
 
@@ -174,7 +176,8 @@ package final class Connection: Descriptor {
     /// Both ends give up, as after a long partition. What was on its way is lost.
     package func timeOut() {
         for end in [self, peer ?? self] {
-            (end.queue, end.queuedBytes) = ([], 0)
+            end.queue = []
+            end.queuedBytes = 0
             end.receive(.reset)
         }
     }
@@ -183,7 +186,9 @@ package final class Connection: Descriptor {
     func vanish() {
         for waiting in backlog { waiting.vanish() }
         guard remote != nil else { return }
-        (queue, queuedBytes, isBroken) = ([], 0, true)
+        queue = []
+        queuedBytes = 0
+        isBroken = true
         send(.reset, after: kernel.random.roll(500_000...6_000_000))
     }
 

@@ -135,7 +135,8 @@ extension Kernel {
         guard process.end == nil else { return }
         process.end = end
         for descriptor in descriptors.all(of: process) { descriptors.close(descriptor) }
-        (process.mappings, process.observer) = ([:], nil)
+        process.mappings = [:]
+        process.observer = nil
         threads.removeAll { $0.process === process }
         if process === self.process { reschedule() }
     }

@@ -82,7 +82,8 @@ final class Client {
     func checker<Request: UnaryRequest>(of request: Request) -> (Result<Request.Response, GRPCStatus>) -> Void {
         guard let command = Command(request) else { return { _ in } }
         if command.operation == nil { history.requested.insert(command) }
-        let (start, starts) = (self.start, run.starts)
+        let start = self.start
+        let starts = run.starts
         return { [self] result in
             var start = start
             // A member that has restarted may be back at an earlier revision.

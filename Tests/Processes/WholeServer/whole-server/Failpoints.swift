@@ -57,7 +57,8 @@ struct Failpoint {
     }
 
     private static var compactions: [Failpoint] {
-        let (begun, commit) = (turn { $0.isCompacting }, after(.sync, database))
+        let begun = turn { $0.isCompacting }
+        let commit = after(.sync, database)
         let finished = logs("finished scheduled compaction")
         return [
             Failpoint("CompactBeforeCommitScheduledCompactPanic", .compaction, begun),

@@ -65,7 +65,8 @@ extension Operator {
     /// The member with the newest log has every committed entry, so the history simply continues.
     private func forceNewCluster() {
         let survivor = servers.max { ($0.log.synced.last.term, $0.durable) < ($1.log.synced.last.term, $1.durable) }!
-        (run.servers, run.history.raft) = ([survivor], Raft.ClusterChecker())
+        run.servers = [survivor]
+        run.history.raft = Raft.ClusterChecker()
         for flags in [["--force-new-cluster"], []] {
             survivor.start(with: flags)
             waitForCluster()

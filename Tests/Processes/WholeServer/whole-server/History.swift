@@ -71,7 +71,8 @@ final class History {
             if entry.type == .normal, let request = try? InternalRaftRequest(decoding: .init(copying: entry.data.view)),
                 let command = request.command
             {
-                (step.command, step.user) = (command, request.header?.username ?? "")
+                step.command = command
+                step.user = request.header?.username ?? ""
                 step.result = step.model.apply(command, from: request.header ?? RequestHeader())
                 if step.revision > model.keys.revision { step.written = step.model.keys.newest }
                 if case .success = step.result { checkCause(of: command, at: next) }
@@ -222,7 +223,8 @@ final class History {
     func check(_ response: LeaseTimeToLiveResponse, of lease: LeaseID, since start: Start) {
         let models = steps[start.index...].map(\.model)
         let ttl = response.ttl < 0 ? nil : response.grantedTTL
-        let (listed, attached) = (Set(response.keys), models.map { Set($0.keys.keys(of: lease)) })
+        let listed = Set(response.keys)
+        let attached = models.map { Set($0.keys.keys(of: lease)) }
         guard zip(models, attached).contains(where: { $0.leases[lease] == ttl && $1 == listed }),
             response.ttl <= response.grantedTTL + 1, listed.count == response.keys.count
         else { fail(.readsAreCorrect, "lease \(lease) has the keys \(attached), but the response is \(response)") }

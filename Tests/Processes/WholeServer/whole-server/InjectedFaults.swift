@@ -98,7 +98,8 @@ extension Operator {
     private func corruptLog(_ server: Server) {
         guard server.isReady, !run.hasLyingDisks else { return }
         kernel.kill(server.process)
-        let (disk, directories) = (server.machine.disk, ["/data/member/wal", "/data/member/snap"])
+        let disk = server.machine.disk
+        let directories = ["/data/member/wal", "/data/member/snap"]
         let intactDisk = disk.afterCrash(.killed, random: &kernel.random)
         guard try! server.log.lastSyncs.corrupt(logIn: directories[0], on: disk, random: &kernel.random) else { return }
         let before = try! disk.files(in: directories)
@@ -207,7 +208,8 @@ extension Operator {
             let process = run.startClient("slow") { [run] in read(Client(run, of: [server])) }
             process.observer = { [unowned process] _ in
                 if process.traffic.input > 10_000 {
-                    (process.pausedUntil, process.observer) = (kernel.now + 6 * second, nil)
+                    process.pausedUntil = kernel.now + 6 * second
+                    process.observer = nil
                 }
             }
             return process
@@ -238,7 +240,9 @@ extension Operator {
         require(kernel.poll(upTo: 20 * second) { !server.isRunning }, "\(server.name) continues after its removal")
         server.checkExit()
         server.machine.disk = Machine(number: 0, random: &kernel.random).disk
-        (server.joins, server.durable, server.log) = (true, .zero, SyncedLog())
+        server.joins = true
+        server.durable = .zero
+        server.log = SyncedLog()
         let isLearner = chance(500)
         // If an attempt that timed out has added a voter, the next one finds too few started members.
         others.insist(

@@ -34,7 +34,10 @@ struct Liveness {
         // With tiny slices of work, compacting 150 keys takes as long as 40,000 keys would.
         let slices = ["threshold EtcdServer/ServerStartup.swift 2...1000": 4]
         SmallThresholds.current.withLock { $0 = SmallThresholds(fixed: slices) }
-        (run.hasUsers, run.hasV2, run.optionalFlags, run.entriesBetweenChecks) = (false, false, [], 100)
+        run.hasUsers = false
+        run.hasV2 = false
+        run.optionalFlags = []
+        run.entriesBetweenChecks = 100
         run.servers = (1...3).map { Server($0, of: run) }
         for server in run.servers { server.start() }
         self.run = run
@@ -76,7 +79,8 @@ struct Liveness {
     private func limitLinks(delay: Int, bytesPerSecond: Int, while action: @escaping () -> Void) {
         kernel.log("links of \(follower.name): \(delay / millisecond) ms each way, \(bytesPerSecond) bytes/s")
         person.degradeLinks(of: follower, while: action) {
-            ($0.delay, $0.bytesPerSecond) = (delay...delay, bytesPerSecond)
+            $0.delay = delay...delay
+            $0.bytesPerSecond = bytesPerSecond
         }
     }
 
@@ -104,9 +108,11 @@ struct Liveness {
     }
 
     private func checkLeases() {
-        let (ttl, delay) = (4, roll(100...150) * millisecond)
+        let ttl = 4
+        let delay = roll(100...150) * millisecond
         let leases = (1...1_000).map { LeaseID(rawValue: $0) }
-        let (granter, holder) = (Client(run, of: [leader]), Client(run, of: [follower]))
+        let granter = Client(run, of: [leader])
+        let holder = Client(run, of: [follower])
         var granted = 0
         for lease in leases { granter.etcd.call(LeaseGrantRequest(ttl: Int64(ttl), id: lease)) { _ in granted += 1 } }
         granter.pause(second) { granted == leases.count }

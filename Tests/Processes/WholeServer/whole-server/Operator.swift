@@ -149,7 +149,8 @@ final class Operator {
         if choice < points.count {
             stop(at: points[choice])
         } else {
-            let ((name, inject), server) = (faults[choice - points.count], pick(servers))
+            let (name, inject) = faults[choice - points.count]
+            let server = pick(servers)
             kernel.log("\(name): \(server.name)")
             run.count(name)
             run.disturb { inject(server) }

@@ -107,14 +107,17 @@ extension Client {
     /// A member lists the leases that it knows, and it may lag.
     private func listLeases() {
         guard let response = call(LeaseLeasesRequest()) else { return }
-        let (listed, revision) = (response.leases.map(\.id).sorted(), response.header?.revision)
+        let listed = response.leases.map(\.id).sorted()
+        let revision = response.header?.revision
         let isKnown = history.steps.contains { $0.revision == revision && $0.model.leases.keys.sorted() == listed }
         if !isKnown { fail(.readsAreCorrect, "at the revision of the response, the leases were not \(listed)") }
     }
 
     /// Changes or reads one of a few users and roles. Many of these calls are rejected.
     func manageUsers() {
-        let (user, role, permission) = ("user\(roll(0...2))", "role\(roll(0...2))", run.somePermission())
+        let user = "user\(roll(0...2))"
+        let role = "role\(roll(0...2))"
+        let permission = run.somePermission()
         switch roll(0...13) {
         case 0...4:
             call(AuthUserAddRequest(name: user, password: "secret"))

@@ -16,7 +16,8 @@ extension Run {
 
     /// One key, all keys, or some of them.
     func someKeys() -> (key: ByteSlice, end: ByteSlice) {
-        let (first, second) = (someKey(), someKey())
+        let first = someKey()
+        let second = someKey()
         if chance(400) || first == second { return (first, "") }
         return chance(500) ? ("k/", "k0") : (min(first, second), max(first, second))
     }

@@ -61,7 +61,9 @@ struct RawClient {
     func requestPages(isLarge: Bool) {
         guard server.isReady, let connection = dial() else { return }
         defer { connection.close() }
-        let (count, process, stops) = (roll(1...5), server.process, run.disturbances)
+        let count = roll(1...5)
+        let process = server.process
+        let stops = run.disturbances
         let closed = server.memory?.counts[.closed]
         let requests = (1...count).flatMap { page(isLast: $0 == count, isLarge: isLarge && $0 <= 2) }
         guard connection.send(ByteSlice(requests), until: kernel.now + 600 * second) else { return }
@@ -166,7 +168,8 @@ extension Connection {
 
 extension ByteSlice {
     func occurrences(of text: ByteSlice) -> Int {
-        var (rest, found) = (view, 0)
+        var rest = view
+        var found = 0
         while let offset = rest.firstIndex(of: text.view[0]) {
             if rest.dropFirst(offset).starts(with: text.view) { found += 1 }
             rest = rest.dropFirst(offset + 1)

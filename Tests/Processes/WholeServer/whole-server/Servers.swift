@@ -103,7 +103,10 @@ final class Server {
 
     func start(with more: [String] = []) {
         let flags = flags + more
-        (running, excusedExits, emptyTurns, checkedIndex) = (nil, [], (0, 0), nil)
+        running = nil
+        excusedExits = []
+        emptyTurns = (0, 0)
+        checkedIndex = nil
         run.starts += 1
         run.history.raft.forget(id)
         log.rewind()
@@ -123,7 +126,9 @@ final class Server {
                     .recoveryKeepsWhatWasSynced,
                     "\(name) has entry \(server.member.lastEntry), but \(durable) was durable")
             }
-            (running, id, raftBeforeTurn) = (server, server.member.id, DurabilityRules.PreviousState(server.member.raft))
+            running = server
+            id = server.member.id
+            raftBeforeTurn = DurabilityRules.PreviousState(server.member.raft)
             run.history.logs[id] = log
             let signal = server.run()
             let isAlone = kernel.poll(upTo: 10 * millisecond, every: millisecond) { process.threadCount == 1 }
@@ -192,7 +197,8 @@ final class Server {
     private func checkTurn(_ member: borrowing Member) {
         let total = (input: process.traffic.input, output: process.traffic.output, allocations: process.allocations)
         let before = exchange(&beforeTurn, with: total)
-        let (input, output) = (total.input - before.input, total.output - before.output)
+        let input = total.input - before.input
+        let output = total.output - before.output
         let allocations = total.allocations - before.allocations
         // The data, the log and the queues for other members are not part of the budget.
         require(process.bytesInUse < run.memoryBytes + 40 << 20, "\(name) uses \(process.bytesInUse) bytes of memory")

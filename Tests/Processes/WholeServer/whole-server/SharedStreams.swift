@@ -71,7 +71,8 @@ private final class SharedStream {
 
     private func create(_ response: WatchResponse) {
         require(!pending.isEmpty, "a watcher is created without a request")
-        let (request, id) = (pending.removeFirst(), response.watchID)
+        let request = pending.removeFirst()
+        let id = response.watchID
         if response.canceled { return }
         require(checks[id] == nil && [0, id].contains(request.watchID), "a new watcher has the ID \(id)")
         let read = RequestOp.Request.requestRange(RangeRequest(key: request.key, rangeEnd: request.rangeEnd))

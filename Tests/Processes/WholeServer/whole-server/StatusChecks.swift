@@ -23,7 +23,8 @@ extension Client {
     func checkStatus() {
         let start = start
         guard let status = call(StatusRequest()) else { return }
-        let (applied, committed) = (Int(status.raftAppliedIndex.rawValue), Int(status.raftIndex.rawValue))
+        let applied = Int(status.raftAppliedIndex.rawValue)
+        let committed = Int(status.raftIndex.rawValue)
         let hasLeader = !status.errors.contains("\(APIError.noLeader.text)")
         if status.leader != (hasLeader ? history.leaders[status.raftTerm] : MemberID.none) {
             fail(.readsAreCorrect, "a member names the wrong leader: \(status)")
@@ -46,7 +47,8 @@ extension Client {
     }
 
     func checkMembers() {
-        let (start, isLinearizable) = (start, chance(500))
+        let start = start
+        let isLinearizable = chance(500)
         guard let listed = call(MemberListRequest(linearizable: isLinearizable))?.members.map(\.id) else { return }
         let possible = history.steps[(isLinearizable ? start.index : 0)...].reversed().lazy.map(\.model.members.ids)
         // The proxy lists only itself.

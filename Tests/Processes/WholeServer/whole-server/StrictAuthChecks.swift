@@ -29,7 +29,8 @@ extension StrictChecker {
         expect(LeaseLeasesRequest(), fails: .userEmpty)
         expect(LeaseTimeToLiveRequest(id: 1), fails: .userEmpty)
         expect(LeaseRevokeRequest(id: 1), fails: .userEmpty)
-        let (root, ann) = (logIn("root"), logIn("ann"))
+        let root = logIn("root")
+        let ann = logIn("ann")
         root.administration(by: ann)
         root.keysOfLeases(of: ann)
         root.passwords(of: ann)
@@ -67,7 +68,8 @@ extension StrictChecker {
 
     /// To renew, list or revoke a lease, a user needs a permission for each of its keys.
     private func keysOfLeases(of ann: StrictChecker) {
-        let (own, shared) = (ann.expect(LeaseGrantRequest(ttl: 60)).id, ann.expect(LeaseGrantRequest(ttl: 60)).id)
+        let own = ann.expect(LeaseGrantRequest(ttl: 60)).id
+        let shared = ann.expect(LeaseGrantRequest(ttl: 60)).id
         let puts = (0..<pick([2, 40])).map {
             PutRequest(key: ByteSlice(utf8: "ann/\($0)"), lease: $0 % 2 == 0 ? own : shared)
         }

@@ -75,7 +75,9 @@ extension StrictChecker {
 
     /// Some of these errors come from a committed entry, which must have no effect in Raft, also when it is replayed.
     func members() {
-        let (unknown, free, other) = (MemberID(rawValue: 7), ["http://10.0.0.50:2380"], ["http://10.0.0.51:2380"])
+        let unknown = MemberID(rawValue: 7)
+        let free = ["http://10.0.0.50:2380"]
+        let other = ["http://10.0.0.51:2380"]
         // A member accepts an addition only when its connections are five seconds old.
         let learner = client.insist(MemberAddRequest(peerURLs: free, isLearner: true))!.member!.id
         expect(MemberAddRequest(peerURLs: other, isLearner: true), fails: .tooManyLearners)

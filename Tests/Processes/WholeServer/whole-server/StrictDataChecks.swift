@@ -68,7 +68,8 @@ extension StrictChecker {
 
     /// The other checks show that no lease ends too early. This one shows that it ends on time.
     func leases() {
-        let (long, short) = (expect(LeaseGrantRequest(ttl: 60)).id, expect(LeaseGrantRequest(ttl: 3)).id)
+        let long = expect(LeaseGrantRequest(ttl: 60)).id
+        let short = expect(LeaseGrantRequest(ttl: 3)).id
         expect(PutRequest(key: "short", lease: short))
         let listed = expect(LeaseLeasesRequest()).leases.map(\.id)
         require(

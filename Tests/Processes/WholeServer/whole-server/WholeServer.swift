@@ -83,16 +83,19 @@ final class Run {
     var faultsEndedAt: Int?
     var isEnding: Bool { faultsEndedAt != nil }
     /// How many faults have begun that may close a connection, and whether one of them is in progress.
-    private(set) var (disturbances, isDisturbed) = (0, false)
+    private(set) var disturbances = 0
+    private(set) var isDisturbed = false
     private var counts: [String: Int] = [:]
     private var lastNumber = 0
 
     func count(_ event: String) { counts[event, default: 0] += 1 }
 
     func disturb(_ fault: () -> Void) {
-        (disturbances, isDisturbed) = (disturbances + 1, true)
+        disturbances = disturbances + 1
+        isDisturbed = true
         fault()
-        (disturbances, isDisturbed) = (disturbances + 1, false)
+        disturbances = disturbances + 1
+        isDisturbed = false
     }
 
     func newNumber() -> Int {
@@ -128,7 +131,10 @@ struct WholeServer {
     static func main() {
         var reader = OptionReader(CommandLine.arguments.dropFirst(), failure: quit)
         var scenario: Traffic?
-        var (losesPower, hasLyingDisks, hasOnlyMembers, checksLiveness) = (false, false, false, false)
+        var losesPower = false
+        var hasLyingDisks = false
+        var hasOnlyMembers = false
+        var checksLiveness = false
         while let option = reader.nextOption() {
             switch option {
             case "--scenario":
@@ -137,7 +143,8 @@ struct WholeServer {
             case "--only-members": hasOnlyMembers = true
             case "--liveness": checksLiveness = true
             case "--power-failures": losesPower = true
-            case "--lying-disks": (losesPower, hasLyingDisks) = (true, true)
+            case "--lying-disks": losesPower = true
+hasLyingDisks = true
             default: quit("unknown option \(option)")
             }
         }
@@ -151,7 +158,8 @@ struct WholeServer {
         if checksLiveness { Liveness(run).check() }
         SmallThresholds.current.withLock { $0 = SmallThresholds() }
         if let scenario {
-            (run.traffic, run.memberCount) = (scenario, 1)
+            run.traffic = scenario
+            run.memberCount = 1
             run.hasLyingDisks = hasLyingDisks
             run.powerFailuresPerMille = losesPower ? 1000 : 0
         }

@@ -40,7 +40,8 @@ struct MemberModel {
     }
 
     mutating func check(_ response: WatchResponse, on stream: Int) throws {
-        let (id, revision) = (response.watchID, response.header?.revision.rawValue ?? 0)
+        let id = response.watchID
+        let revision = response.header?.revision.rawValue ?? 0
         if id == -1 {
             return try checkNothingIsMissing(
                 through: revision, on: stream, because: "progress \(revision) is too early")
@@ -51,7 +52,8 @@ struct MemberModel {
                 watcher.request.startRevision == .zero ? revision + 1 : watcher.request.startRevision.rawValue
         }
         for event in response.events {
-            let (next, got) = (missing(watcher).first, event.kv?.modRevision.rawValue ?? 0)
+            let next = missing(watcher).first
+            let got = event.kv?.modRevision.rawValue ?? 0
             guard let next, next.main == got, next.key == event.kv?.key,
                 next.keyValue == (event.type == .put ? event.kv : nil)
             else {

@@ -42,7 +42,9 @@ struct RaftProbe {
         stored.hardState.commit = LogIndex(rawValue: words.numbers(after: "committed").first ?? 0)
         stored.entries = entries(log, from: 1)
         if let base = stored.entries.prefix(compacted).last {
-            (stored.snapshot.index, stored.snapshot.term, stored.applied) = (base.index, base.term, base.index)
+            stored.snapshot.index = base.index
+            stored.snapshot.term = base.term
+            stored.applied = base.index
             stored.entries.removeFirst(compacted)
         }
 
@@ -58,7 +60,8 @@ struct RaftProbe {
 
     private func askLeader(_ words: Words) -> String {
         let log = words.numbers(after: "log")
-        let (voters, learners) = (words.numbers(after: "voters"), words.numbers(after: "learners"))
+        let voters = words.numbers(after: "voters")
+        let learners = words.numbers(after: "learners")
         var raft = member(words, log: log, term: log.last ?? 1, voters: voters.count, learners: learners.count)
         (raft.role, raft.leader) = (.leader, raft.id)
 
@@ -76,7 +79,8 @@ struct RaftProbe {
     }
 
     private func askFollower(_ words: Words) -> String {
-        let (log, received) = (words.numbers(after: "log"), words.numbers(after: "receives"))
+        let log = words.numbers(after: "log")
+        let received = words.numbers(after: "receives")
         let raft = member(words, log: log, term: (log + received).max() ?? 1)
         let position = raft.firstToAppend(of: entries(received, from: words.numbers(after: "from").first ?? 1))
         return position.map { "position \($0)" } ?? "nil"

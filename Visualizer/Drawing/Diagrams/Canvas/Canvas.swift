@@ -155,7 +155,9 @@ package struct Canvas: Sendable {
     }
 
     /// An empty canvas on which the caller draws the title.
-    init(title: String, about: String) { (self.title, subtitle, self.altText) = (title, "", about) }
+    init(title: String, about: String) { self.title = title
+subtitle = ""
+self.altText = about }
 
     /// Where the space below the headline begins.
     package static let top = 50.0

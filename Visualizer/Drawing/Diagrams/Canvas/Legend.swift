@@ -99,7 +99,8 @@ package enum LegendItem: Sendable {
 extension Canvas {
     /// Draws a legend in rows of at most `width` points. Returns the y below it.
     package mutating func legend(_ items: [LegendItem], at corner: Point, width: Double) -> Double {
-        var (x, y) = (corner.x, corner.y + 12)
+        var x = corner.x
+        var y = corner.y + 12
         for item in items {
             var sign = 24.0
             if case .box = item { sign = 46 }

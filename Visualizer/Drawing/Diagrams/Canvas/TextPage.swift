@@ -118,7 +118,8 @@ package struct TextPage: Hashable, Sendable {
     package static func fitted(_ text: String, _ width: Int) -> String {
         let taken = displayWidth(text)
         if taken <= width { return text + String(repeating: " ", count: width - taken) }
-        var (kept, used) = ("", 0)
+        var kept = ""
+        var used = 0
         for character in text {
             let more = displayWidth(String(character))
             if used + more > width - 1 { break }
@@ -139,7 +140,8 @@ package struct TextPage: Hashable, Sendable {
             line += (line.isEmpty ? "" : " ") + word
             while displayWidth(line) > width, width > 1 {
                 // At least one character, even if it is wider than the line.
-                var (end, used) = (line.startIndex, 0)
+                var end = line.startIndex
+                var used = 0
                 repeat {
                     used += displayWidth(String(line[end]))
                     end = line.index(after: end)

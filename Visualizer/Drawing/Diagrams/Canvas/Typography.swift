@@ -86,7 +86,8 @@ package enum Typography {
 
     /// Leaves out the middle of a text that is wider than `limit` points.
     package static func fitted(_ text: String, width limit: Double, size: Double, isBold: Bool = false) -> String {
-        var (fitted, kept) = (text, text.count)
+        var fitted = text
+        var kept = text.count
         while kept > 3, width(fitted, size: size, isBold: isBold) > limit {
             kept -= 1
             fitted = shortened(text, limit: kept)

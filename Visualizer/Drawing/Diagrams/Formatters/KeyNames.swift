@@ -41,9 +41,12 @@ package struct KeyNames: Sendable {
         let whole = Self.text(key)
         let rest = whole.hasPrefix(prefix) && whole != prefix ? String(whole.dropFirst(prefix.count)) : whole
         guard rest.count > max(limit, 3) else { return rest }
-        let (letters, others, kept) = (Array(rest), rests.filter { $0 != rest }, max(limit, 3) - 1)
+        let letters = Array(rest)
+        let others = rests.filter { $0 != rest }
+        let kept = max(limit, 3) - 1
         for (head, tail) in Self.cuts(of: letters, keeping: kept) {
-            let (start, end) = (String(letters.prefix(head)), String(letters.suffix(tail)))
+            let start = String(letters.prefix(head))
+            let end = String(letters.suffix(tail))
             if !others.contains(where: { $0.hasPrefix(start) && $0.hasSuffix(end) }) { return start + "…" + end }
         }
         // Other keys have the same beginning and the same end, so keep a part of the middle, around the difference.
@@ -56,7 +59,8 @@ package struct KeyNames: Sendable {
     /// last part is the one that names the object.
     private static func cuts(of letters: [Character], keeping kept: Int) -> [(head: Int, tail: Int)] {
         let slashes = letters.indices.dropFirst().dropLast().filter { letters[$0] == "/" }
-        let (heads, tails) = (slashes.map { $0 + 1 }, slashes.map { letters.count - $0 })
+        let heads = slashes.map { $0 + 1 }
+        let tails = slashes.map { letters.count - $0 }
         let parts = (heads.reversed() + [0]).flatMap { head in tails.map { (head: head, tail: $0) } }
         let usual = slashes.isEmpty ? (head: kept - kept / 3, tail: kept / 3) : (head: 0, tail: kept)
         return parts.filter { $0.head + $0.tail <= kept } + [usual] + (0...kept).map { (head: $0, tail: kept - $0) }

@@ -30,7 +30,8 @@ struct ReasonFormatter {
     /// Nil if no cause is known.
     func reason(for event: Int) -> Reason? {
         guard let cause = history.cause(of: event) else { return nil }
-        var (opening, clause) = ("Because", clause(cause.event))
+        var opening = "Because"
+        var clause = clause(cause.event)
         switch cause.link {
         case .recorded, .inferred: clause = rule(behind: event, after: cause.event) ?? clause
         case .loss: opening = "It is lost because"
@@ -66,7 +67,8 @@ struct ReasonFormatter {
 
     /// An event as a clause with a subject and a verb.
     func clause(_ event: Int) -> String {
-        let (record, name) = (history.record(at: event), name(event))
+        let record = history.record(at: event)
+        let name = name(event)
         return switch record.event {
         case .faultInjected(let fault): clause(fault, name)
         case .memberStarted: "\(name) was started"

@@ -56,7 +56,8 @@ package struct Waterfall: Hashable, Sendable {
     func add(to canvas: inout Canvas, _ page: inout TextPage, at corner: Point, width: Double) -> Double {
         if total == 0 { return corner.y }
         lines(on: &page)
-        let (left, rowHeight) = (corner.x + 232, 15.0)
+        let left = corner.x + 232
+        let rowHeight = 15.0
         let space = max(120, width - 232)
         let bottom = corner.y + 20 + rowHeight * Double(segments.count)
         canvas.text(RichText(Self.caption, size: 10, isBold: true), at: Point(corner.x, corner.y + 6))

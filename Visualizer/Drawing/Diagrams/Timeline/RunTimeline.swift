@@ -194,7 +194,8 @@ extension Timeline {
         let isRoutine = request.outcome == .success && request.missed == nil && interval.length < 100_000_000
         let endpoint = request.arrival.map { names[run.history.member(at: $0)] } ?? request.promptRequest?.endpoints
         let via = isRoutine ? "" : endpoint.map { " via " + $0 } ?? ""
-        let (command, result) = (request.command, request.result(run.data, at: interval.end))
+        let command = request.command
+        let result = request.result(run.data, at: interval.end)
         let isObvious = request.outcome == .success && request.received?.method == .put
         let label = command + via + (isObvious ? "" : ": " + result)
         let look = request.hasFailed ? Palette.faulty : request.outcome == .success ? Palette.currentValue : Palette.compactedValue
@@ -312,7 +313,8 @@ extension Timeline {
             for stay in contenders where stay.value.lock == lock {
                 let row = first + (packer.place(Double(stay.start)...Double(stay.end)) ?? 0)
                 if row == lanes.count { lanes.append(Lane(label: row == first ? name : "", bars: [])) }
-                let (client, acquired) = (stay.value.lease.short, stay.value.acquired)
+                let client = stay.value.lease.short
+                let acquired = stay.value.acquired
                 var steps: [(Int64, String)] = []
                 if acquired != stay.start {
                     let bar = Bar(labels: ["\(client) waits", "waits"], style: Palette.compactedValue, color: Palette.muted)

@@ -21,7 +21,8 @@ struct TimeAxis {
 
     /// `events` are the moments that must stay outside the folds. `busy` has those of a load, sorted.
     init(_ range: ClosedRange<Int64>, events: [Int64], busy: [Int64], left: Double, width: Double) {
-        (self.left, self.width) = (left, width)
+        self.left = left
+        self.width = width
         corners = [(range.lowerBound, 0)]
         for time in Set(events.filter(range.contains) + [range.upperBound]).sorted() {
             var last = corners[corners.count - 1]
@@ -43,7 +44,8 @@ struct TimeAxis {
     func x(_ time: Int64) -> Double {
         let next = corners.partitioningIndex { $0.time > time }
         guard next > 0, next < corners.count else { return next == 0 ? left : left + width }
-        let (from, to) = (corners[next - 1], corners[next])
+        let from = corners[next - 1]
+        let to = corners[next]
         let part = Double(time - from.time) / Double(to.time - from.time)
         return left + scale * (from.position + part * (to.position - from.position))
     }
@@ -53,7 +55,8 @@ struct TimeAxis {
         let position = (x - left) / scale
         let next = corners.partitioningIndex { $0.position > position }
         guard next > 0, next < corners.count else { return corners[max(0, next - 1)].time }
-        let (from, to) = (corners[next - 1], corners[next])
+        let from = corners[next - 1]
+        let to = corners[next]
         return from.time
             + Int64(Double(to.time - from.time) * (position - from.position) / (to.position - from.position))
     }

@@ -82,7 +82,9 @@ package struct Timeline {
         let whole = (all.first?.start ?? 0)...(all.last?.end ?? 0)
         let origin = midnight ?? whole.lowerBound
         let wanted = filter.time.map { (origin + $0.lowerBound)...(origin + $0.upperBound) } ?? whole
-        (self.names, self.origin, isFromLogs) = (names.withoutDomains, origin, midnight != nil)
+        self.names = names.withoutDomains
+        self.origin = origin
+        isFromLogs = midnight != nil
         range = wanted.clamped(to: whole)
         phases = all.compactMap { $0.clipped(to: wanted) }
         outages = all.outages.compactMap { $0.clipped(to: wanted) }

@@ -42,7 +42,8 @@ struct TimelineSlide {
 
     /// `rows` limits the flags and the requests. With nil for `captions`, only the figure is drawn.
     private init(_ timeline: Timeline, size: Double, rows: Int, captions: Int?) {
-        (self.timeline, self.size) = (timeline, size)
+        self.timeline = timeline
+        self.size = size
         let labels = timeline.members.map { timeline.names[$0] } + timeline.lanes.map(\.label) + ["requests"]
         left = 12 + min(90, labels.map { Typography.width($0, size: size + 1, isBold: true) }.max() ?? 0)
         var events = timeline.notes.map(\.time) + timeline.outages.flatMap { [$0.start, $0.end] }
@@ -151,7 +152,8 @@ struct TimelineSlide {
             var note = note
             note.text = Typography.fitted(note.text, width: 230, size: size)
             let length = width(of: note.numbers) + width(note.text) * 1.04 + 4
-            let (x, overhang) = (axis.x(note.time), note.numbers.isEmpty ? 1 : size * 0.6)
+            let x = axis.x(note.time)
+            let overhang = note.numbers.isEmpty ? 1 : size * 0.6
             let isFlipped = x - overhang + length > right
             let start = isFlipped ? x + overhang + 3 - length : x - overhang
             return packer.place(start...(start + length)).map { (note, start...(start + length - 4), $0, isFlipped) }
@@ -203,7 +205,8 @@ struct TimelineSlide {
         var covered = 0.0
         let bars = lane.bars.filter { $0.clipped(to: timeline.range) != nil }
         for (index, interval) in bars.enumerated() {
-            let (bar, extent) = (interval.value, extent(of: interval, isLast: index == bars.count - 1))
+            let bar = interval.value
+            let extent = extent(of: interval, isLast: index == bars.count - 1)
             // Thousands of values can share one pixel.
             if extent.upperBound < covered + 0.5, !isMember, bar.endLabel.isEmpty { continue }
             covered = extent.upperBound
@@ -234,7 +237,8 @@ struct TimelineSlide {
         let isFailure = { (request: Interval<Timeline.Bar>) in request.value.color == Palette.fault }
         for request in timeline.requests.filter(isFailure) + timeline.requests.filter({ !isFailure($0) }) {
             let bar = request.value
-            let (start, end) = (axis.x(request.start), max(axis.x(request.end), axis.x(request.start) + 1))
+            let start = axis.x(request.start)
+            let end = max(axis.x(request.end), axis.x(request.start) + 1)
             let numbers = bar.number.map { [$0] } ?? []
             let isPlaced = bar.labels.contains { text in
                 let length = width(of: numbers) + width(text) * 1.04 + 4
@@ -292,7 +296,8 @@ struct TimelineSlide {
     }
 
     private mutating func drawAxis(from top: Double) {
-        let (middle, height) = ((top + y) / 2, y - top)
+        let middle = (top + y) / 2
+        let height = y - top
         for outage in timeline.outages {
             box(extent(of: outage), middle, height: height, Palette.outage, isGround: true)
             box(extent(of: outage), y + 1, height: 2, Palette.partitionLine)
@@ -301,7 +306,8 @@ struct TimelineSlide {
         for fold in axis.breaks {
             let extent = axis.x(fold.start)...axis.x(fold.end)
             box(extent, middle + 1, height: height + 2, Palette.axisBreak, isGround: true)
-            let (text, center) = ("+" + Timeline.duration(fold.length), (extent.lowerBound + extent.upperBound) / 2)
+            let text = "+" + Timeline.duration(fold.length)
+            let center = (extent.lowerBound + extent.upperBound) / 2
             guard packer.place((center - width(text) / 2 - 3)...(center + width(text) / 2 + 3)) != nil else { continue }
             write(text, center, y + size * 2.2, Palette.faint, .center)
         }
@@ -355,7 +361,8 @@ extension MemberState {
             return Timeline.Bar(
                 labels: labels, style: look.drawn(isInferred: isInferred), color: isInferred ? Palette.text : color)
         }
-        let (dark, light) = (Palette.outline(ofTerm: term.rawValue), Palette.background(ofTerm: term.rawValue))
+        let dark = Palette.outline(ofTerm: term.rawValue)
+        let light = Palette.background(ofTerm: term.rawValue)
         return switch presence {
         case .removed, .notStarted: nil
         case .unknown: bar("?", .muted, Palette.white, Palette.faint, "unknown", "?")

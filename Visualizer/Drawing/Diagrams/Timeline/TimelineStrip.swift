@@ -50,8 +50,13 @@ package struct TimelineStrip: Sendable {
             _ kind: Kind, _ time: Interval<Value>, member: String = "", _ texts: [String] = [], style: String = "",
             number: Int = 0
         ) {
-            (self.kind, start, end, self.member) = (kind, time.start, time.end, member)
-            (self.texts, self.style, self.number) = (texts, style, number)
+            self.kind = kind
+            start = time.start
+            end = time.end
+            self.member = member
+            self.texts = texts
+            self.style = style
+            self.number = number
         }
     }
 

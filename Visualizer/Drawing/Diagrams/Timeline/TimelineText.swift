@@ -181,7 +181,8 @@ extension Timeline {
         var packer = RowPacker(limit: 4)
         var grid = rows.map { _ in [Character](repeating: " ", count: 5) }
         for own in members.values.filter({ $0.count > 1 }).sorted(by: { $0.lexicographicallyPrecedes($1) }) {
-            let (first, last) = (own[0], own[own.count - 1])
+            let first = own[0]
+            let last = own[own.count - 1]
             guard let column = packer.place(Double(first)...Double(last)) else { continue }
             for row in first...last {
                 grid[row][column] = row == first ? "┌" : row == last ? "└" : own.contains(row) ? "├" : "│"

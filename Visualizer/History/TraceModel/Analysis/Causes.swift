@@ -79,7 +79,8 @@ extension CausalHistory {
         }
         // If the member sent that message, it was the leader itself.
         guard let last, let message = payload(RaftMessageReceived.self, at: last)?.message else { return nil }
-        let (begin, end) = (moments[last], moments[timeout])
+        let begin = moments[last]
+        let end = moments[timeout]
         let fault = faults.first { fault in
             guard fault.separates(message.from, from: message.to), isDisplayed(fault.begin, before: timeout) else {
                 return false
@@ -176,7 +177,8 @@ extension CausalHistory {
     /// The input that the member was handling. A step after that input explains more: the last vote elects a leader.
     private func inferredCause(of event: Int) -> Cause? {
         let input = earlier(than: event, within: 200).first { isAny(of: Self.inputs, $0) }
-        let (effect, since) = (record(at: event), earlier(than: event, within: input.map { event - $0 } ?? 200))
+        let effect = record(at: event)
+        let since = earlier(than: event, within: input.map { event - $0 } ?? 200)
         let cause = since.first { ($0 == input || isAny(of: Self.steps, $0)) && leads($0, to: effect) }
         return cause.map { Cause(event: $0, link: .inferred) }
     }

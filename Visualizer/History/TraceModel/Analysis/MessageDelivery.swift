@@ -88,7 +88,8 @@ extension CausalHistory {
         let departure = departure(of: sending)
         // A member that runs may still finish the log write.
         if departure == nil, !hasEnded(lane(of: sending)) { return .notRecorded }
-        let (moment, failure) = (moments[departure ?? sending], departure == nil ? DeliveryStatus.neverSent : .lost)
+        let moment = moments[departure ?? sending]
+        let failure = departure == nil ? DeliveryStatus.neverSent : .lost
         // A message that was not written to a connection has no name.
         if record(at: sending).message == nil, isDropped(sending, at: departure ?? sending, own) { return failure }
         guard let other = coverage[sent.message.to], !isInferred(sent.message.to),

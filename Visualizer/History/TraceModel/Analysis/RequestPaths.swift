@@ -174,7 +174,8 @@ extension CausalHistory {
         var path = WritePath(lane: lane, received: received, request: request)
         walkWrite(&path, arrival.sequence)
         if let entry = path.applied.map(appliedEntry) {
-            (path.comparisons, path.compared) = (entry.comparisons, entry.decision)
+            path.comparisons = entry.comparisons
+            path.compared = entry.decision
         }
         findQuorum(&path)
         return path
@@ -284,7 +285,8 @@ extension CausalHistory {
             case .entriesAppended(let entries) where follower.issued == nil && entries.term(at: index) ?? term != term:
                 return
             case .writeIssued(let write) where follower.issued == nil && write.covers(index):
-                (follower.issued, ticket) = (event, write.ticket)
+                follower.issued = event
+                ticket = write.ticket
             case .logSynced(let sync) where follower.issued != nil && sync.ticket >= ticket:
                 follower.synced = event
                 return
@@ -314,13 +316,16 @@ extension CausalHistory {
         events: for event in (received + 1)..<max(received + 1, lanes[path.lane].events.upperBound) {
             switch requestPathEvent(at: event) {
             case .readQueued(let queued) where queued.request == number:
-                (path.queued, path.batch) = (event, queued.batch)
+                path.queued = event
+                path.batch = queued.batch
             case .readIndexRequested(let requested) where path.queued != nil && requested.batch == path.batch:
                 path.requested = event
             case .readIndexKnown(let known) where path.queued != nil && known.batch == path.batch:
-                (path.indexKnown, path.index) = (event, known.index)
+                path.indexKnown = event
+                path.index = known.index
             case .readIndexKnown(let known) where known.batch == 0 && record(at: event).causes.contains(number):
-                (path.indexKnown, path.index) = (event, known.index)
+                path.indexKnown = event
+                path.index = known.index
             case .entriesApplied(let now)
             where path.indexKnown != nil && path.caughtUp == nil && evaluated == nil && now.applied >= path.index:
                 path.caughtUp = event
@@ -328,7 +333,8 @@ extension CausalHistory {
                 evaluated = event
             case .requestRejected(let rejected) where rejected.request == number: path.rejected = event
             case .requestCompleted(let replied) where replied.request == number:
-                (path.replied, path.evaluated) = (event, evaluated)
+                path.replied = event
+                path.evaluated = evaluated
             case .responsesSent where path.replied != nil || path.rejected != nil:
                 path.flushed = event
                 break events
@@ -407,7 +413,8 @@ extension CausalHistory {
     private func findRound(_ events: Range<Int>, _ path: inout ReadPath) {
         for earlier in events.reversed() {
             if let confirmed = payload(ReadRoundConfirmed.self, at: earlier), path.roundConfirmed == nil {
-                (path.roundConfirmed, path.round) = (earlier, confirmed.round)
+                path.roundConfirmed = earlier
+                path.round = confirmed.round
             } else if let started = payload(ReadRoundStarted.self, at: earlier), started.round == path.round {
                 path.roundStarted = earlier
                 return
@@ -419,7 +426,8 @@ extension CausalHistory {
     private func findRound(after event: Int, _ path: inout ReadPath) {
         for later in event..<lanes[lane(of: event)].events.upperBound {
             if let started = payload(ReadRoundStarted.self, at: later), path.roundStarted == nil {
-                (path.roundStarted, path.round) = (later, started.round)
+                path.roundStarted = later
+                path.round = started.round
             } else if payload(ReadRoundConfirmed.self, at: later)?.round == path.round, path.roundStarted != nil {
                 path.roundConfirmed = later
                 return

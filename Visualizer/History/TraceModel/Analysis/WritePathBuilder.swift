@@ -57,12 +57,15 @@ struct WritePathBuilder {
 
     private mutating func noteProposal(_ proposed: RequestProposed, _ event: Int) {
         path.proposed = event
-        (path.index, path.term, path.id) = (proposed.index, proposed.term, proposed.id)
+        path.index = proposed.index
+        path.term = proposed.term
+        path.id = proposed.id
         path.appended = appends.last { $0.entries.term(at: path.index) != nil }?.event
         // Only a faulty leader commits an entry this early.
         if let lastCommit, path.canBeLost, lastCommit.index >= path.index { path.committed = lastCommit.event }
         if let write = writes.last(where: { $0.write.covers(path.index) }) {
-            (path.issued, ticket) = (write.event, write.write.ticket)
+            path.issued = write.event
+            ticket = write.write.ticket
         }
     }
 
@@ -77,7 +80,8 @@ struct WritePathBuilder {
         case .entriesTruncated(let cut) where path.canBeLost && cut.first <= path.index: path.overwritten = event
         case .writeIssued(let write) where path.proposed == nil: writes.append((event, write))
         case .writeIssued(let write) where path.issued == nil && write.covers(path.index):
-            (path.issued, ticket) = (event, write.ticket)
+            path.issued = event
+            ticket = write.ticket
         case .logSynced(let sync) where path.synced == nil && path.issued != nil && sync.ticket >= ticket:
             path.synced = event
         case .commitAdvanced(let commit) where path.proposed == nil: lastCommit = (event, commit.commit)
@@ -107,14 +111,16 @@ struct WritePathBuilder {
         }
     }
 
-    private mutating func forget() { (written, compacted) = ([], nil) }
+    private mutating func forget() { written = []
+compacted = nil }
 
     /// Events of the backend's file, which is written after the response.
     private mutating func store(_ facts: Event, _ event: Int) {
         switch facts {
         case .pagesIssued(let pages)
         where path.applied != nil && path.pagesIssued == nil && pages.applied >= path.index:
-            (path.pagesIssued, transaction) = (event, pages.transaction)
+            path.pagesIssued = event
+            transaction = pages.transaction
         case .pagesDurable(let pages)
         where path.pagesIssued != nil && path.pagesDurable == nil && pages.transaction >= transaction:
             path.pagesDurable = event

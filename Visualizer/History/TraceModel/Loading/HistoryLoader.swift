@@ -164,7 +164,8 @@ package struct HistoryLoader: ~Copyable {
         for last in ends {
             var record = history.record(at: last)
             record.sequence = EventSequence(rawValue: record.sequence.rawValue &+ 1)
-            (record.causes, record.message) = ([], nil)
+            record.causes = []
+            record.message = nil
             record.event = .faultInjected(FaultInjected(fault: .crash))
             if let delay = history.timeUntilCrash(after: last) {
                 record.time?.wall += delay

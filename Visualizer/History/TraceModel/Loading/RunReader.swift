@@ -48,7 +48,9 @@ package struct RunReader<D: Disk> {
     /// `paths` are files as members write them, named `<member>-<epoch>-<number>.ndjson`. At most about `budget` bytes of
     /// them are decoded in full. TraceOutline.swift explains `isBounded`.
     package init(_ paths: [String], on disk: D, budget: Int = 6_000_000, isBounded: Bool = false) throws(DiskError) {
-        (self.disk, self.budget, self.isBounded) = (disk, budget, isBounded)
+        self.disk = disk
+        self.budget = budget
+        self.isBounded = isBounded
         try update(paths)
     }
 
@@ -73,7 +75,9 @@ package struct RunReader<D: Disk> {
 
     private func loader() -> HistoryLoader {
         var loader = HistoryLoader()
-        (loader.running, loader.runningCheckedAt, loader.isExcerpt) = (running, runningCheckedAt, isOutlined)
+        loader.running = running
+        loader.runningCheckedAt = runningCheckedAt
+        loader.isExcerpt = isOutlined
         for outline in outlines {
             for record in outline.records { loader.add(record) }
             for problem in outline.problems.list { loader.note(problem) }
@@ -125,7 +129,8 @@ package struct RunReader<D: Disk> {
     /// The outline, plus about `bytes` of complete traces from a moment on. Without a moment, those are the newest events.
     package mutating func excerpt(from moment: Int64?, bytes: Int) throws(DiskError) -> CausalHistory {
         var loader = loader()
-        var (first, last) = (moment ?? .min, Int64.max)
+        var first = moment ?? .min
+        var last = Int64.max
         for trace in traces {
             let share = bytes / traces.count
             let start =

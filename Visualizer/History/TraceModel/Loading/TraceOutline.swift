@@ -180,7 +180,8 @@ struct TraceOutline: Sendable {
 
     /// Returns the request's value for `open`. A burst counts as load by the same rule as in RunRequests.swift.
     private mutating func addIfLoad(_ request: RequestReceived, at time: Int64) -> Int? {
-        let (key, isWrite) = (request.key.slice, request.method != .range)
+        let key = request.key.slice
+        let isWrite = request.method != .range
         if !key.view.starts(with: Self.loadPrefix.view) {
             guard isBounded, [.range, .put, .deleteRange, .txn].contains(request.method) else { return nil }
             burst = (time &- burst.time < RunRequests.burst.pause ? burst.count + 1 : 1, time)
@@ -201,7 +202,8 @@ struct TraceOutline: Sendable {
         func end(_ request: EventSequence, _ reply: ClientReply) -> Bool {
             guard let known = open.removeValue(forKey: request) else { return false }
             guard let index = known else { return true }
-            if index >= 0 { (load[index].end, load[index].value.reply) = (max(time, load[index].start), reply) }
+            if index >= 0 { load[index].end = max(time, load[index].start)
+load[index].value.reply = reply }
             return false
         }
         switch record.event {

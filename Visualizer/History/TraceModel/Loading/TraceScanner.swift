@@ -27,7 +27,8 @@ struct TraceScanner: Sendable {
 
     /// The text without incomplete lines at both ends.
     static func wholeLines(_ text: ByteView, isStart: Bool) -> ByteView {
-        var (first, end) = (0, text.count)
+        var first = 0
+        var end = text.count
         if !isStart {
             while first < end, text[first] != UInt8(ascii: "\n") { first += 1 }
             first = min(end, first + 1)
@@ -125,7 +126,8 @@ struct TraceScanner: Sendable {
         for file in files where file.bytes.overlaps(bytes) {
             guard let handle = try? disk.open(file.path, .reading) else { continue }
             // Pieces that fit into the processor's cache are read several times as fast as whole files.
-            var (rest, size) = (file.bytes.clamped(to: bytes), 256 << 10)
+            var rest = file.bytes.clamped(to: bytes)
+            var size = 256 << 10
             while !rest.isEmpty {
                 text.removeAll()
                 let offset = rest.lowerBound - file.bytes.lowerBound

@@ -240,7 +240,10 @@ struct InferredMembers {
         if !isPre, reply.term > node.replica.term { follow(.none, reply.term, &node, moment) }
         let candidate = replicas[reply.to]
         var vote = VoteDecided()
-        (vote.candidate, vote.term, vote.granted, vote.pre) = (reply.to, node.replica.term, !reply.reject, isPre)
+        vote.candidate = reply.to
+        vote.term = node.replica.term
+        vote.granted = !reply.reject
+        vote.pre = isPre
         vote.vote = !isPre && !reply.reject ? reply.to : node.replica.vote
         vote.lastIndex = candidate?.last ?? .zero
         vote.lastTerm = candidate?.term(at: vote.lastIndex) ?? .zero

@@ -115,7 +115,10 @@ package struct Replica: Hashable, Sendable {
     mutating func skipMissingEntries() { if commit > last { truncate(from: commit.after) } }
 
     private mutating func start(_ started: RaftStarted) {
-        (activity, isLogStartKnown, hasTimedOut, delay) = (.running, true, false, 0)
+        activity = .running
+        isLogStartKnown = true
+        hasTimedOut = false
+        delay = 0
         role = .follower
         leader = .none
         term = started.term
@@ -154,7 +157,8 @@ package struct Replica: Hashable, Sendable {
     /// Removes the entries from `index` on. An index before `first` removes all of them.
     private mutating func truncate(from index: LogIndex) {
         // The entries in between are not in the trace, which does not mean that the log lacks them.
-        if index > last.after { (isLogStartKnown, baseTerm) = (false, .zero) }
+        if index > last.after { isLogStartKnown = false
+baseTerm = .zero }
         let keeps = index.rawValue &- first.rawValue
         if index < first || keeps > UInt64(entries.count) {
             entries = []

@@ -105,7 +105,8 @@ struct CausalOrder {
 extension RandomAccessCollection where Index == Int {
     /// The first index whose element satisfies a condition that all elements after it satisfy too (binary search).
     package func partitioningIndex(where isPast: (Element) -> Bool) -> Int {
-        var (low, high) = (startIndex, endIndex)
+        var low = startIndex
+        var high = endIndex
         while low < high {
             let middle = (low + high) / 2
             if isPast(self[middle]) { high = middle } else { low = middle + 1 }

@@ -127,7 +127,10 @@ package struct Phase: Hashable, Sendable {
         guard let follower = followers.max(by: { $0.term < $1.term }), members[follower.leader]?.presence == .unknown
         else { return }
         var state = MemberState(.running)
-        (state.role, state.term, state.leader, state.isInferred) = (.leader, follower.term, follower.leader, true)
+        state.role = .leader
+        state.term = follower.term
+        state.leader = follower.leader
+        state.isInferred = true
         state.unreachable = members[follower.leader]?.unreachable ?? []
         members[follower.leader] = state
     }
@@ -202,9 +205,12 @@ extension CausalHistory {
             state.presence = end.map(isGracefulStop) == true ? .stopped : .crashed
             return state
         }
-        (state.role, state.term, state.leader) = (replica.role, replica.term, replica.leader)
+        state.role = replica.role
+        state.term = replica.term
+        state.leader = replica.leader
         state.disk = (own.first { $0.target == .hangingDisk } ?? own.last(where: \.target.isDisk))?.target
-        (state.isInferred, state.delay) = (isInferred(member), replica.delay)
+        state.isInferred = isInferred(member)
+        state.delay = replica.delay
         return state
     }
 
@@ -308,7 +314,8 @@ extension CausalHistory {
 
     /// A trace that just ends looks like a crash. If the others kept hearing from the member, files are missing instead.
     func firstHeard(afterLane lane: Int) -> Int64? {
-        let (start, end) = (moments[lanes[lane].events.upperBound - 1] + 2_000_000_000, nextStart(afterLane: lane))
+        let start = moments[lanes[lane].events.upperBound - 1] + 2_000_000_000
+        let end = nextStart(afterLane: lane)
         let heard = lanes.flatMap { other in
             let later = other.events[other.events.partitioningIndex { moments[$0] > start }...].prefix {
                 moments[$0] < end

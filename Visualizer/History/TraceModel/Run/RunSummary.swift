@@ -146,7 +146,8 @@ package struct RunSummary {
 
         // Entries are usually discarded right after a return, but a leader that lost its followers has no such return.
         for event in HistoryCursor(history, only: EventKinds(EntriesTruncated.kind)).remainingEvents {
-            let (member, moment) = (history.member(at: event), history.moment(of: event))
+            let member = history.member(at: event)
+            let moment = history.moment(of: event)
             let known = found.lastIndex { $0.isReturn(of: member, justBefore: moment) }
             if known == nil { found.append(Episode(kind: .replication, members: [member], start: moment, end: moment)) }
             found[known ?? found.count - 1].discards = true

@@ -89,14 +89,16 @@ package struct StoreActivity {
         var pending = [Entry](repeating: Entry(), count: history.lanes.count)
         var proposals: [(moment: Int64, leader: MemberID, content: RequestProposed)] = []
         for event in HistoryCursor(history, only: Self.kinds).remainingEvents {
-            let (lane, moment) = (history.lane(of: event), history.moment(of: event))
+            let lane = history.lane(of: event)
+            let moment = history.moment(of: event)
             switch history.record(at: event).event {
             case .revisionWritten(let written): pending[lane].writes.append(written)
             case .txnDecided(let decided): pending[lane].decision = pending[lane].decision ?? decided
             case .leaseGranted(let granted): pending[lane].granted = granted
             case .leaseRevoked(let revoked): pending[lane].revoked = revoked.lease
             case .entryApplied(let applied):
-                (pending[lane].applied, pending[lane].moment) = (applied, moment)
+                pending[lane].applied = applied
+                pending[lane].moment = moment
                 if applied.index > entries.last?.applied.index ?? .zero { add(pending[lane]) }
                 pending[lane] = Entry()
             case .requestProposed(let proposal):
@@ -151,7 +153,8 @@ package struct StoreActivity {
         if written.change == .delete {
             liveKeys.remove(key)
             if let index = queued.removeValue(forKey: key) {
-                (contenders[index].end, contenders[index].value.hasLeft) = (moment, true)
+                contenders[index].end = moment
+                contenders[index].value.hasLeft = true
             }
             for index in queued.values { contenders[index].value.blockers.remove(key) }
         } else if liveKeys.insert(key).inserted, written.lease != .none {

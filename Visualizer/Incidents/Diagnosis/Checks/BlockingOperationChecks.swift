@@ -14,7 +14,8 @@ import Evidence
 extension Diagnosis {
     /// The requests that ended while this operation ran, or with it.
     private func victims(of operation: Fact, lasting seconds: Double) -> [Fact] {
-        let (start, end) = (operation.time - seconds, operation.time + Self.slowRequestThreshold)
+        let start = operation.time - seconds
+        let end = operation.time + Self.slowRequestThreshold
         // At the level `debug`, the log has the fast calls, too.
         let calls = evidence[.slowCall].between(start, end).lasting(0.1).mentioning("KV/Put", "KV/Txn", "KV/Range")
         return (evidence[.slowRequest].between(start, end) + calls).sortedByTime.filter { $0 !== operation }
@@ -37,9 +38,8 @@ extension Diagnosis {
         let blocking =
             defragmentations.filter { blocks($0.end, for: $0.seconds) } + compactions.map { ($0, $0.seconds) }
         guard let (end, seconds) = blocking.max(by: { $0.1 < $1.1 }) else { return }
-        let (same, isCompaction) = (
-            blocking.map(\.0).filter { $0.kind == end.kind }.sortedByTime, end.kind == .compacted
-        )
+        let same = blocking.map(\.0).filter { $0.kind == end.kind }.sortedByTime
+        let isCompaction = end.kind == .compacted
         report(
             Finding(
                 "A \(isCompaction ? "large compaction" : "defragmentation") blocked \(same.members.asEnglishList)",
@@ -141,7 +141,9 @@ extension Diagnosis {
     }
 
     private func describe(heavy fact: Fact, isRead: Bool, on members: String) -> (String, String, String) {
-        let (request, keys, time) = (fact["request"] ?? "", prefix(of: fact), fact.seconds.asDuration)
+        let request = fact["request"] ?? ""
+        let keys = prefix(of: fact)
+        let time = fact.seconds.asDuration
         if isRead {
             return (
                 "Large range reads of \(keys) slowed down \(members)",

@@ -61,7 +61,8 @@ extension Diagnosis {
         guard let entry = entries.first(where: { entry in facts.contains { $0.entry === entry } }),
             entry.subjectPlaceholder == "certificate"
         else { return }
-        let (reasons, others) = (facts.filter { $0.entry === entry }, facts.filter { $0.entry !== entry })
+        let reasons = facts.filter { $0.entry === entry }
+        let others = facts.filter { $0.entry !== entry }
         let checkers = facts.filter { $0.kind != .output && !$0.mentions(["remote error"]) }.members
         let rejecting = !checkers.isEmpty ? checkers.asEnglishList : kind == .peer ? "the other members" : "its clients"
         let detail = reasons.lazy.compactMap { $0.error.text(after: "x509: ", until: "\")") }.first.map { ": \($0)" }
@@ -94,7 +95,8 @@ extension Diagnosis {
     func findClockDrift() {
         let facts = evidence[.clockDrift]
         guard let first = facts.first else { return }
-        let (ahead, behind) = (facts.members, Set(facts.map(peer(of:))).sorted())
+        let ahead = facts.members
+        let behind = Set(facts.map(peer(of:))).sorted()
         let isAhead = ahead.count <= behind.count
         let (odd, direction) = isAhead ? (ahead, "ahead") : (behind, "behind")
         // Early releases of 3.4 exchange these two fields.

@@ -27,7 +27,8 @@ struct DataDivergence {
 extension Diagnosis {
     /// The first change in which two copies differ, among the revisions that both must have.
     func firstDifference(_ one: StoredData, _ other: StoredData) -> StoredData.Change? {
-        let (compacted, newest) = (max(one.compacted, other.compacted), min(one.revision, other.revision))
+        let compacted = max(one.compacted, other.compacted)
+        let newest = min(one.revision, other.revision)
         // Up to a compaction, only the last change of each key is certain to be there.
         func comparable(_ store: StoredData) -> [StoredData.Change] {
             var last: [String: StoredData.Change] = [:]
@@ -37,7 +38,8 @@ extension Diagnosis {
             return store.changes.filter { $0.revision <= compacted ? last[$0.key] == $0 : $0.revision <= newest }
         }
         guard compacted <= newest else { return nil }
-        let (left, right) = (comparable(one), comparable(other))
+        let left = comparable(one)
+        let right = comparable(other)
         if let (a, b) = zip(left, right).first(where: { $0 != $1 }) { return a.revision <= b.revision ? a : b }
         return left.dropFirst(right.count).first ?? right.dropFirst(left.count).first
     }
@@ -74,7 +76,8 @@ extension Diagnosis {
         guard let own = one.revision, let ownIndex = one.applied ?? one.index,
             let theirs = other.revision, let theirIndex = other.applied ?? other.index
         else { return nil }
-        let (revisions, entries) = (own - theirs, ownIndex - theirIndex)
+        let revisions = own - theirs
+        let entries = ownIndex - theirIndex
         let excess = max(revisions - max(entries, 0), min(entries, 0) - revisions)
         // A busy member applies a few entries between reading the two numbers. A live one also tells its hash.
         let isClear = excess >= 10
@@ -137,7 +140,9 @@ extension Diagnosis {
     }
 
     func findDivergedData() {
-        let (differences, reports, odd) = (self.differences, hashMismatches, divergedMember)
+        let differences = self.differences
+        let reports = hashMismatches
+        let odd = divergedMember
         guard !differences.isEmpty || !reports.isEmpty, !isReported(Catalogue["different-data"]) else { return }
         let difference = differences.first { $0.member == odd } ?? differences.first
         let missing = reports.isEmpty ? difference?.missingEvidence ?? [] : []

@@ -74,7 +74,8 @@ extension Diagnosis {
     private func keeperByRevision() -> LastCopyHolder? {
         let all = holdings
         guard all.count >= 3, all[0].revision > all[1].revision else { return nil }
-        let (own, others) = (all[0], all.dropFirst())
+        let own = all[0]
+        let others = all.dropFirst()
         // A follower in the same term has only not applied the first writes yet.
         let areEmpty = others.allSatisfy { $0.revision <= 1 && $0.index < own.index && ($0.term ?? -1) != own.term }
         let isForeign = others.allSatisfy { $0.cluster != own.cluster && $0.cluster == all[1].cluster }

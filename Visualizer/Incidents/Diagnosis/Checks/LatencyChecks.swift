@@ -27,7 +27,8 @@ extension Diagnosis {
     func replacementElection(of member: String, during facts: [Fact], since: Double? = nil) -> (
         story: String, clue: [Fact]
     ) {
-        let (start, end) = (since ?? (facts.first?.time ?? 0) - 10, facts.last?.time ?? 0)
+        let start = since ?? (facts.first?.time ?? 0) - 10
+        let end = facts.last?.time ?? 0
         guard
             let change = elections.first(where: {
                 $0.oldLeader == member && $0.fact.time > start && $0.fact.time < end + 5
@@ -51,7 +52,8 @@ extension Diagnosis {
             let syncs = slowSyncs.of(member)
             let late = evidence[.lateHeartbeat].of(member).distinctDelays.lasting(0.05)
             let page = recentMetrics(of: member)
-            let (count, sum) = (page?[name + "_count"] ?? 0, page?[name + "_sum"] ?? 0)
+            let count = page?[name + "_count"] ?? 0
+            let sum = page?[name + "_sum"] ?? 0
             let slow = count - (page?[name + "_bucket{le=\"0.128\"}"] ?? 0)
             // etcd asks that 99% of the syncs take less than 10 ms. Here, several and over 1% took ten times as long,
             // and the mean is twice that limit.
@@ -129,7 +131,8 @@ extension Diagnosis {
     }
 
     private func reportStarvation(of member: String, _ late: [Fact], waits: [Fact], hogs: [Fact]) {
-        let (page, name) = (recentMetrics(of: member), "etcd_disk_wal_fsync_duration_seconds_sum")
+        let page = recentMetrics(of: member)
+        let name = "etcd_disk_wal_fsync_duration_seconds_sum"
         let (election, clue) = replacementElection(of: member, during: (late + hogs).sortedByTime)
         // A write is applied in memory. It is slow only if it waits for a commit of the database, which is the disk.
         let isDisk = page == nil && hogs.isEmpty && waits.mentioning("put:").count >= max(3, late.count / 3)
@@ -193,7 +196,8 @@ extension Diagnosis {
         let links = evidence.members.compactMap(recentMetrics(of:)).flatMap { page in
             page.names(beginning: name + "_sum").compactMap { sum -> (ends: [String], seconds: Double, clue: [Fact])? in
                 let id = sum.text(after: "\"", until: "\"") ?? ""
-                let (other, mean) = (evidence.name(of: id), page[sum] / max(1, page["\(name)_count{To=\"\(id)\"}"]))
+                let other = evidence.name(of: id)
+                let mean = page[sum] / max(1, page["\(name)_count{To=\"\(id)\"}"])
                 guard mean >= limit, !isBlamed(other), !isBlamed(page.member) else { return nil }
                 return (
                     [page.member, other], mean, page.cite(sum, as: "a round trip to \(other) takes \(mean.asDuration)")

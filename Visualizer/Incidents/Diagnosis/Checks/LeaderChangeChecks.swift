@@ -39,7 +39,8 @@ struct LeaderlessInterval {
     var isProlonged: Bool { rounds >= 3 || seconds >= 5 }
 
     static func all(in evidence: Evidence) -> [LeaderlessInterval] {
-        var (leaderlessIntervals, led) = ([LeaderlessInterval](), Set<String>())
+        var leaderlessIntervals = [LeaderlessInterval]()
+        var led = Set<String>()
         let lastRuns = Dictionary(evidence.runs.map { ($0.member, $0) }) { $1 }
         for run in evidence.runs {
             var facts: [Fact] = []
@@ -73,7 +74,8 @@ struct Election {
     let newLeader: String
 
     static func all(in evidence: Evidence) -> [Election] {
-        var (elections, seen) = ([Election](), Set<String>())
+        var elections = [Election]()
+        var seen = Set<String>()
         for fact in evidence[.leaderSeen] where seen.insert("\(fact.peer) \(fact["term"] ?? "")").inserted {
             elections.append(Election(fact: fact, oldLeader: elections.last?.newLeader, newLeader: evidence.name(of: fact.peer)))
         }
@@ -140,7 +142,8 @@ extension Diagnosis {
 
     private func reportIsolation(of member: String, _ times: [[Fact]]) {
         let facts = Array(times.joined())
-        let (start, end) = (facts[0].time, facts[facts.count - 1].time + 5)
+        let start = facts[0].time
+        let end = facts[facts.count - 1].time + 5
         let resigned = evidence[.steppedDown].of(member).between(start - 1, end)
         let changes = elections.filter { $0.fact.time > start - 3 && $0.fact.time < end }
         let forced = disruptions.between(start, end).filter { peer(of: $0) == member }
@@ -206,10 +209,8 @@ extension Diagnosis {
         }
         guard let first = unclear.first(where: { !isExplained($0.fact) }), let old = first.oldLeader else { return }
         let time = first.fact.time
-        let (late, lost) = (
-            evidence[.lateHeartbeat].between(time - 5, time + 5).of(old),
-            connectionFailures(toReach: old).between(time - 3, time + 15)
-        )
+        let late = evidence[.lateHeartbeat].between(time - 5, time + 5).of(old)
+        let lost = connectionFailures(toReach: old).between(time - 3, time + 15)
         let reasons = [
             (!late.isEmpty, "Its heartbeats went out late, so its CPU or disk was busy."),
             (

@@ -11,7 +11,8 @@ import Evidence
 extension Diagnosis {
     func findCopiedDirectory() {
         for run in evidence.runs where !run.id.isEmpty && run.setting("name") != nil && !isBlamed(run.member) {
-            let (member, owner) = (run.member, evidence.name(of: run.id))
+            let member = run.member
+            let owner = evidence.name(of: run.id)
             // A member that was only renamed has no other ID, and receives no messages for one.
             guard owner != member, owner != run.id, !run[.memberIDMismatch].isEmpty || evidence.id(of: member) != run.id
             else { continue }

@@ -25,7 +25,8 @@ extension Diagnosis {
     }
 
     func findFullDatabase() {
-        let (alarms, told) = (evidence[.noSpace], evidence[.output].mentioning("database space exceeded", "alarm:NOSPACE"))
+        let alarms = evidence[.noSpace]
+        let told = evidence[.output].mentioning("database space exceeded", "alarm:NOSPACE")
         let store = evidence.stores.last { $0.hasSpaceAlarm }
         guard !alarms.isEmpty || !told.isEmpty || store != nil else { return }
         let measured = store ?? evidence.stores.last { !$0.isSnapshot && $0.databaseCorruption == nil }
@@ -69,10 +70,12 @@ extension Diagnosis {
 
     private func usage(of store: StoredData) -> Usage {
         let keys = store.liveKeys
-        let (live, all) = (keys.values.reduce(0) { $0 + $1.bytes }, store.changes.reduce(0) { $0 + $1.bytes })
+        let live = keys.values.reduce(0) { $0 + $1.bytes }
+        let all = store.changes.reduce(0) { $0 + $1.bytes }
         // Pages have headers and gaps. This share is attributed to live and old revisions in proportion.
         let liveBytes = Int(Double(store.usedBytes) * Double(live) / Double(max(all, 1)))
-        let (oldBytes, freeBytes) = (store.usedBytes - liveBytes, store.databaseBytes - store.usedBytes)
+        let oldBytes = store.usedBytes - liveBytes
+        let freeBytes = store.databaseBytes - store.usedBytes
         let largest: SpaceCategory =
             freeBytes >= max(liveBytes, oldBytes) ? .freePages : oldBytes > liveBytes ? .oldRevisions : .liveKeys
         let prefixes = largestPrefixes(of: largest == .oldRevisions ? store.changes : Array(keys.values))
@@ -95,8 +98,10 @@ extension Diagnosis {
 
     private func usage(on page: MetricsScrape) -> Usage {
         let names = ["etcd_mvcc_db_total_size_in_bytes", "etcd_mvcc_db_total_size_in_use_in_bytes"]
-        let (total, used) = (Int(page[names[0]]), Int(page[names[1]]))
-        let (keys, puts) = (page["etcd_debugging_mvcc_keys_total"], page["etcd_mvcc_put_total"])
+        let total = Int(page[names[0]])
+        let used = Int(page[names[1]])
+        let keys = page["etcd_debugging_mvcc_keys_total"]
+        let puts = page["etcd_mvcc_put_total"]
         let old = puts - keys - page["etcd_debugging_mvcc_db_compaction_keys_total"]
         return Usage(
             largest: used < total / 2 ? .freePages : old > keys ? .oldRevisions : .liveKeys,

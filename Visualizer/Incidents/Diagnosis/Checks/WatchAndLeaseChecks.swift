@@ -55,13 +55,17 @@ extension Diagnosis {
         let expiries = "etcd_debugging_server_lease_expired_total"
         let page = newestMetrics.first { $0[expiries] > 0 && $0[Self.leaseCounters[2]] > 0 }
         let named = told.lazy.compactMap { $0.message.text(after: "lease ").flatMap { UInt64($0, radix: 16) } }.first
-        var (keys, lease, ttl, clues) = ([String](), named.map { String($0, radix: 16) }, "", [told])
+        var keys = [String]()
+        var lease = named.map { String($0, radix: 16) }
+        var ttl = ""
+        var clues = [told]
         for store in evidence.stores where keys.isEmpty {
             for request in store.requests.reversed() where keys.isEmpty {
                 guard case .revoke(let id) = request.effects.first, id == lease ?? id else { continue }
                 keys = Set(store.changes.filter { $0.lease == id }.map(\.key)).sorted()
                 if keys.isEmpty { continue }
-                (lease, ttl) = (id, store.leaseSeconds[id].map { " of \($0) s" } ?? "")
+                lease = id
+                ttl = store.leaseSeconds[id].map { " of \($0) s" } ?? ""
                 clues.append(store.cite("entry \(request.index): \(request.summary), which deleted \(keys[0])"))
             }
         }

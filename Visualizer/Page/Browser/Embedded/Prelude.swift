@@ -15,7 +15,8 @@ extension StringProtocol {
     public func contains(_ part: some StringProtocol) -> Bool { part.isEmpty || firstRange(of: String(part)) != nil }
 
     public func replacing(_ old: String, with new: String) -> String {
-        var (rest, done) = (self[...], "")
+        var rest = self[...]
+        var done = ""
         while let found = rest.firstRange(of: old) {
             done += String(rest[..<found.lowerBound]) + new
             rest = rest[found.upperBound...]

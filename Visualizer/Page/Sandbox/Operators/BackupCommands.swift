@@ -50,7 +50,8 @@ extension Sandbox {
 
     /// `snapshot status` and `snapshot restore`.
     func runSnapshotCommand(_ command: PromptCommand) throws(PromptError) {
-        let (file, flags) = (command.words[1], command.flags)
+        let file = command.words[1]
+        let flags = command.flags
         guard let backup = backups[file] else { throw PromptError("stat \(file): no such file or directory") }
         if command.words[0] == "status" { return print(backup.status.cells.joined(separator: ", ")) }
         try checkRaftMayBeBypassed()
@@ -103,7 +104,8 @@ extension Sandbox {
         store.revision = restored.revision
         inventoryRecorder.recordRestore(of: founder.members.ownID, store)
         // The new log uses the same terms and indexes for other entries.
-        (requests, lostWriteDetector) = ([:], LostWriteDetector())
+        requests = [:]
+        lostWriteDetector = LostWriteDetector()
         return restored
     }
 }

@@ -69,7 +69,8 @@ struct InventoryRecorder {
     private var surveys: [(time: Int, survey: Inventory)] = []
 
     mutating func recordRestore(of id: MemberID, _ store: Inventory.Store) {
-        (stores[id], reusesIndexes) = (store, true)
+        stores[id] = store
+        reusesIndexes = true
         unstarted.insert(id)
     }
 

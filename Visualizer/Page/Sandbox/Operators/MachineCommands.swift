@@ -90,7 +90,8 @@ extension Sandbox {
         try checkRaftMayBeBypassed()
         let member = cluster.member(id)
         if member.isUp { throw PromptError("\(cluster.name(of: id)) is running; stop it first") }
-        (member.forcesNewCluster, inventoryRecorder.isEnabled) = (member.hasData, true)
+        member.forcesNewCluster = member.hasData
+        inventoryRecorder.isEnabled = true
         start(id)
     }
 }

@@ -17,7 +17,11 @@ func sha1(_ bytes: ByteView) -> ByteSlice {
     var state: [UInt32] = [0x6745_2301, 0xEFCD_AB89, 0x98BA_DCFE, 0x1032_5476, 0xC3D2_E1F0]
     for block in stride(from: 0, to: padded.count, by: 64) {
         var words: [UInt32] = (0..<16).map { padded.view.bigEndian(at: block + 4 * $0) }
-        var (a, b, c, d, e) = (state[0], state[1], state[2], state[3], state[4])
+        var a = state[0]
+        var b = state[1]
+        var c = state[2]
+        var d = state[3]
+        var e = state[4]
         for round in 0..<80 {
             if round >= 16 { words.append(rotated([3, 8, 14, 16].reduce(0) { $0 ^ words[round - $1] }, 1)) }
             let mixed: UInt32 =

@@ -101,7 +101,8 @@ actor Accountant {
         var local = 0
         _ = try await etcd.withLock("books", ttl: .seconds(60)) { lock in
             assertIsolated()
-            (total, local) = (total + 1, local + 1)
+            total = total + 1
+            local = local + 1
             expect(try await etcd.withLockIfFree("books", ttl: .seconds(60)) { _ in } == nil)
             try await etcd.proclaim("audited", as: lock)
             expect(try await etcd.list(.prefix("books/")).entries.map(\.value) == ["audited"])

@@ -120,14 +120,11 @@ private func locks(_ etcd: EtcdClient) async throws {
 /// when the canceled call has reset its stream.
 func silence(_ silent: String, nothingAt closed: String) async throws {
     await expect(.unavailable) { try await EtcdClient(endpoints: [closed], timeout: .milliseconds(100)).put("a", "b") }
-    let (etcd, nowhere) = (
-        try EtcdClient(endpoints: [silent], timeout: .seconds(600)),
-        try EtcdClient(endpoints: [closed], timeout: .seconds(600))
-    )
-    let (write, read, unsent) = (
-        Task { try await etcd.put("a", "b") }, Task { try await etcd.get("a") },
-        Task { try await nowhere.put("a", "b") }
-    )
+    let etcd = try EtcdClient(endpoints: [silent], timeout: .seconds(600))
+    let nowhere = try EtcdClient(endpoints: [closed], timeout: .seconds(600))
+    let write = Task { try await etcd.put("a", "b") }
+    let read = Task { try await etcd.get("a") }
+    let unsent = Task { try await nowhere.put("a", "b") }
     _ = readLine()
     read.cancel()
     await expectCancellation { try await read.value }
@@ -212,7 +209,9 @@ private func openFiles() -> [String] {
 /// The versions of a key count its writes, so a gap or a repetition shows. Returns the number of events.
 private func writeAndWatch(_ key: String, _ etcd: EtcdClient, isOver: (Int) -> Bool) async throws -> Int {
     var changes = etcd.watch(.key(key), after: 1).makeAsyncIterator()
-    var (version, round, rejected) = (0, 0, Set<String>())
+    var version = 0
+    var round = 0
+    var rejected = Set<String>()
     while !isOver(round) {
         round += 1
         var revision: Int64?

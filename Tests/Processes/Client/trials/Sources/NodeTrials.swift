@@ -45,7 +45,8 @@ private struct World {
                 if message.count > largestMessage { oversized += 1 } else { network.append((message, id)) }
             case .apply(let command, _): add(command, to: nodeIndex)
             case .restore(let snapshot):
-                (states[nodeIndex], restores) = ([], restores + 1)
+                states[nodeIndex] = []
+                restores = restores + 1
                 add(snapshot, to: nodeIndex)
             case .read(let id):
                 expect(reads[Int(id)] != nil, "a read was answered twice")
@@ -81,7 +82,8 @@ private struct World {
     mutating func disturb() throws {
         let nodeIndex = dice.below(4)
         switch dice.below(100) {
-        case 0: (nodes[nodeIndex], states[nodeIndex]) = (try start(nodeIndex), [])
+        case 0: nodes[nodeIndex] = try start(nodeIndex)
+states[nodeIndex] = []
         case 1...2: if work(nodeIndex) { nodes[nodeIndex].compact(snapshot: states[nodeIndex]) }
         case 3...7: try? propose(at: nodeIndex)
         case 8: try? nodes[nodeIndex].propose(.addVoter(4))
@@ -130,7 +132,8 @@ private func forwardedProposals() throws {
         expect(world.commands.count == world.proposals, "\(world.commands.count) of \(world.proposals) commands")
         if compacts { world.nodes[follower].compact(snapshot: world.states[follower]) }
         world.work(follower)
-        (world.nodes[follower], world.states[follower]) = (try world.start(follower), [])
+        world.nodes[follower] = try world.start(follower)
+        world.states[follower] = []
         try world.heal()
     }
     // The leader has had to forget the first numbers when it sees them again.
@@ -175,7 +178,9 @@ private func thrift() throws {
 func randomClusters() throws {
     try forwardedProposals()
     try thrift()
-    var (commands, restores, answers) = (0, 0, 0)
+    var commands = 0
+    var restores = 0
+    var answers = 0
     for seed: UInt64 in 1...30 {
         var world = World(dice: Dice(state: seed), traces: seed == 1)
         world.nodes = try (0..<4).map(world.start)
@@ -184,9 +189,9 @@ func randomClusters() throws {
         expect(world.states.allSatisfy { $0 == world.history }, "seed \(seed): the nodes have not caught up")
         expect(Set(world.commands).count == world.commands.count, "seed \(seed): a command was applied twice")
         expect(world.nodes.allSatisfy { $0.voters == [1, 2, 3, 4] }, "seed \(seed): node 4 has not joined")
-        (commands, restores, answers) = (
-            commands + world.commands.count, restores + world.restores, answers + world.answers
-        )
+        commands = commands + world.commands.count
+        restores = restores + world.restores
+        answers = answers + world.answers
     }
     expect(min(commands, restores, answers) > 100, "too little has happened")
     expect((try? RaftNode(id: 1, founders: [1], records: [[1, 2, 3]])) == nil, "a damaged record was accepted")

@@ -56,7 +56,8 @@ func expectCancellation<Value>(line: Int = #line, _ call: () async throws -> Val
 }
 
 func speed(_ endpoint: String, of call: String, tasks: Int, each: Int) async throws {
-    let (etcd, value) = (try EtcdClient(endpoints: [endpoint]), String(repeating: "v", count: 256))
+    let etcd = try EtcdClient(endpoints: [endpoint])
+    let value = String(repeating: "v", count: 256)
     try await withThrowingDiscardingTaskGroup { group in
         for task in 0..<tasks {
             group.addTask {

@@ -19,7 +19,8 @@ enum Election {
         let network = try Network(port: ports[Int(id) - 1])
         let trace = try openFile("\(arguments[2])/\(id)-\(UUID()).ndjson", O_WRONLY | O_CREAT)
         var node = try RaftNode(id: id, founders: [1, 2, 3], records: storage.records, traces: true)
-        var (nextTick, announced) = (ContinuousClock.now, node.leader)
+        var nextTick = ContinuousClock.now
+        var announced = node.leader
         while true {
             for message in network.receiveAll(waitingMilliseconds: 10) { try? node.receive(message) }
             if nextTick <= .now {
@@ -85,7 +86,8 @@ struct Network {
     func receiveAll(waitingMilliseconds: Int32) -> [[UInt8]] {
         var request = pollfd(fd: descriptor, events: Int16(POLLIN), revents: 0)
         poll(&request, 1, waitingMilliseconds)
-        var (messages, buffer) = ([[UInt8]](), [UInt8](repeating: 0, count: 65_536))
+        var messages = [[UInt8]]()
+        var buffer = [UInt8](repeating: 0, count: 65_536)
         while case let count = recv(descriptor, &buffer, 65_536, Int32(MSG_DONTWAIT)), count > 0 {
             messages.append(Array(buffer[..<count]))
         }
@@ -94,7 +96,8 @@ struct Network {
 
     private func withAddress<Value>(_ port: UInt16, _ body: (UnsafePointer<sockaddr>, socklen_t) -> Value) -> Value {
         var address = sockaddr_in()
-        (address.sin_family, address.sin_port) = (sa_family_t(AF_INET), port.bigEndian)
+        address.sin_family = sa_family_t(AF_INET)
+        address.sin_port = port.bigEndian
         address.sin_addr.s_addr = inet_addr("127.0.0.1")
         return withUnsafeBytes(of: address) {
             body($0.baseAddress!.assumingMemoryBound(to: sockaddr.self), socklen_t($0.count))
