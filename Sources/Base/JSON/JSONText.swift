@@ -87,16 +87,20 @@ func utf8Length(_ text: Span<UInt8>, at index: Int) -> Int {
     switch text[index] {
     case 0..<0x80: return 1
     case 0xC2...0xDF: length = 2
-    case 0xE0: length = 3
-low = 0xA0
-    case 0xED: length = 3
-high = 0x9F
+    case 0xE0:
+        length = 3
+        low = 0xA0
+    case 0xED:
+        length = 3
+        high = 0x9F
     case 0xE1...0xEF: length = 3
-    case 0xF0: length = 4
-low = 0x90
+    case 0xF0:
+        length = 4
+        low = 0x90
     case 0xF1...0xF3: length = 4
-    case 0xF4: length = 4
-high = 0x8F
+    case 0xF4:
+        length = 4
+        high = 0x8F
     default: return 0
     }
     guard text.count - index >= length, text[index + 1] >= low, text[index + 1] <= high else { return 0 }

@@ -122,8 +122,10 @@ package struct LineTranscoder: ~Copyable {
             return
         }
         var (wall, wallRest) = time.wall.quotientAndRemainder(dividingBy: nanosecondsPerMillisecond)
-        if wallRest < 0 { wall = wall - 1
-wallRest = wallRest + nanosecondsPerMillisecond }
+        if wallRest < 0 {
+            wall = wall - 1
+            wallRest = wallRest + nanosecondsPerMillisecond
+        }
         let (monotonic, rest) = time.monotonic.quotientAndRemainder(dividingBy: UInt64(nanosecondsPerMillisecond))
         if wall != beginning.wall || monotonic != beginning.monotonic || monotonic == 0 {
             beginning.renew(time, wall, monotonic)

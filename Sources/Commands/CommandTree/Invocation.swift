@@ -155,7 +155,8 @@ package struct Invocation: Sendable {
             let flagName = tool.variableAliases[name] ?? String(word)
             guard let flag = tool.flags.first(where: { $0.name == flagName }) else {
                 let names = tool.flags.map { tool.variablePrefix + GoText.variable(for: $0.name) }
-                let similar = closest(to: name, of: names + tool.variableAliases.keys).map { "; did you mean \($0)?" } ?? ""
+                let similar =
+                    closest(to: name, of: names + tool.variableAliases.keys).map { "; did you mean \($0)?" } ?? ""
                 warnings.append("the variable \(name) has no effect\(similar)")
                 continue
             }

@@ -91,7 +91,9 @@ package struct Restore {
 
     func checkMembers() throws(CommandFailure) -> FoundingMember {
         do throws(InitialMembersError) {
-            return try FoundingMember(name, of: cluster, token: token, advertisedURLs: advertisedURLs) { Digest.sha1.of($0) }
+            return try FoundingMember(name, of: cluster, token: token, advertisedURLs: advertisedURLs) {
+                Digest.sha1.of($0)
+            }
         } catch { throw CommandFailure(error.description) }
     }
 

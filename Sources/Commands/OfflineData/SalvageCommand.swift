@@ -274,7 +274,8 @@ final class SalvageFiles {
         }
     }
 
-    func write(_ salvaged: SalvageResult, raise: Int64, with restore: Restore) throws(CommandFailure) -> RestoredMember {
+    func write(_ salvaged: SalvageResult, raise: Int64, with restore: Restore) throws(CommandFailure) -> RestoredMember
+    {
         defer { progress.finish() }
         try restore.checkIsNewCluster(salvaged.findings)
         return try restore.run(reserving: roomBytes) { path in

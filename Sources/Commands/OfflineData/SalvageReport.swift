@@ -271,7 +271,9 @@ struct SalvageReport {
         }
     }
 
-    private func list(_ keys: [SalvageFindings.Key], _ meaning: String, remark: (SalvageFindings.Key) -> String? = { _ in nil })
+    private func list(
+        _ keys: [SalvageFindings.Key], _ meaning: String, remark: (SalvageFindings.Key) -> String? = { _ in nil }
+    )
         -> [String]
     {
         guard !keys.isEmpty else { return [] }

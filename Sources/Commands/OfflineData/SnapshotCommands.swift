@@ -92,7 +92,8 @@ extension Restore {
             throw CommandFailure("snapshot restore requires exactly one argument", .arguments)
         }
         let bump = invocation.integer("bump-revision")
-        if let objection = RestoredData.validationError(toBump: bump, marksCompacted: invocation.isOn("mark-compacted")) {
+        if let objection = RestoredData.validationError(toBump: bump, marksCompacted: invocation.isOn("mark-compacted"))
+        {
             throw CommandFailure(objection, .arguments)
         }
         try self.init(flagsOf: invocation)

@@ -99,7 +99,8 @@ private struct ProxyStartup {
         let loop = EventLoop()
         let client = try EtcdCaller(clusterSettings(), on: loop)
         let namespace = Namespace(prefix: ShellWords.bytes(flags["namespace"]))
-        let prefix = flags["resolver-prefix"].isEmpty ? nil : namespace.key(ShellWords.bytes(flags["resolver-prefix"] + "/"))
+        let prefix =
+            flags["resolver-prefix"].isEmpty ? nil : namespace.key(ShellWords.bytes(flags["resolver-prefix"] + "/"))
         let directory = ProxyDiscovery(client, address: flags["advertise-client-url"], prefix: prefix, log)
         let cache = ReadCache(
             lifetime: flags.duration("cache-ttl"), keepsOrder: flags.isOn("experimental-serializable-ordering"))

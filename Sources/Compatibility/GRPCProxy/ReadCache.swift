@@ -121,9 +121,11 @@ struct ReadCache {
     mutating func passed(_ revision: Revision) { newest = max(newest, revision) }
 
     /// The cluster has gone back to an earlier revision.
-    mutating func restart(at revision: Revision) { entries = [:]
-bytes = 0
-newest = revision }
+    mutating func restart(at revision: Revision) {
+        entries = [:]
+        bytes = 0
+        newest = revision
+    }
 
     /// Call this when a call has ended, before its client learns that.
     mutating func remove(changedBy request: ByteSlice, _ schema: CallSchema) {

@@ -103,8 +103,10 @@ extension NodeChange {
         if request.isInOrder, hasParent {
             var choice = response.inner
             var name = lookup.index.next
-            while choice?.succeeded == false { choice = choice?.inner
-name = name.next }
+            while choice?.succeeded == false {
+                choice = choice?.inner
+                name = name.next
+            }
             guard choice != nil else { return nil }
             event.node.path = request.path.appending(Self.name(at: name.rawValue))
         } else if request.isBlind, case .responsePut(let put) = response.responses.last?.response {

@@ -83,7 +83,8 @@ private func directoryCommand(_ name: String, _ about: String, mustExist: Bool?)
     .old(name, taking: "<key>", about, flags: [ttl], example: "\(name) /colors", isForKeys: true) {
         (invocation) throws(V2Failure) in
         let query = ["dir": "true", "prevExist": mustExist.map { "\($0)" }]
-        let call = V2ClientRequest("PUT", keyPath(try invocation.key()), query: query, form: ["ttl": invocation.seconds])
+        let call = V2ClientRequest(
+            "PUT", keyPath(try invocation.key()), query: query, form: ["ttl": invocation.seconds])
         let event = try V2Event(V2Connection(invocation).send(call))
         if invocation["output"] != "simple" { event.print(for: invocation) }
     }
@@ -105,7 +106,8 @@ private func write(_ invocation: Invocation, method: String = "PUT", if query: [
     let value = given ?? ShellWords.text(StandardInput.all())
     guard given != nil || !value.isEmpty else { throw .labelled("value required", exitCode: 1) }
     try change(
-        V2ClientRequest(method, keyPath(key), query: query, form: ["value": value, "ttl": invocation.seconds]), invocation)
+        V2ClientRequest(method, keyPath(key), query: query, form: ["value": value, "ttl": invocation.seconds]),
+        invocation)
 }
 
 private func change(_ call: V2ClientRequest, _ invocation: Invocation) throws(V2Failure) {

@@ -118,7 +118,8 @@ final class V2Feed {
     private func complete(_ event: NodeEvent) {
         let path = event.node.path
         position = event.index.previous
-        server.callMember(.txn, NodeLookup.reading(path, at: event.index.previous), as: .server, for: self) { [self] result in
+        server.callMember(.txn, NodeLookup.reading(path, at: event.index.previous), as: .server, for: self) {
+            [self] result in
             guard case .success(let reply) = result else {
                 // A compaction was faster than the feed.
                 watchers.restart(from: event.index.next)

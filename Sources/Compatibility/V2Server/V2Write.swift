@@ -134,7 +134,8 @@ final class V2Write {
     /// Ends a lease that has no key. If this fails, the lease expires by itself.
     private func revoke(_ id: LeaseID?) {
         guard let id, id != .none else { return }
-        server.callMember(.leaseRevoke, LeaseRevokeRequest(id: id), as: call.credentials, for: call.exchange.connection) { _ in
+        server.callMember(.leaseRevoke, LeaseRevokeRequest(id: id), as: call.credentials, for: call.exchange.connection)
+        { _ in
         }
     }
 

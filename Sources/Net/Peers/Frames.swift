@@ -159,8 +159,9 @@ private struct FrameScanner {
         case (.appends, 1):
             guard bytes.count >= 9 else { return }
             (length, blocks, tail) = (9, bytes.bigEndian(at: 1), 8)
-        case (.appends, 2): length = 1
-blocks = 1
+        case (.appends, 2):
+            length = 1
+            blocks = 1
         case (.appends, let type): throw FrameError("there is no frame of type \(type)")
         }
         hasHead = true

@@ -131,7 +131,8 @@ final class Peer {
     /// Open streams stay open.
     func updateURLs(to urls: [String]) {
         let old = addresses
-        addresses = urls.compactMap { url in old.first { $0.url.exact == url.exact } ?? PeerAddress(url, of: transport) }
+        addresses = urls.compactMap { url in old.first { $0.url.exact == url.exact } ?? PeerAddress(url, of: transport)
+        }
         for address in old where !urls.exact.contains(address.url.exact) { address.client.close() }
         current = 0
         if addresses.isEmpty { logOnce("none of its peer URLs can be used: \(urls.joined(separator: ", "))") }
@@ -275,10 +276,12 @@ final class Peer {
     private func replace(_ kind: StreamKind, by writer: StreamWriter?) -> StreamWriter? {
         let old: StreamWriter?
         switch kind {
-        case .appends: old = appends
-appends = writer
-        case .messages: old = messages
-messages = writer
+        case .appends:
+            old = appends
+            appends = writer
+        case .messages:
+            old = messages
+            messages = writer
         }
         return old
     }
@@ -300,7 +303,8 @@ messages = writer
 
     func probe() {
         let begin = EventLoop.preciseNow
-        transport.fetch("GET", "/raft/probing", from: id, timeout: transport.options.probeInterval) { [weak self] reply in
+        transport.fetch("GET", "/raft/probing", from: id, timeout: transport.options.probeInterval) {
+            [weak self] reply in
             guard let self else { return }
             counters.roundTrip = nil
             if case .failed = reply { snapshot?.shortenTimeout() }

@@ -56,7 +56,9 @@ package struct PeerIdentity: Sendable {
     func isCompatible(with head: HeaderList) -> Bool {
         let theirs = MajorMinorVersion(head.text("x-server-version")) ?? .two
         let theirMinimum = MajorMinorVersion(head.text("x-min-cluster-version")) ?? .two
-        guard let own = MajorMinorVersion(version), let minimum = MajorMinorVersion(Self.minimumVersion) else { return false }
+        guard let own = MajorMinorVersion(version), let minimum = MajorMinorVersion(Self.minimumVersion) else {
+            return false
+        }
         return theirs >= minimum && theirMinimum <= own
     }
 }

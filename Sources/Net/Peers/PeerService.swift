@@ -38,7 +38,9 @@ extension Peers: HTTPService {
             openStream(exchange, path.dropFirst("/raft/stream/".utf8.count))
         } else if path == "/raft" || path == "/raft/snapshot" {
             guard exchange.requireMethod("POST") else { return }
-            if let (status, text) = rejection(to: exchange.head) { return exchange.fail(status, text, [clusterIDHeader]) }
+            if let (status, text) = rejection(to: exchange.head) {
+                return exchange.fail(status, text, [clusterIDHeader])
+            }
             addSender(of: exchange)
             if path == "/raft" { receiveMessage(exchange) } else { receiveSnapshot(exchange) }
         } else {

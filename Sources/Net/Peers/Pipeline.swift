@@ -44,7 +44,8 @@ final class Pipeline {
     init(to peer: Peer) { self.peer = peer }
 
     var isCongested: Bool {
-        queue.count >= peer.transport.options.maxQueuedPosts / 2 || byteCount >= peer.transport.options.congestionThresholdBytes
+        queue.count >= peer.transport.options.maxQueuedPosts / 2
+            || byteCount >= peer.transport.options.congestionThresholdBytes
     }
 
     func stop() {
@@ -70,7 +71,8 @@ final class Pipeline {
     }
 
     private func postNext() {
-        guard !isStopped, !queue.isEmpty, inProgress < peer.transport.options.maxConcurrentPosts, let address = peer.address
+        guard !isStopped, !queue.isEmpty, inProgress < peer.transport.options.maxConcurrentPosts,
+            let address = peer.address
         else { return }
         let post = queue.removeFirst()
         inProgress += 1

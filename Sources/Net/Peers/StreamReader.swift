@@ -133,7 +133,9 @@ final class StreamReader: HTTP1ResponseHandler {
             try frames.read(bytes) { message, position in
                 // The owner may have removed the peer because of an earlier message. Without its database, a snapshot
                 // is useless.
-                if !isStopped, message.type != .snap { peer.transport.receive(message, as: MessageName(name, position)) }
+                if !isStopped, message.type != .snap {
+                    peer.transport.receive(message, as: MessageName(name, position))
+                }
             }
         } catch {
             ended("the \(kind.name) stream is malformed: \(error)")

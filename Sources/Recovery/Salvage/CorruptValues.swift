@@ -37,6 +37,7 @@ extension Salvage {
 
     /// What the log has is what a client wrote, however it looks. A backup may have copied the damage of its member.
     private func isProvenWrong(_ row: Row) -> Bool {
-        row.isRefuted || (logSummary.entries(thatPut: row) == nil && environment.isMalformed(row.keyValue.value, row.key))
+        row.isRefuted
+            || (logSummary.entries(thatPut: row) == nil && environment.isMalformed(row.keyValue.value, row.key))
     }
 }

@@ -164,7 +164,8 @@ package final class Salvage {
     }
 
     private func unreachable(_ limit: Int64, _ before: StoreImage?) -> SalvageError {
-        let starts = databases.flatMap(\.images).map { max(1, $0.completeAfter) } + (log.startsFromEmptyStore ? [1] : [])
+        let starts =
+            databases.flatMap(\.images).map { max(1, $0.completeAfter) } + (log.startsFromEmptyStore ? [1] : [])
         return .unreachable(
             before: before.map { Revision(rawValue: $0.revision) },
             after: starts.filter { $0 > limit }.min().map(Revision.init(rawValue:)),

@@ -163,7 +163,9 @@ package struct SalvageResult {
             let copies = databases.compactMap { $0.row(at: row.revision) }
             if copies.contains(where: { !$0.isSame(as: row) }) { findings.corrected.append(key) }
         }
-        for (name, doubt) in unlisted { findings.keyWarnings[doubt, default: []].append(SalvageFindings.Key(name: name)) }
+        for (name, doubt) in unlisted {
+            findings.keyWarnings[doubt, default: []].append(SalvageFindings.Key(name: name))
+        }
         findings.keyWarnings = findings.keyWarnings.mapValues { $0.sorted { $0.name < $1.name } }
     }
 
@@ -229,7 +231,9 @@ extension StoreImage {
         if revision > max(1, rows.last?.main ?? 1) {
             try backend.put(StoredKey(KeyRevision(first: revision)), ByteView())
         }
-        for mark in [Self.scheduledCompactionKey, Self.finishedCompactionKey] { try backend.mark(mark, min(scheduledCompaction, revision)) }
+        for mark in [Self.scheduledCompactionKey, Self.finishedCompactionKey] {
+            try backend.mark(mark, min(scheduledCompaction, revision))
+        }
         return backend
     }
 

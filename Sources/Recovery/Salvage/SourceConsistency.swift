@@ -83,7 +83,8 @@ extension Salvage {
     private func strangerInLog(for backup: StoreImage) -> String? {
         let first = backup.position.index.next
         let owners = log.memberLogs.compactMap { $0.owner?.nodeID }
-        guard backup.isVerified, !backup[.members].isEmpty, !owners.isEmpty, log.isIntact(from: first, to: log.highestCommitIndex),
+        guard backup.isVerified, !backup[.members].isEmpty, !owners.isEmpty,
+            log.isIntact(from: first, to: log.highestCommitIndex),
             !owners.contains(where: { backup.memberIDs.contains(ByteSlice(utf8: "\($0)")) })
         else { return nil }
         for slot in log.entries(from: first, to: log.lastIndex) where slot.entry.type != .normal {

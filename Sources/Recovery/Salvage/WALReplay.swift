@@ -37,7 +37,8 @@ extension Salvage {
     /// Applies the entries after the image, up to the first hole or disputed entry, or across all of them.
     func replay(_ start: StoreImage, crossingHoles: Bool = false, until limit: Int64? = nil) throws -> StoreImage {
         let first = start.position.index.next
-        let slots = log.entries(from: first, to: crossingHoles ? log.lastIndex : log.intactRange(at: first)?.upperBound ?? .zero)
+        let slots = log.entries(
+            from: first, to: crossingHoles ? log.lastIndex : log.intactRange(at: first)?.upperBound ?? .zero)
         guard !slots.isEmpty, start.revision < limit ?? .max else { return start }
         var start = start
         let rows = start.newestRows()
@@ -122,7 +123,8 @@ private struct Replay: ~Copyable {
     }
 
     private mutating func move(to slot: SalvagedEntry) {
-        image.position = LogPosition(term: slot.integrity == .intact ? slot.term : image.position.term, index: slot.index)
+        image.position = LogPosition(
+            term: slot.integrity == .intact ? slot.term : image.position.term, index: slot.index)
     }
 
     /// Like `apply`, for an image with doubts.
@@ -214,7 +216,8 @@ private struct Replay: ~Copyable {
             && (image.warnings.renumberedAfter != nil || effects.comparedKeys.contains { isInDoubt($0) })
         let isDoubtful = isUnchecked || mayBeRejected || mayDiffer
         // A deletion makes a revision only if one of its keys exists.
-        let mayCountWrong = effects.revokedLease != nil || effects.writes.contains { $0.put == nil && isInDoubt($0.keys) }
+        let mayCountWrong =
+            effects.revokedLease != nil || effects.writes.contains { $0.put == nil && isInDoubt($0.keys) }
         if (isDoubtful && effects.mayWrite) || mayCountWrong { image.warnings.markRenumbered(after: revision) }
         if isDoubtful, let lease = effects.revokedLease { doubtfulLeases.insert(lease) }
         for write in effects.writes where isDoubtful {
@@ -229,7 +232,8 @@ private struct Replay: ~Copyable {
 
     private func isInDoubt(_ span: KeySpan) -> Bool {
         guard span.isSingleKey, image.warnings.outdatedUpTo == 0 else { return true }
-        return image.warnings.keys[span.key] != nil || (!image.warnings.losses.isEmpty && !existing.contains(span.key.view))
+        return image.warnings.keys[span.key] != nil
+            || (!image.warnings.losses.isEmpty && !existing.contains(span.key.view))
     }
 
     /// A client has used these leases, so their grants are probably among what is lost.

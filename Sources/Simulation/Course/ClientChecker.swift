@@ -175,14 +175,16 @@ final class ClientChecker {
         known[put.key] = max(known[put.key] ?? 0, put.revision)
         try expect(value, of: put.key, at: put.revision - 1, "n\(member) says that put \(id) has replaced")
         guard stage < .store || revision == put.revision else {
-            throw CourseViolation(cluster: .revisionsHaveNoGaps, "put \(id) has revision \(put.revision), not \(revision).")
+            throw CourseViolation(
+                cluster: .revisionsHaveNoGaps, "put \(id) has revision \(put.revision), not \(revision).")
         }
     }
 
     private func expect(_ value: String, of key: String, at revision: Int, _ claim: String) throws(CourseViolation) {
         let expected = puts.last { $0.key == key && $0.revision <= revision }?.value ?? ""
         guard value != expected else { return }
-        throw CourseViolation(cluster: .readsAreCorrect, "\(claim) \"\(value)\", but the key \(key) had \"\(expected)\".")
+        throw CourseViolation(
+            cluster: .readsAreCorrect, "\(claim) \"\(value)\", but the key \(key) had \"\(expected)\".")
     }
 
     private func read(_ request: Request, id: Int, value: String) throws(CourseViolation) {

@@ -72,7 +72,9 @@ package final class Exam {
     private func play(seed: UInt64) -> StudentCluster {
         if seed == 0 { return replay(stage.basicRun, seed: seed, voters: 3) }
         if seed <= stories.count { return tell(stories[Int(seed) - 1], seed: seed) }
-        if seed < firstRandomSeed { return tryAllOrders(after: stage.searchPrefixes[Int(seed) - 1 - stories.count], seed) }
+        if seed < firstRandomSeed {
+            return tryAllOrders(after: stage.searchPrefixes[Int(seed) - 1 - stories.count], seed)
+        }
         var random = RandomGenerator(seed: seed &* 16 &+ UInt64(stage.rawValue))
         let voters = seed % 3 == 2 ? 5 : 3
         // Only every twentieth run is long, because it costs as much as eight others.

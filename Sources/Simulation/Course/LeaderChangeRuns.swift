@@ -7,7 +7,9 @@
 // READ NEXT  FaultInjector.swift
 
 extension ScriptedRun {
-    static var leaderChanges: [ScriptedRun] { bareMajorities + secondTerms + sharedSnapshots + undoneChanges + newMembers }
+    static var leaderChanges: [ScriptedRun] {
+        bareMajorities + secondTerms + sharedSnapshots + undoneChanges + newMembers
+    }
 
     private static var bareMajorities: [ScriptedRun] {
         [3, 5].map { voters in
@@ -154,5 +156,7 @@ extension StudentCluster {
         perform(.requireProgress)
     }
 
-    fileprivate func change(_ id: Int) { performAll(.request(.addOrRemove(id), at: newestLeader ?? 1), .deliverAll, .requireProgress) }
+    fileprivate func change(_ id: Int) {
+        performAll(.request(.addOrRemove(id), at: newestLeader ?? 1), .deliverAll, .requireProgress)
+    }
 }

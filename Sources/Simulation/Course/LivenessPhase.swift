@@ -52,10 +52,12 @@ extension StudentCluster {
             guard let problem = try probe(side, since: firstRequest, changesMembers: changesMembers) else { return }
             guard interval == limit else { continue }
             let what = "after \(limit) heartbeat intervals, \(problem)"
-            let advice = newestLeader(among: side) == nil ? " " + diagnoseFailedElection(among: side, since: firstMessage) : ""
+            let advice =
+                newestLeader(among: side) == nil ? " " + diagnoseFailedElection(among: side, since: firstMessage) : ""
             throw side == ids
                 ? CourseViolation(cluster: .clusterRecovers, "\(what), although all messages arrive.\(advice)")
-                : CourseViolation(.bareMajorityIsEnough, "\(what), although the majority \(side) is connected.\(advice)")
+                : CourseViolation(
+                    .bareMajorityIsEnough, "\(what), although the majority \(side) is connected.\(advice)")
         }
     }
 
@@ -93,7 +95,8 @@ extension StudentCluster {
     }
 
     /// Sends the next request that the cluster must serve. Returns what does not work yet, or nil.
-    private func probe(_ side: [Int], since firstRequest: Int, changesMembers: Bool) throws(CourseViolation) -> String? {
+    private func probe(_ side: [Int], since firstRequest: Int, changesMembers: Bool) throws(CourseViolation) -> String?
+    {
         guard let leader = newestLeader(among: side) else { return "there is no leader" }
         let voters = checker.voters(of: leader).filter(side.contains)
         let clients = checker.clients

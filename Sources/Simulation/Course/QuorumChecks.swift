@@ -53,7 +53,8 @@ extension RaftChecker {
     func mayCommit(_ index: Int, leader id: Int, _ moment: MembershipActivation) -> Bool {
         if durableReplicas(of: index, leader: id).isMajority(of: voters(of: id, moment)) { return true }
         // In one answer, a leader can commit a change, apply it, and commit more with the new members.
-        guard moment == .applied, let change = self[id].log.prefix(index - 1).lastIndex(where: isMembershipChange) else {
+        guard moment == .applied, let change = self[id].log.prefix(index - 1).lastIndex(where: isMembershipChange)
+        else {
             return false
         }
         return (change < committed.count || mayCommit(change + 1, leader: id, moment))

@@ -101,10 +101,13 @@ final class RaftChecker {
         let term = self[id].term
         let led = self[id].role == .leader && self[id].term == answer.term
         guard answer.term >= term else {
-            throw CourseViolation(raft: .termNeverFalls, "n\(id) was in term \(term), and is now in term \(answer.term).")
+            throw CourseViolation(
+                raft: .termNeverFalls, "n\(id) was in term \(term), and is now in term \(answer.term).")
         }
-        if answer.term > term { self[id].votes = []
-self[id].acknowledged = [:] }
+        if answer.term > term {
+            self[id].votes = []
+            self[id].acknowledged = [:]
+        }
         if let cause, cause.ok, cause.term == answer.term {
             if cause.kind == .voteReply { self[id].votes.insert(cause.from) }
             if cause.kind == .appendReply {
@@ -263,7 +266,8 @@ self[id].acknowledged = [:] }
                 "n\(id) accepts the leader of term \(seat.term), but its disk has term \(seat.savedTerm).")
         }
         if index > seat.durable, index <= seat.log.count {
-            throw CourseViolation(raft: .noReplyBeforeDurable, "n\(id) acknowledges entry \(index) before it writes it.")
+            throw CourseViolation(
+                raft: .noReplyBeforeDurable, "n\(id) acknowledges entry \(index) before it writes it.")
         }
         self[id].promised =
             seat.promised.term == seat.term ? (seat.term, max(index, seat.promised.index)) : (seat.term, index)
@@ -313,7 +317,9 @@ self[id].acknowledged = [:] }
     private func checkRemoval(from first: Int, in turn: Turn) throws(CourseViolation) {
         let id = turn.id
         let seat = self[turn.id]
-        guard !turn.leads else { throw CourseViolation(raft: .leaderOnlyAppends, "leader n\(id) removes entry \(first).") }
+        guard !turn.leads else {
+            throw CourseViolation(raft: .leaderOnlyAppends, "leader n\(id) removes entry \(first).")
+        }
         if seat.promised.term == seat.term, first <= seat.promised.index {
             throw CourseViolation(
                 .onlyConflictsAreRemoved,
@@ -348,7 +354,8 @@ self[id].acknowledged = [:] }
         let old = self[id].snapshot.index
         trace?.saveSnapshot(id, snapshot, keepsLog: index >= old && self[id].term(at: index) == snapshot.term)
         guard index >= old else {
-            throw CourseViolation(raft: .indexesNeverFall, "n\(id) replaces its snapshot at \(old) with one at \(index).")
+            throw CourseViolation(
+                raft: .indexesNeverFall, "n\(id) replaces its snapshot at \(old) with one at \(index).")
         }
         guard index > 0 else { return }
         guard index <= committed.count, committed[index - 1].entry.term == snapshot.term else {
@@ -356,8 +363,10 @@ self[id].acknowledged = [:] }
                 raft: .stateMachinesAgree,
                 "n\(id)'s snapshot ends with entry \(index) of term \(snapshot.term), which is not committed.")
         }
-        if !hasCommitted(id, at: index) { self[id].log = committed.prefix(index).map(\.entry)
-self[id].durable = 0 }
+        if !hasCommitted(id, at: index) {
+            self[id].log = committed.prefix(index).map(\.entry)
+            self[id].durable = 0
+        }
         self[id].durable = max(self[id].durable, index)
         try checkContents(of: snapshot, id)
         (self[id].snapshot, self[id].applied) = (snapshot, max(self[id].applied, index))
@@ -411,7 +420,8 @@ self[id].durable = 0 }
                     + "\(seat.log[index - 1].term) by counting replicas. Another leader could still replace it.")
         }
         guard hasCommitted(id, at: committed.count) else {
-            throw CourseViolation(raft: .stateMachinesAgree, "n\(id) commits a different entry at index \(committed.count).")
+            throw CourseViolation(
+                raft: .stateMachinesAgree, "n\(id) commits a different entry at index \(committed.count).")
         }
         isAllowed = true
         for entry in seat.log[committed.count..<index] {
@@ -424,7 +434,8 @@ self[id].durable = 0 }
         let id = turn.id
         let applied = self[turn.id].applied
         guard index > applied else {
-            throw CourseViolation(raft: .indexesNeverFall, "n\(id) applies entry \(index), but was already at \(applied).")
+            throw CourseViolation(
+                raft: .indexesNeverFall, "n\(id) applies entry \(index), but was already at \(applied).")
         }
         if turn.leads { try commit(upTo: turn.lastApplied, by: id) }
         if index == turn.lastApplied || !hasCommitted(id, at: index) { trace?.apply(id, index, self[id]) }

@@ -43,7 +43,8 @@ struct ScriptedRun {
             ScriptedRun(stage: .elections) { run in
                 run.establishLeader(1, [2, 3])
                 run.establishLeader(2, [3])
-                run.performAll(.partition([]), .heartbeat(1), .deliverAll, .partition([3]), .timeout(3), .timeout(3), .timeout(3))
+                run.performAll(
+                    .partition([]), .heartbeat(1), .deliverAll, .partition([3]), .timeout(3), .timeout(3), .timeout(3))
                 run.performAll(.deliverAll, .partition([]), .timeout(1), .deliverAll)
                 run.echo(to: 1, 2, 3)
             },
@@ -183,7 +184,8 @@ struct ScriptedRun {
             // A leader removes itself, and only one of the others receives that entry.
             { run in
                 run.performAll(
-                    .partition([1, 2]), .request(.addOrRemove(1), at: 1), .deliverAll, .partition([]), .heartbeat(1), .deliverAll)
+                    .partition([1, 2]), .request(.addOrRemove(1), at: 1), .deliverAll, .partition([]), .heartbeat(1),
+                    .deliverAll)
                 run.performAll(.request(.put("a"), at: 1), .deliverAll, .timeout(1), .deliverAll)
             },
             // A change that is in a log during a compaction is replaced.
@@ -237,7 +239,8 @@ struct ScriptedRun {
             ScriptedRun(stage: .retries) { run in
                 run.establishLeader(1, [2, 3])
                 run.performAll(.request(.put("a"), at: 1), .request(.retryPut(back: 1), at: 1), .deliverAll)
-                run.performAll(.request(.put("a"), at: 1), .deliverAll, .request(.retryPut(back: 2), at: 1), .deliverAll)
+                run.performAll(
+                    .request(.put("a"), at: 1), .deliverAll, .request(.retryPut(back: 2), at: 1), .deliverAll)
                 run.performAll(.request(.put("a"), at: 1), .request(.put("a"), at: 1), .deliverAll)
                 run.performAll(.request(.retryPut(back: 2), at: 1), .deliverAll)
                 run.audit(2)

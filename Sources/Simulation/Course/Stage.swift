@@ -19,7 +19,8 @@ package enum Stage: Int, CaseIterable, Comparable, Sendable {
         case .replication: [led + [put, put]]
         case .persistence: [[.timeout(1), .timeout(2)], led + [put]]
         case .repair: [led + [put, .timeout(2)]]
-        case .snapshots: [led + [.partition([3]), put, .deliverAll, .partition([]), .heartbeat(1), .compact(1), .heartbeat(1)]]
+        case .snapshots:
+            [led + [.partition([3]), put, .deliverAll, .partition([]), .heartbeat(1), .compact(1), .heartbeat(1)]]
         case .reads: [led + [put, .request(.get("a"), at: 1)]]
         case .membership: [led + [.request(.addOrRemove(3), at: 1)]]
         case .store: [led + [.request(.watch("a", back: 1), at: 2), put]]
@@ -39,8 +40,12 @@ package enum Stage: Int, CaseIterable, Comparable, Sendable {
             case .replication: [send(a, to: 1), [.partition([3])], send(b, to: 1), [.partition([])], beat(1), beat(1)]
             case .persistence: [send(a, to: 1), [.crash(1), .crash(2), .crash(3)], elect(2), send(b, to: 2), beat(2)]
             case .repair:
-                [[.partition([1])], send(a, to: 1), send(a, to: 1), elect(2), send(b, to: 2), [.partition([])], beat(2)]
-            case .snapshots: [[.partition([3])], send(a, to: 1), send(b, to: 1), [.compact(1), .partition([])], beat(1)]
+                [
+                    [.partition([1])], send(a, to: 1), send(a, to: 1), elect(2), send(b, to: 2), [.partition([])],
+                    beat(2),
+                ]
+            case .snapshots:
+                [[.partition([3])], send(a, to: 1), send(b, to: 1), [.compact(1), .partition([])], beat(1)]
             case .reads: [[.partition([1])], elect(2), send(a, to: 2), send(.get("a"), to: 1), send(.get("a"), to: 2)]
             case .membership: [send(.addOrRemove(4), to: 1), send(.addOrRemove(1), to: 1), elect(4)]
             case .store:

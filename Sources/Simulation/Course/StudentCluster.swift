@@ -146,7 +146,8 @@ package final class StudentCluster {
         checker.newestDelivered.merge([mail.from: position], uniquingKeysWith: max)
         try feed(mail.to, mail.input, cause: mail, effects: crashAfter ?? .max)
         guard let crashAfter else { return }
-        transcript[transcript.count - 1].standardError += "\n(the member crashes after \(crashAfter) effects of this answer)"
+        transcript[transcript.count - 1].standardError +=
+            "\n(the member crashes after \(crashAfter) effects of this answer)"
         try execute(.crash(mail.to))
     }
 

@@ -248,8 +248,10 @@ extension StudentMessage {
         message.commit = commit.index
         message.reject = !ok
         if kind == .snapshot { message.snapshotIndex = index.index }
-        if kind == .appendReply, !ok { message.index = rejectedIndex.index
-message.rejectHint = index.index }
+        if kind == .appendReply, !ok {
+            message.index = rejectedIndex.index
+            message.rejectHint = index.index
+        }
         return message
     }
 }

@@ -14,7 +14,9 @@ import Raft
 extension RaftChecker {
     /// Checks how an answer changes the term and the election timer. Call this before the answer changes the member's
     /// seat.
-    func checkTermAndTimer(of id: Int, _ answer: StudentAnswer, cause: StudentMessage?, isRequest: Bool) throws(CourseViolation) {
+    func checkTermAndTimer(of id: Int, _ answer: StudentAnswer, cause: StudentMessage?, isRequest: Bool)
+        throws(CourseViolation)
+    {
         let resets = answer.effects.contains { if case .resetTimer = $0 { true } else { false } }
         func forbidReset(_ input: String) throws(CourseViolation) {
             guard resets, answer.role != .leader, self[id].role != .leader, answer.term == self[id].term else { return }

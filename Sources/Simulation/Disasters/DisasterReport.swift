@@ -102,7 +102,8 @@ extension Disaster {
         return DisasterReport(
             initialCards: flawed.initialStates.map { DisasterReport.MemberCard($0, start: flawed.lastSetupIndex) },
             withoutRule: rows(keepingRule: false, wording), withRule: rows(keepingRule: true, wording),
-            expectation: expectation, actualOutcome: actualOutcome(in: flawed), outcomeWithRule: outcomeWithRule(in: correct), headlines: headlines(flawed, correct),
+            expectation: expectation, actualOutcome: actualOutcome(in: flawed),
+            outcomeWithRule: outcomeWithRule(in: correct), headlines: headlines(flawed, correct),
             detectedAt: anomaly.detectedAt)
     }
 
@@ -151,15 +152,20 @@ extension Disaster {
         case .unanswered: return "\(step), the leader \(member) does not answer a put. No data is lost."
         case .missing:
             let holders = cluster.holders(of: key).map(\.name)
-            guard anomaly.detectedAt == steps.count - 1 else { return "\(step), a get at \(member) does not find \(key)." }
+            guard anomaly.detectedAt == steps.count - 1 else {
+                return "\(step), a get at \(member) does not find \(key)."
+            }
             if holders.isEmpty { return "\(step), no get finds \(key). The write is lost." }
-            return "\(step), a get finds \(key) at \(holders.joinedWithAnd), but not at \(member). The members disagree."
+            return
+                "\(step), a get finds \(key) at \(holders.joinedWithAnd), but not at \(member). The members disagree."
         }
     }
 
     /// How the run ends for the client, without the rule and with it. The last get may find the same keys in both
     /// cases, so the words also name the earlier reply to the client.
-    private func headlines(_ flawed: SteppedCluster, _ correct: SteppedCluster) -> (withoutRule: String, withRule: String) {
+    private func headlines(_ flawed: SteppedCluster, _ correct: SteppedCluster) -> (
+        withoutRule: String, withRule: String
+    ) {
         switch anomaly.kind {
         case .missing:
             let isAtEnd = anomaly.detectedAt == steps.count - 1
@@ -167,7 +173,8 @@ extension Disaster {
                 !isAtEnd
                 ? "then not found" : flawed.holders(of: anomaly.key).isEmpty ? "then lost" : "but not everywhere"
             return (
-                "Told OK, \(loss)", correct.client.wasAcknowledged(anomaly.key) ? "Told OK, never missing" : "Never told OK"
+                "Told OK, \(loss)",
+                correct.client.wasAcknowledged(anomaly.key) ? "Told OK, never missing" : "Never told OK"
             )
         case .writtenTwice: return ("One put, written twice", "One put, written once")
         case .leaseEnded: return ("Key gone too early", "Key kept as promised")

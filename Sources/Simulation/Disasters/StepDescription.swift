@@ -63,7 +63,8 @@ struct StepDescription {
         let cause = cause(at: actingMember, old)
         let remark = remark(about: actingMember, from: old, to: new)
         let subject = isActingMemberTheSubject ? "It" : actingMember.name
-        return cause + (effects.isEmpty ? "" : " \(subject) \(effects.joinedWithAnd).") + (remark.map { " \($0)." } ?? "")
+        return cause + (effects.isEmpty ? "" : " \(subject) \(effects.joinedWithAnd).")
+            + (remark.map { " \($0)." } ?? "")
     }
 
     var replies: [String] {

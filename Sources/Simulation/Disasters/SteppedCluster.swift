@@ -83,10 +83,14 @@ final class SteppedCluster {
         options.checksReconfiguration = false
         limits.intervalMilliseconds = 1000
         if rule.allows(.smallMessages) { options.raft.maxMessageBytes = 1 }
-        if rule.allows(.snapshots) { options.snapshotCount = 0
-options.keptEntries = 0 }
-        if rule.allows(.deadDisk) { limits.batchesInFlight = 1
-limits.residentBytes = 0 }
+        if rule.allows(.snapshots) {
+            options.snapshotCount = 0
+            options.keptEntries = 0
+        }
+        if rule.allows(.deadDisk) {
+            limits.batchesInFlight = 1
+            limits.residentBytes = 0
+        }
         return (options, limits)
     }
 
@@ -186,8 +190,10 @@ limits.residentBytes = 0 }
         let message = envelope.message
         let receiver = self[envelope.message.to]
         guard receiver.accepts(message) else { return false }
-        if let database = envelope.database { receiver.disks.receivedDatabase = database
-lastSnapshot = envelope }
+        if let database = envelope.database {
+            receiver.disks.receivedDatabase = database
+            lastSnapshot = envelope
+        }
         result.arrived = message
         trace?.incomingMessage = envelope.name
         turn(receiver) { $0.received(message, into: &$1) }

@@ -169,6 +169,7 @@ final class VerifyingClient {
     }
 
     private func note(_ kind: ClientAnomaly.Kind, _ key: String, by member: MemberID, promisedAt: Int) {
-        anomaly = anomaly ?? ClientAnomaly(kind: kind, key: key, member: member, promisedAt: promisedAt, detectedAt: step)
+        anomaly =
+            anomaly ?? ClientAnomaly(kind: kind, key: key, member: member, promisedAt: promisedAt, detectedAt: step)
     }
 }

@@ -34,8 +34,10 @@ package final class MemoryDisks {
     // MARK: The log
 
     package func write(_ write: Raft.Write) {
-        if let new = write.snapshot { snapshot = new
-entries = [] }
+        if let new = write.snapshot {
+            snapshot = new
+            entries = []
+        }
         if let first = write.entries.first { entries.removeAll { $0.index >= first.index } }
         entries += write.entries
         hardState = write.hardState ?? hardState

@@ -110,7 +110,9 @@ extension Cluster {
     }
 
     /// A random kind of crash: a kill or a power failure.
-    func randomCrashMode() -> CrashMode { random.happens(perMille: 400) ? .killed : random.pick(CrashMode.powerFailures) }
+    func randomCrashMode() -> CrashMode {
+        random.happens(perMille: 400) ? .killed : random.pick(CrashMode.powerFailures)
+    }
 
     func crash(_ member: SimulatedMember, _ survival: CrashMode, torn: Bool) {
         traceFault(FaultInjected(torn ? .tornWrite : .crash), on: member)

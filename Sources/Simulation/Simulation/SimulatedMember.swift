@@ -189,8 +189,10 @@ package final class SimulatedMember {
         failure = nil
         repairMessage = nil
         var options = options
-        if flaws.contains(.worksWithoutPause) { options.work.turn = 1 << 28
-options.work.slice = 1 << 28 }
+        if flaws.contains(.worksWithoutPause) {
+            options.work.turn = 1 << 28
+            options.work.slice = 1 << 28
+        }
         let own = bootstrap.membership
         let first = FirstEntries(of: own.ownID, in: own.clusterID, bootstrap.entries, bootstrap.hardState)
         let unsynced =
@@ -286,7 +288,8 @@ options.work.slice = 1 << 28 }
         disk.settings.ignoresSyncsOf = suffixes
         defer { disk.settings.ignoresSyncsOf = [] }
         do { return try body() } catch {
-            throw FatalStorageError(reason: (error.fault == .databaseCorrupt ? "member/snap/db: " : "") + error.description)
+            throw FatalStorageError(
+                reason: (error.fault == .databaseCorrupt ? "member/snap/db: " : "") + error.description)
         }
     }
 

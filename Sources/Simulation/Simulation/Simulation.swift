@@ -495,7 +495,9 @@ package final class Cluster {
     }
 
     /// Reports a violated rule. Only the first one is stored.
-    func fail(_ violation: RuleViolation) { if firstViolation == nil, settings.checksRules { firstViolation = violation } }
+    func fail(_ violation: RuleViolation) {
+        if firstViolation == nil, settings.checksRules { firstViolation = violation }
+    }
 
     func fail(_ rule: RuleViolation.Rule, _ what: String) { fail(RuleViolation(rule, what)) }
 

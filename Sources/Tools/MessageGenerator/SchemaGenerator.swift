@@ -22,7 +22,8 @@ struct SchemaGenerator {
         }
     }
 
-    private func list(_ name: String, _ type: String, _ comment: String, _ rows: [String], to text: inout SourceWriter) {
+    private func list(_ name: String, _ type: String, _ comment: String, _ rows: [String], to text: inout SourceWriter)
+    {
         if name != "messages" { text.line() }
         text.line("/// \(comment)")
         guard !rows.isEmpty else {

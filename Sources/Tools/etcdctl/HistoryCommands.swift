@@ -191,7 +191,9 @@ private func names(in key: ByteSlice, depth: Int) -> [ArraySlice<UInt8>] {
 }
 
 /// Writes the keys below one directory. They are sorted, so the keys of each subdirectory are neighbors.
-private func write(_ keys: [ArraySlice<ArraySlice<UInt8>>], _ indent: String, _ depth: Int, to output: inout OutputBuffer) {
+private func write(
+    _ keys: [ArraySlice<ArraySlice<UInt8>>], _ indent: String, _ depth: Int, to output: inout OutputBuffer
+) {
     var rest = keys[...]
     while let first = rest.first?.first {
         let group = rest.prefix { $0.first == first }

@@ -117,8 +117,10 @@ private func comparison(_ line: String) throws(CommandFailure) -> Compare {
             rest = rest.dropFirst().drop { $0 == " " }
             sign = rest.prefix { $0 != " " }
             rest = rest.dropFirst(sign.count).drop { $0 == " " }
-            if let quoted = GoText.takeQuoted(&rest) { value = quoted
-isComplete = true }
+            if let quoted = GoText.takeQuoted(&rest) {
+                value = quoted
+                isComplete = true
+            }
         }
     }
     guard isComplete else {

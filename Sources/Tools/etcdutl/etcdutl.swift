@@ -44,7 +44,8 @@ enum Etcdutl {
             Command(
                 "version", "Prints the version of etcdutl", formats: OutputFormat.etcdFormats,
                 example: "etcdutl version"
-            ) { (invocation) throws(CommandFailure) in OutputBuffer.write { $0.bytes.append(invocation.tool.version) } },
+            ) { (invocation) throws(CommandFailure) in OutputBuffer.write { $0.bytes.append(invocation.tool.version) }
+            },
         ],
         replacement: { word in
             switch word {

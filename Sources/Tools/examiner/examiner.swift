@@ -182,7 +182,9 @@ struct Examiner {
             ] {
                 _ = ChildProcess.wait(for: try ChildProcess.start([visualizer] + command + source, adding: [:]))
             }
-            if let event = run.trace?.violationEventNumber { try open(joinPath(output, "replay.html"), at: event, on: disk) }
+            if let event = run.trace?.violationEventNumber {
+                try open(joinPath(output, "replay.html"), at: event, on: disk)
+            }
             Self.say(
                 "\nIn \(output): election.svg, replication.svg, replay.html, and all inputs and answers in lines.txt")
         } catch { Self.say("The run cannot be drawn: \(error)") }

@@ -47,7 +47,11 @@ final class Session {
 
     func printLine(_ text: String, isTable: Bool = false) {
         if text.isEmpty { return }
-        if pageCommand == nil { StandardStream.output.write(text + "\n") } else { pageCommand?.printLine(text, isTable: isTable) }
+        if pageCommand == nil {
+            StandardStream.output.write(text + "\n")
+        } else {
+            pageCommand?.printLine(text, isTable: isTable)
+        }
     }
 
     @discardableResult
@@ -56,7 +60,9 @@ final class Session {
     }
 
     /// Sends a request to one member. If that fails in a way that makes a retry safe, it chooses a member again.
-    func send(_ request: ByteSlice, as path: String, attempts: Int = 3, to choose: () throws(PlaygroundError) -> MemberProcess)
+    func send(
+        _ request: ByteSlice, as path: String, attempts: Int = 3, to choose: () throws(PlaygroundError) -> MemberProcess
+    )
         throws(PlaygroundError) -> ByteSlice
     {
         let url = try choose().clientURL
@@ -89,12 +95,16 @@ final class Session {
             if leader == nil { waitNotice.check(self) }
             return leader != nil
         }
-        guard let leader else { throw PlaygroundError("there is no leader: more than half of the members must be running") }
+        guard let leader else {
+            throw PlaygroundError("there is no leader: more than half of the members must be running")
+        }
         return leader
     }
 
     func runningMember(_ name: String) throws(PlaygroundError) -> MemberProcess {
-        guard let member = cluster[name], member.processID != nil else { throw PlaygroundError("\(name) is not running") }
+        guard let member = cluster[name], member.processID != nil else {
+            throw PlaygroundError("\(name) is not running")
+        }
         return member
     }
 

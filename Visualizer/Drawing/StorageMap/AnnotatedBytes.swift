@@ -48,7 +48,8 @@ package struct AnnotatedBytes {
     }
 
     private static func text(_ bytes: ByteView) -> String {
-        bytes.count <= 24 ? Typography.printable(bytes) : "\(Typography.printable(bytes.prefix(8)))… \(bytes.count) bytes"
+        bytes.count <= 24
+            ? Typography.printable(bytes) : "\(Typography.printable(bytes.prefix(8)))… \(bytes.count) bytes"
     }
 
     // MARK: Records

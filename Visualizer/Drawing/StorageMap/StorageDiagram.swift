@@ -190,7 +190,8 @@ private struct StorageSheet {
 
     mutating func write(_ text: String, isFailure: Bool = false) {
         for line in Typography.wrapped(text, width: Self.width, size: 10) {
-            canvas.text(RichText(line, size: 10, color: isFailure ? Palette.failureText : Palette.muted), at: Point(0, y))
+            canvas.text(
+                RichText(line, size: 10, color: isFailure ? Palette.failureText : Palette.muted), at: Point(0, y))
             y += 15
         }
     }

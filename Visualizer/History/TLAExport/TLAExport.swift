@@ -326,7 +326,11 @@ package struct TLAExport: ~Copyable {
             if node.isWaiting, after.now == node.now { writeReady(&node) }
             if after.now != node.kept || after.replica.commit > node.keptCommit {
                 let isNewer = after.now.term > node.now.term || after.now.last > node.now.last
-                if isNewer || after.commit > node.commit { warnOfUnexplainedGap(record.member) } else { warnOfLostState(node) }
+                if isNewer || after.commit > node.commit {
+                    warnOfUnexplainedGap(record.member)
+                } else {
+                    warnOfLostState(node)
+                }
             }
             node.replica = after.replica
             node.role = .follower

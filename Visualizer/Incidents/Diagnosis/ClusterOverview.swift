@@ -51,7 +51,8 @@ struct ClusterOverview {
 
     /// What is missing to compare all members.
     var missingEvidence: [String] {
-        (membersWithoutLogs.isEmpty ? [] : ["logs from \(membersWithoutLogs.asEnglishList)"]) + (hasMemberList ? [] : ["the member list"])
+        (membersWithoutLogs.isEmpty ? [] : ["logs from \(membersWithoutLogs.asEnglishList)"])
+            + (hasMemberList ? [] : ["the member list"])
     }
 }
 

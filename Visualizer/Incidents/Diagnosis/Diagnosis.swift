@@ -48,7 +48,8 @@ package final class Diagnosis {
         leadership = Dictionary(uniqueKeysWithValues: changes.sortedByTime.grouped { $0.member }.map { ($0, $1) })
         let checks = [
             findInjectedFaults, findLastCopy, findCopiedDirectory, findDemotedVoters, findDivergedData,
-            findBadCertificates, findFailedStarts, findClusterIDMismatch, findSeveralClusters, findRestore, findFullDatabase,
+            findBadCertificates, findFailedStarts, findClusterIDMismatch, findSeveralClusters, findRestore,
+            findFullDatabase,
             findRejectedMemberAdd, findLaggingLearner, findClockDrift, findStatedCauses, findLostQuorum,
             findKilledProcesses, findTracedFaults, findSlowWatchers, findLeakedLeases, findSlowDisks,
             findBlockingMaintenance,
@@ -76,8 +77,12 @@ package final class Diagnosis {
         let unseen = finding.members.filter { name in
             clusterOverview.membersWithoutLogs.contains(name) && !evidence.stores.contains { $0.member == name }
         }
-        if finding.missingEvidence.isEmpty, !unseen.isEmpty { finding.missingEvidence = ["logs from \(unseen.asEnglishList)"] }
-        if !clusterOverview.missingEvidence.isEmpty || finding.confidence == .possible || evidence.areTracesComplete == false {
+        if finding.missingEvidence.isEmpty, !unseen.isEmpty {
+            finding.missingEvidence = ["logs from \(unseen.asEnglishList)"]
+        }
+        if !clusterOverview.missingEvidence.isEmpty || finding.confidence == .possible
+            || evidence.areTracesComplete == false
+        {
             finding.notAtFault = ""
         }
         if let index = findings.firstIndex(where: { $0.merged(with: finding) != nil }) {

@@ -66,7 +66,8 @@ package struct Finding {
         entry: KnownMessage? = nil
     ) {
         // The member of a paste has no name.
-        self.title = title.hasPrefix(ProcessRun.unnamedMember) ? title.prefix(1).uppercased() + title.dropFirst() : title
+        self.title =
+            title.hasPrefix(ProcessRun.unnamedMember) ? title.prefix(1).uppercased() + title.dropFirst() : title
         self.members = members
         self.explanation = story
         self.notAtFault = innocent
@@ -91,7 +92,9 @@ package struct Finding {
         let isSurer = fault == other.fault && other.confidence.rawValue < confidence.rawValue && !other.members.isEmpty
         var (main, sign) = isOrigin || isSurer ? (other, self) : (self, other)
         main.members += sign.members.filter { !main.members.contains($0) }
-        main.mergedTitles += ([sign.title] + sign.mergedTitles).filter { $0 != main.title && !main.mergedTitles.contains($0) }
+        main.mergedTitles += ([sign.title] + sign.mergedTitles).filter {
+            $0 != main.title && !main.mergedTitles.contains($0)
+        }
         // A thousand clients can have the same fault.
         if main.citations.count < 8 { main.citations += sign.citations.prefix(1) }
         return main
@@ -101,7 +104,8 @@ package struct Finding {
 
     var confidence: Confidence {
         let start = if case .stated = basis { 0 } else { isCause ? 1 : 2 }
-        return Confidence(rawValue: start + (missingEvidence.isEmpty ? 0 : 1) + (counterevidence.isEmpty ? 0 : 1)) ?? .possible
+        return Confidence(rawValue: start + (missingEvidence.isEmpty ? 0 : 1) + (counterevidence.isEmpty ? 0 : 1))
+            ?? .possible
     }
 
     var reason: String {

@@ -29,7 +29,8 @@ package struct IncidentReport {
     mutating func item(_ line: String, _ details: String) {
         blocks.append(
             .item(
-                Typography.printable(line), Typography.printable(details.map { $0 == "\t" ? " " : String($0) }.joined())))
+                Typography.printable(line), Typography.printable(details.map { $0 == "\t" ? " " : String($0) }.joined())
+            ))
     }
 
     mutating func cite(_ facts: [Fact], label: String = "") {
@@ -127,7 +128,9 @@ extension Diagnosis {
             page.paragraph(finding.explanation)
             if index == 0, let outageSummary { page.paragraph(outageSummary) }
             for sign in finding.mergedTitles.prefix(5) { page.paragraph("Same root cause: \(sign).") }
-            if finding.mergedTitles.count > 5 { page.paragraph("And \(finding.mergedTitles.count - 5) more like these.") }
+            if finding.mergedTitles.count > 5 {
+                page.paragraph("And \(finding.mergedTitles.count - 5) more like these.")
+            }
             // A rule calls things innocent without knowing of other faults.
             if !finding.notAtFault.isEmpty, findings.count == 1, finding.mergedTitles.isEmpty {
                 page.paragraph("Not at fault: " + finding.notAtFault)
@@ -199,7 +202,9 @@ extension Diagnosis {
                 "client output, which would show errors that members don't log"
             ),
         ]
-        return (clusterOverview.membersWithoutLogs.isEmpty ? [] : ["There are no logs from \(clusterOverview.membersWithoutLogs.asEnglishList)."])
+        return
+            (clusterOverview.membersWithoutLogs.isEmpty
+            ? [] : ["There are no logs from \(clusterOverview.membersWithoutLogs.asEnglishList)."])
             + (clusterOverview.hasMemberList ? [] : ["No source has the member list, which etcd logs at startup."])
             + (evidence.areTracesComplete == false ? ["Some traces are missing or lack symptoms, such as stalls."] : [])
             + absent.filter(\.0).map { "The sources contain no \($0.1)." } + evidence.sourceErrors.map { $0 + "." }

@@ -94,7 +94,9 @@ extension Evidence {
     }
 
     /// The states of one process, each with the time it began.
-    private func states(of run: ProcessRun, _ ids: [String: MemberID], _ lostContacts: [Fact]) -> [(Double, MemberState)] {
+    private func states(of run: ProcessRun, _ ids: [String: MemberID], _ lostContacts: [Fact]) -> [(
+        Double, MemberState
+    )] {
         // If the log's beginning was rotated away, we don't know the role until it next changes.
         var state = MemberState(run[.launched].isEmpty ? .unknown : .running)
         var states = [(run.start, state)]
@@ -149,7 +151,9 @@ extension Diagnosis {
         let start = max(cited.min().map { $0 - 60 } ?? 0, (logged + cited).min() ?? 0)
         let end = max(start + 1, min(cited.max().map { $0 + 60 } ?? .infinity, (logged + cited).max() ?? 0))
         var timeline = try evidence.timeline(Filter(), window: start...end)
-        (timeline.title, timeline.summary) = (title, Typography.printable(findings.first?.explanation ?? summaryWithoutFindings))
+        (timeline.title, timeline.summary) = (
+            title, Typography.printable(findings.first?.explanation ?? summaryWithoutFindings)
+        )
         timeline.footnotes.removeLast()
         for (index, facts) in clues.enumerated() {
             let bursts = facts.filter { $0.time > 0 }.sortedByTime.bursts(gap: (end - start) / 200)

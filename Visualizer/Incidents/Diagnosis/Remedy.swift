@@ -40,11 +40,15 @@ enum Remedy {
 extension Diagnosis {
     /// All steps of a finding. Call it when the findings are complete.
     func advice(for finding: Finding) -> [Advice] {
-        let harmless = finding.steps.map { $0.fillingPlaceholders(with: Placeholders(diagnosis: self, finding: finding).value) }
+        let harmless = finding.steps.map {
+            $0.fillingPlaceholders(with: Placeholders(diagnosis: self, finding: finding).value)
+        }
         guard let remedy = finding.remedy else { return harmless }
         guard let objection = objection(to: remedy, for: finding) else { return harmless + steps(of: remedy) }
         let paths = evidence.paths.filter { $0 != "-" }.map(\.shellQuoted)
-        let sources = paths + (!clusterOverview.missingEvidence.isEmpty ? ["LOGS-OF-\(paths.isEmpty ? "ALL" : "OTHER")-MEMBERS"] : [])
+        let sources =
+            paths
+            + (!clusterOverview.missingEvidence.isEmpty ? ["LOGS-OF-\(paths.isEmpty ? "ALL" : "OTHER")-MEMBERS"] : [])
         return harmless + [
             .text(
                 "Leave all members and data directories as they are, because \(objection). The next step depends on "
@@ -89,7 +93,8 @@ extension Diagnosis {
         guard others.count >= 2 else { return "the cluster has too few other members" }
         switch remedy {
         case .rejoin: return voter(named: member) == nil ? nil : "\(member) is a member"
-        case .replace where clusterOverview.healthy[member] != nil, .remove where clusterOverview.healthy[member] != nil:
+        case .replace where clusterOverview.healthy[member] != nil,
+            .remove where clusterOverview.healthy[member] != nil:
             return "\(member) is healthy now"
         default: return voter(named: member) == nil ? "the cluster has no voter named \(member)" : nil
         }
@@ -140,7 +145,8 @@ extension Diagnosis {
                     "Cluster \(clusterOverview.cluster ?? "") has \(pluralized(clusterOverview.voters.count, "voter")). Continue only if a "
                         + "majority of them are gone for good. Stop all members and back up every remaining data "
                         + "directory."),
-                .command("cp -a DATA-DIR DATA-DIR.backup").fillingPlaceholders { _ in evidence.dataDirectory(of: member) },
+                .command("cp -a DATA-DIR DATA-DIR.backup").fillingPlaceholders { _ in evidence.dataDirectory(of: member)
+                },
                 .text(
                     "Then start \(member) alone, using this flag only once, and add new members one at a time. Never start "
                         + "the old ones again."),

@@ -153,7 +153,8 @@ package final class Fact {
             json.jsonField(ByteSlice(utf8: name)).flatMap { value -> String? in
                 // This server's errors end with advice, which assumes that the other members are healthy.
                 let end = name == "error" && self["caller"]?.containsAny(".swift") == true ? value.view.find(". ") : nil
-                return value.isEmpty ? nil : "\(name)=\(value.prefix(end ?? value.count).lossyText.abbreviated(to: 150))"
+                return value.isEmpty
+                    ? nil : "\(name)=\(value.prefix(end ?? value.count).lossyText.abbreviated(to: 150))"
             }
         }
         return ([message.abbreviated(to: 220)] + fields).joined(separator: " ")

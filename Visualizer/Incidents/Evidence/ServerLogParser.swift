@@ -116,7 +116,9 @@ struct ServerLogParser {
 
     /// etcdctl prints a value in the line after its key, and a value can contain any phrase.
     private var isValue: Bool {
-        guard let key, let last = externalFacts.last, last.kind == .output, last.line == number - 1 else { return false }
+        guard let key, let last = externalFacts.last, last.kind == .output, last.line == number - 1 else {
+            return false
+        }
         return last.message.hasPrefix(key) && !last.message.containsAny(" ")
     }
 
@@ -168,7 +170,8 @@ struct ServerLogParser {
         let text = line.lossyText
         return (!speaker.isEmpty && !speaker.hasSuffix(" journal"))
             || (text.containsAny("listen tcp") && !text.containsAny("2379", "2380"))
-            || (text.containsAny("OOMKilled") && text.split(separator: " ").contains { $0.count == 3 && $0.contains("/") })
+            || (text.containsAny("OOMKilled")
+                && text.split(separator: " ").contains { $0.count == 3 && $0.contains("/") })
     }
 
     /// Keeps a line of another program if the catalogue knows it.

@@ -39,7 +39,9 @@ extension Evidence {
             read(path, shownAs: path, depth: 0)
         }
         do { try addTimeline(on: Self.disk) } catch { sourceErrors.append("\(error)") }
-        do { if !endpoints.isEmpty { try queryEndpoints(endpoints) } } catch { throw EvidenceError(description: "\(error)") }
+        do { if !endpoints.isEmpty { try queryEndpoints(endpoints) } } catch {
+            throw EvidenceError(description: "\(error)")
+        }
         finish()
     }
 

@@ -116,7 +116,8 @@ package struct StoredData {
             }
         } catch let failure as CommandFailure {
             if failure.message.containsAny("in use by", "ermission denied") { throw failure }
-            let reason = failure.message.containsAny("sha256") ? "its checksum is wrong" : failure.hint ?? failure.message
+            let reason =
+                failure.message.containsAny("sha256") ? "its checksum is wrong" : failure.hint ?? failure.message
             databaseCorruption = reason.text(after: database + ", ", until: ".") ?? reason.abbreviated(to: 200)
         } catch { databaseCorruption = "\(error)" }
         guard let directory else { return }

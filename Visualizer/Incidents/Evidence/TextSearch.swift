@@ -64,8 +64,10 @@ extension ByteSlice {
         var end = start + 1
         var hasEscapes = false
         while end < count, self[end] != UInt8(ascii: "\"") {
-            if self[end] == UInt8(ascii: "\\") { end = end + 1
-hasEscapes = true }
+            if self[end] == UInt8(ascii: "\\") {
+                end = end + 1
+                hasEscapes = true
+            }
             end += 1
         }
         // If the next line follows a cut one directly, the string seems to end with its brace.
@@ -83,8 +85,10 @@ extension String {
         let wanted = ByteSlice(utf8: phrase)
         var count = 0
         var start = 0
-        while let found = text.view.find(wanted.view, from: start) { count = count + 1
-start = found + 1 }
+        while let found = text.view.find(wanted.view, from: start) {
+            count = count + 1
+            start = found + 1
+        }
         return count
     }
 

@@ -69,7 +69,9 @@ struct StoryStep {
     var trigger: Int? { revision == nil ? nil : write.trigger?.revision }
     var isCommand: Bool { revision != nil && write.isCommand }
     /// Whether a controller only keeps its books.
-    var isControllerStatusUpdate: Bool { heldVersion == nil && revision != nil && write.isStatusUpdate && writer.role == .controller }
+    var isControllerStatusUpdate: Bool {
+        heldVersion == nil && revision != nil && write.isStatusUpdate && writer.role == .controller
+    }
 }
 
 package struct Story {

@@ -64,7 +64,8 @@ struct StoryDiagram {
     // MARK: Layout
 
     private static func lines(of step: StoryStep) -> [RichText] {
-        let color = step.revision == nil ? Palette.failureText : step.isControllerStatusUpdate ? Palette.faint : Palette.text
+        let color =
+            step.revision == nil ? Palette.failureText : step.isControllerStatusUpdate ? Palette.faint : Palette.text
         let isBold = step.isCommand || step.revision == nil
         func wrapped(_ text: String, size: Double, color: Color, isBold: Bool) -> [RichText] {
             Typography.wrapped(text, width: sentenceWidth, size: size, isBold: isBold).map {
@@ -168,7 +169,8 @@ struct StoryDiagram {
         let (step, y, classes) = (story.steps[index], y(index), "step-\(index)")
         let lane = story.lane(of: step)
         let colors = step.revision == nil ? (ink: Palette.failure, ground: Palette.white) : colors(ofLane: lane)
-        let ground = step.revision == nil ? Palette.failureBackground : Color(step.isCommand ? "#0000000C" : "#FFFFFF01")
+        let ground =
+            step.revision == nil ? Palette.failureBackground : Color(step.isCommand ? "#0000000C" : "#FFFFFF01")
         canvas.box(
             at: Point(width / 2, (tops[index] + tops[index + 1]) / 2), width: width,
             height: tops[index + 1] - tops[index] - 1, .square(fill: ground, line: nil), isGround: true,
@@ -178,10 +180,15 @@ struct StoryDiagram {
         let tip = Typography.printable(step.writer.reason)
         canvas.mark(marks[step.writer.certainty]!, at: position, colors.ink, tooltip: tip, classes: classes)
         let end = Point(etcdX - (step.revision == nil ? 7 : pillWidth / 2), y)
-        line(position, end, ArrowStyle(color: colors.ink, width: step.isControllerStatusUpdate ? 0.6 : 1.5), classes: classes)
+        line(
+            position, end, ArrowStyle(color: colors.ink, width: step.isControllerStatusUpdate ? 0.6 : 1.5),
+            classes: classes)
         if let revision = step.revision {
-            let words = RichText("\(revision)", color: step.isControllerStatusUpdate ? Palette.muted : Palette.text, isBold: !step.isControllerStatusUpdate)
-            let look = BoxStyle.rounded(fill: step.isControllerStatusUpdate ? Palette.white : colors.ground, line: colors.ink)
+            let words = RichText(
+                "\(revision)", color: step.isControllerStatusUpdate ? Palette.muted : Palette.text,
+                isBold: !step.isControllerStatusUpdate)
+            let look = BoxStyle.rounded(
+                fill: step.isControllerStatusUpdate ? Palette.white : colors.ground, line: colors.ink)
             canvas.box(at: Point(etcdX, y), width: pillWidth, height: 16, look, words: words, classes: classes)
         } else {
             canvas.mark(.cross, at: Point(etcdX, y), Palette.failure, classes: classes)

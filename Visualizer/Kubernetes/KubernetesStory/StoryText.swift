@@ -54,7 +54,8 @@ extension Story {
     private func add(_ step: StoryStep, numbersWidth: Int, to page: inout TextPage) {
         let numbers = Self.numbers(of: step)
         let width = max(30, page.width - 3 * lanes.count - numbersWidth)
-        let ink: TextColor = step.revision == nil ? .failure : step.isCommand ? .bold : step.isControllerStatusUpdate ? .muted : .plain
+        let ink: TextColor =
+            step.revision == nil ? .failure : step.isCommand ? .bold : step.isControllerStatusUpdate ? .muted : .plain
         let lines =
             TextPage.wrapped(step.sentence, width: width).map { TextSpan($0, ink) }
             + (step.detail.map { TextPage.wrapped($0, width: width) } ?? []).map { TextSpan($0, .muted) }

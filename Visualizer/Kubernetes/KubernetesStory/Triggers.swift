@@ -115,7 +115,9 @@ struct WriteIndex {
         let oldCount = count(write.before)
         let newCount = count(write.after)
         guard Self.workloads.contains(write.kind) else { return spec }
-        if write.fields.contains(where: { $0.path == "status.observedGeneration" }) || !write.isStatusUpdate { return spec }
+        if write.fields.contains(where: { $0.path == "status.observedGeneration" }) || !write.isStatusUpdate {
+            return spec
+        }
         if let match = Self.lastReaching(write.podCounts.after, in: family.filter { $0.uid != write.uid }),
             write.podCounts.before != write.podCounts.after
         {

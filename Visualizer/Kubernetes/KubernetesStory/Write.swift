@@ -84,7 +84,8 @@ final class Write {
         fields = new.changes(since: old, limit: 200).first.filter { $0.path != "metadata.generation" }.map { change in
             let isSecret = kind == "Secret" && ["data", "metadata.annotations"].contains(where: change.path.hasPrefix)
             let text = { (value: JSONValue) in isSecret ? ChangedField.hidden : value.oneLine.clipped(to: 200) }
-            return ChangedField(path: change.path.clipped(to: 400), old: change.old.map(text), new: change.new.map(text))
+            return ChangedField(
+                path: change.path.clipped(to: 400), old: change.old.map(text), new: change.new.map(text))
         }
         size += fields.reduce(0) { $0 + $1.path.utf8.count }
     }

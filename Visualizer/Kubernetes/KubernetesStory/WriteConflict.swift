@@ -46,7 +46,9 @@ package struct WriteConflict: Hashable {
                 if !isDirectory { found.formUnion(all(in: try disk.contents(of: path, limit: fileLimitBytes))) }
             } catch { throw StoryError("\(error)") }
         }
-        return found.sorted { ($0.storeRevision, $0.key, $0.expectedRevision) < ($1.storeRevision, $1.key, $1.expectedRevision) }
+        return found.sorted {
+            ($0.storeRevision, $0.key, $0.expectedRevision) < ($1.storeRevision, $1.key, $1.expectedRevision)
+        }
     }
 
     private static let fileLimitBytes = 1 << 30
@@ -70,7 +72,10 @@ package struct WriteConflict: Hashable {
             let wanted = Int(check.wanted.number)
             let actual = Int(check.actual.number)
             let after = max(Int(written?.main.rawValue ?? 0), actual)
-            found.append(WriteConflict(key: check.key.slice.lossyText, expectedRevision: wanted, actualRevision: actual, storeRevision: after))
+            found.append(
+                WriteConflict(
+                    key: check.key.slice.lossyText, expectedRevision: wanted, actualRevision: actual,
+                    storeRevision: after))
         }
         return found
     }
@@ -79,7 +84,9 @@ package struct WriteConflict: Hashable {
     static func hypothetical(_ version: Int, in writes: [Write]) throws(StoryError) -> WriteConflict {
         if let next = writes.first(where: { $0.previousRevision == version }) {
             let actual = next.isDeletion ? 0 : next.revision
-            return WriteConflict(key: next.key, expectedRevision: version, actualRevision: actual, storeRevision: next.revision, isHypothetical: true)
+            return WriteConflict(
+                key: next.key, expectedRevision: version, actualRevision: actual, storeRevision: next.revision,
+                isHypothetical: true)
         }
         guard let write = writes.first(where: { $0.revision == version && !$0.isDeletion }) else {
             throw StoryError("no object in this history has had the resourceVersion \(version)")
@@ -92,7 +99,10 @@ extension [StoryStep] {
     /// Adds a step for a refusal, and the comparisons of the writes around it. Does nothing if the story does not have
     /// the write that was in the way, which also keeps out the traces of another cluster.
     mutating func insert(_ refusal: WriteConflict) {
-        guard let winner = lastIndex(where: { $0.write.key == refusal.key && ($0.revision ?? .max) <= refusal.storeRevision }),
+        guard
+            let winner = lastIndex(where: {
+                $0.write.key == refusal.key && ($0.revision ?? .max) <= refusal.storeRevision
+            }),
             case let write = self[winner].write, refusal.actualRevision == (write.isDeletion ? 0 : write.revision)
         else { return }
         let position = firstIndex { ($0.revision ?? 0) > refusal.storeRevision } ?? count
@@ -128,7 +138,8 @@ extension [StoryStep] {
 
 extension StoryStep {
     fileprivate init(_ refusal: WriteConflict, blockedBy write: Write) {
-        let reason = refusal.isHypothetical ? "This write is hypothetical." : "A comparison doesn't identify the writer."
+        let reason =
+            refusal.isHypothetical ? "This write is hypothetical." : "A comparison doesn't identify the writer."
         self.init(write: write, revision: nil, writer: .unknown(reason), action: "")
         heldVersion = refusal.expectedRevision > 0 ? refusal.expectedRevision : nil
         let found = refusal.actualRevision == 0 ? "the key was deleted" : "it is \(refusal.actualRevision)"

@@ -26,7 +26,9 @@ extension Write {
         if endsGracePeriod { return "ends the grace period of \(subject)" }
         if isBinding, let node { return "binds \(subject) to node \(node)" }
         if let removedFinalizer { return "removes the finalizer \(removedFinalizer) from \(subject)" }
-        if isStatusUpdate { return (kind == "Pod" ? podReport : nil) ?? "reports on \(subject): \(counts ?? list(fields))" }
+        if isStatusUpdate {
+            return (kind == "Pod" ? podReport : nil) ?? "reports on \(subject): \(counts ?? list(fields))"
+        }
         return specDeed ?? (fields.isEmpty ? "stores \(subject) again" : "changes \(subject): \(list(fields))")
     }
 
@@ -42,7 +44,8 @@ extension Write {
             return ": " + list(data.map { ChangedField(path: "data." + $0.name, old: nil, new: $0.value.oneLine) })
         }
         guard let replicas = after?["spec"]?["replicas"]?.integer(Int.self) else { return "" }
-        return " with \(Typography.pluralized(replicas, "replica"))" + (Self.images(in: after).map { " of \($0)" } ?? "")
+        return " with \(Typography.pluralized(replicas, "replica"))"
+            + (Self.images(in: after).map { " of \($0)" } ?? "")
     }
 
     private static func images(in object: JSONValue?) -> String? {

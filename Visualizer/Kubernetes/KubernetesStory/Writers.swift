@@ -147,7 +147,8 @@ extension WriteIndex {
         let finalizerOwners = write.removedFinalizer.map { name in
             earlier.filter { $0["fieldsV1"]?["f:metadata"]?["f:finalizers"]?["v:\"\(name)\""] != nil }
         }
-        let candidates = finalizerOwners ?? earlier.filter { write.isStatusUpdate && $0["subresource"]?.string == "status" }
+        let candidates =
+            finalizerOwners ?? earlier.filter { write.isStatusUpdate && $0["subresource"]?.string == "status" }
         if candidates.count == 1, case let writer = writer(candidates[0], of: write), writer.role != .client {
             return writer.inferred("A removed field has no manager. This one had set it.")
         }

@@ -64,7 +64,8 @@ struct CommandSyntax: Sendable {
         CommandSyntax(
             "endpoint status|health", "query each member, as with etcdctl", "endpoint status -w table",
             flags: "--cluster --write-out=simple|table"),
-        CommandSyntax("draw [ARGUMENT]...", "show the timeline; `draw 3` opens an episode, and a FILE saves it", "draw"),
+        CommandSyntax(
+            "draw [ARGUMENT]...", "show the timeline; `draw 3` opens an episode, and a FILE saves it", "draw"),
         CommandSyntax("replay [ARGUMENT]...", "write a web page that steps through what happened", "replay run.html"),
         CommandSyntax("logs [MEMBER] [follow]", "show the last lines of the logs, or follow them", "logs n1"),
         CommandSyntax("commands", "show how to start these members by hand", "commands", only: .playground),
@@ -76,7 +77,8 @@ struct CommandSyntax: Sendable {
         CommandSyntax(
             "get KEY [END]", "read a key, or all keys with a prefix", "get /config/*",
             flags: "--prefix --rev=NUMBER --limit=NUMBER --keys-only --consistency=l|s"),
-        CommandSyntax("del KEY [END]", "delete a key, or all keys with a prefix", "del color", flags: "--prefix --prev-kv"),
+        CommandSyntax(
+            "del KEY [END]", "delete a key, or all keys with a prefix", "del color", flags: "--prefix --prev-kv"),
         CommandSyntax(
             "watch KEY [END]", "print each change, until `watch stop`", "watch /config/*",
             flags: "--prefix --rev=NUMBER"),
@@ -89,8 +91,10 @@ struct CommandSyntax: Sendable {
         CommandSyntax("data kubernetes|config", "write realistic example keys", "data kubernetes"),
         CommandSyntax("load [SECONDS|stop]", "write and read steadily, and check that no write is lost", "load 10"),
         CommandSyntax("etcdctl ARGUMENT...", "run etcdctl on this cluster", "etcdctl member list", only: .playground),
-        CommandSyntax("etcdutl ARGUMENT...", "run etcdutl on a member's files", "etcdutl wal dump n1", only: .playground),
-        CommandSyntax("kubectl ARGUMENT...", "run kubectl; needs `--kubernetes`", "kubectl get pods", only: .playground),
+        CommandSyntax(
+            "etcdutl ARGUMENT...", "run etcdutl on a member's files", "etcdutl wal dump n1", only: .playground),
+        CommandSyntax(
+            "kubectl ARGUMENT...", "run kubectl; needs `--kubernetes`", "kubectl get pods", only: .playground),
     ]
 
     private static let destroy = [
@@ -121,7 +125,8 @@ struct CommandSyntax: Sendable {
     ]
 
     private static let operate = [
-        CommandSyntax("start [MEMBER] [--force-new-cluster]", "start a member, or all that are not running", "start n1"),
+        CommandSyntax(
+            "start [MEMBER] [--force-new-cluster]", "start a member, or all that are not running", "start n1"),
         CommandSyntax("stop [MEMBER]", "gracefully stop a member, or all of them", "stop n1"),
         CommandSyntax("restart MEMBER", "stop a member and start it again", "restart n1"),
         CommandSyntax("transfer [MEMBER]", "make another member the leader", "transfer n2"),

@@ -43,7 +43,8 @@ package struct Grammar {
     private var commands: [CommandSyntax] { CommandSyntax.groups.flatMap { $0.1 }.filter(isKnown) }
 
     private func isKnown(_ syntax: CommandSyntax) -> Bool {
-        prompt == .page ? CommandSyntax.allowedOnPage.contains(syntax.name) : syntax.onlyAt == nil || syntax.onlyAt == prompt
+        prompt == .page
+            ? CommandSyntax.allowedOnPage.contains(syntax.name) : syntax.onlyAt == nil || syntax.onlyAt == prompt
     }
 
     /// Finds a command by its name or alias. If it belongs to another prompt, the error says which.
@@ -170,7 +171,8 @@ package struct Grammar {
         if Self.roles.contains(word) { return try memberInRole(word) }
         if members.contains(word) { return word }
         let names = (members + Self.roles).joined(separator: ", ")
-        throw PromptError("there is no member `\(word)`; \(suggestion(for: word, among: Self.roles))use one of \(names)")
+        throw PromptError(
+            "there is no member `\(word)`; \(suggestion(for: word, among: Self.roles))use one of \(names)")
     }
 
     private func requireDifferent(_ names: [String]) throws(PromptError) {
@@ -187,7 +189,9 @@ package struct Grammar {
         let named = Array(groups.joined())
         try requireDifferent(named)
         groups = (groups + [members.filter { !named.contains($0) }]).filter { !$0.isEmpty }
-        guard groups.count > 1 else { throw PromptError("`partition` needs two groups, such as `partition n1 | n2 n3`") }
+        guard groups.count > 1 else {
+            throw PromptError("`partition` needs two groups, such as `partition n1 | n2 n3`")
+        }
         return Array(groups.joined(separator: ["|"]))
     }
 

@@ -17,7 +17,9 @@ package struct LoadReport: Sendable {
 
     package init() {}
 
-    package var statusLine: String { "load: \(writes) writes, \(reads) reads, \(errors) failed; longest pause \(longestPauseText)" }
+    package var statusLine: String {
+        "load: \(writes) writes, \(reads) reads, \(errors) failed; longest pause \(longestPauseText)"
+    }
     var longestPauseText: String { Waterfall.formatDuration(Int64(longestPause)) }
 
     package var summary: String {

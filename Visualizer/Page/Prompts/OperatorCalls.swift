@@ -36,7 +36,9 @@ extension EtcdctlCall {
         }
     }
 
-    private static func addition(of name: String, at url: String, _ command: PromptCommand) throws(PromptError) -> EtcdctlCall {
+    private static func addition(of name: String, at url: String, _ command: PromptCommand) throws(PromptError)
+        -> EtcdctlCall
+    {
         guard command.flags["--peer-urls"] ?? url == url else {
             throw PromptError("\(name)'s peer URL must be \(url) here")
         }
@@ -76,7 +78,9 @@ package struct EndpointReport {
 
     /// What to ask each member. A linearizable read needs a quorum, so its reply proves that the member can reach one.
     package var call: EtcdctlCall {
-        isStatus ? EtcdctlCall(StatusRequest(), "") { [$0.row] } : EtcdctlCall(RangeRequest(key: "health"), "") { _ in ["healthy"] }
+        isStatus
+            ? EtcdctlCall(StatusRequest(), "") { [$0.row] }
+            : EtcdctlCall(RangeRequest(key: "health"), "") { _ in ["healthy"] }
     }
 
     /// `text` is the call's output, or its error message.

@@ -42,7 +42,8 @@ struct MemberFacts: Sendable {
         let subject = FactTable.Subject(member: step.member)
         addRole(step, replica, isKnown: chronicle.knowsRole(of: id), script)
         // If the trace begins in the middle, an index may not have been reported yet.
-        let known = { (index: LogIndex) in replica.isLogStartKnown || index > .zero ? FactValue(index) : FactValue(nil) }
+        let known = { (index: LogIndex) in replica.isLogStartKnown || index > .zero ? FactValue(index) : FactValue(nil)
+        }
         let isInferred = script.history.isInferred(id)
         logs.set(
             subject, at: step.number,
@@ -65,7 +66,8 @@ struct MemberFacts: Sendable {
         roles.set(
             FactTable.Subject(member: step.member), at: step.number,
             [
-                "member": FactValue(step.member), "role": .text(role), "term": isKnown ? FactValue(replica.term) : FactValue(nil),
+                "member": FactValue(step.member), "role": .text(role),
+                "term": isKnown ? FactValue(replica.term) : FactValue(nil),
                 "isRemoved": FactValue(replica.activity == .down && replica.isRemoved),
             ])
     }

@@ -137,13 +137,15 @@ struct Recording: Sendable {
         steps.add(
             from: step.number, until: step.number + 1,
             [
-                "member": FactValue(step.member), "epoch": FactValue(record.epoch), "sequence": FactValue(record.sequence),
+                "member": FactValue(step.member), "epoch": FactValue(record.epoch),
+                "sequence": FactValue(record.sequence),
                 "time": .number(script.time(of: step.event)), "words": .text(narration.text),
                 "sign": .text(narration.symbol), "ink": .text(narration.color.cssClass),
                 "isMajor": FactValue(narration.isMajor), "cause": FactValue(script.step(of: reason?.cause)),
                 "opening": .text(reason?.opening ?? ""), "reason": .text(reason?.clause ?? ""),
                 "isInferred": FactValue(reason?.isInferred ?? false), "landmark": .text(landmark(step)),
-                "term": FactValue(record.event.terms.last ?? .zero), "key": .text(record.event.key.map(ReplayContext.text) ?? ""),
+                "term": FactValue(record.event.terms.last ?? .zero),
+                "key": .text(record.event.key.map(ReplayContext.text) ?? ""),
                 "kind": .text(message.map(script.narrator.group) ?? ""),
                 "event": .text(record.event.kind.name.description),
                 "peer": FactValue(message.map { script.column(of: $0.from == record.member ? $0.to : $0.from) }),
@@ -170,13 +172,16 @@ struct Recording: Sendable {
             from: step.number, until: (arrives ?? leaves ?? step.number) + 1,
             [
                 "member": FactValue(step.member), "receiver": FactValue(script.column(of: content.to)),
-                "leaves": FactValue(leaves ?? step.number), "arrives": FactValue(arrives), "fate": .text("\(message.delivery)"),
+                "leaves": FactValue(leaves ?? step.number), "arrives": FactValue(arrives),
+                "fate": .text("\(message.delivery)"),
                 "kind": .text(script.narrator.group(of: content)), "isRejection": FactValue(content.reject),
                 "isResponse": FactValue(script.narrator.isResponse(content)),
                 "label": .text(script.narrator.label(content, from: chronicle.replicas[content.from])),
                 "type": .text("\(content.type)"), "term": FactValue(content.term), "index": FactValue(content.index),
-                "entries": FactValue(content.entries), "isForRead": FactValue(content.round != 0), "hasLeft": FactValue(leaves != nil),
-                "commit": FactValue(content.commit), "logTerm": FactValue(content.logTerm), "hint": FactValue(content.rejectHint),
+                "entries": FactValue(content.entries), "isForRead": FactValue(content.round != 0),
+                "hasLeft": FactValue(leaves != nil),
+                "commit": FactValue(content.commit), "logTerm": FactValue(content.logTerm),
+                "hint": FactValue(content.rejectHint),
                 "snapshotIndex": FactValue(content.snapshotIndex),
             ])
     }
@@ -187,7 +192,8 @@ struct Recording: Sendable {
     func firstDifference(from other: Recording) -> Int? {
         let step = (0..<min(count, other.count)).first { step in
             time(ofStep: step) != other.time(ofStep: step)
-                || !script.history.isEquivalent(script.events[step], other.script.events[step], of: other.script.history)
+                || !script.history.isEquivalent(
+                    script.events[step], other.script.events[step], of: other.script.history)
         }
         return step ?? (count == other.count ? nil : min(count, other.count))
     }

@@ -60,7 +60,8 @@ struct RequestFacts: Sendable {
             [
                 "member": FactValue(script.column(of: history.member(at: arrival))),
                 "number": FactValue(Int(clamping: history.sequences[arrival])),
-                "command": .text(script.narrator.command(request)), "key": .text(ReplayContext.text(ofKey: request.key)),
+                "command": .text(script.narrator.command(request)),
+                "key": .text(ReplayContext.text(ofKey: request.key)),
                 "picture": .text(request.method == .range ? "read" : "write"), "isFollowed": FactValue(isFollowed),
                 "steps": .list(steps), "reply": FactValue(script.step(of: reply)),
                 "total": .text(total > 0 ? Waterfall.formatDuration(total) : ""),
@@ -70,7 +71,8 @@ struct RequestFacts: Sendable {
                 from: first, until: until,
                 [
                     "name": .text(part.name), "nanoseconds": .number(part.nanoseconds),
-                    "duration": .text(Waterfall.formatDuration(part.nanoseconds)), "ink": .text(part.textColor.cssClass),
+                    "duration": .text(Waterfall.formatDuration(part.nanoseconds)),
+                    "ink": .text(part.textColor.cssClass),
                 ])
         }
     }
@@ -83,7 +85,9 @@ struct RequestFacts: Sendable {
     }
 
     private static func events(of path: ReadPath, in history: CausalHistory) -> [Int?] {
-        let own = [path.roundStarted, path.roundConfirmed, path.indexKnown, path.caughtUp, path.evaluated, path.flushed]
+        let own = [
+            path.roundStarted, path.roundConfirmed, path.indexKnown, path.caughtUp, path.evaluated, path.flushed,
+        ]
         return own + path.messages.flatMap { [$0, history.partner(of: $0)] }
     }
 }

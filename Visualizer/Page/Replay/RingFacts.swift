@@ -35,10 +35,12 @@ struct RingFacts: Sendable {
         headlines.add(step, script)
         if step.isMessage { return }
         votes.set(
-            subject, at: step.number, ["member": FactValue(step.member), "candidate": FactValue(script.column(of: replica.vote))])
+            subject, at: step.number,
+            ["member": FactValue(step.member), "candidate": FactValue(script.column(of: replica.vote))])
         if step.isAny(of: Milestone.disturbances) { addCuts(step, chronicle.links, script) }
         if replica.delay > 0, replica.activity != .down {
-            delays.set(subject, at: step.number, ["member": FactValue(step.member), "milliseconds": FactValue(replica.delay)])
+            delays.set(
+                subject, at: step.number, ["member": FactValue(step.member), "milliseconds": FactValue(replica.delay)])
         } else {
             delays.end(subject, at: step.number)
         }

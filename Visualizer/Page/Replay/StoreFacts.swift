@@ -54,7 +54,8 @@ struct StoreFacts: Sendable {
         stores.set(
             FactTable.Subject(member: step.member), at: step.number,
             [
-                "member": FactValue(step.member), "revision": FactValue(keyspace.revision), "compacted": FactValue(keyspace.compacted),
+                "member": FactValue(step.member), "revision": FactValue(keyspace.revision),
+                "compacted": FactValue(keyspace.compacted),
                 "unknownKeys": FactValue(keyspace.unknownKeys),
                 "untracedFirst": .list(keyspace.untraced.map { Int(clamping: $0.lowerBound.rawValue) }),
                 "untracedLast": .list(keyspace.untraced.map { Int(clamping: $0.upperBound.rawValue) }),
@@ -83,7 +84,8 @@ struct StoreFacts: Sendable {
         if step.isAny(of: [.start, .end]) { watchers.end(of: step.member, at: step.number) }
         guard let watcher = watching.apply(step.event, of: script.history) else { return }
         let created = watcher.created
-        let subject = FactTable.Subject(member: step.member, first: Int(clamping: created.stream), second: created.watcher)
+        let subject = FactTable.Subject(
+            member: step.member, first: Int(clamping: created.stream), second: created.watcher)
         guard !watcher.isCancelled, script.filter.allows(created.key, upTo: created.rangeEnd) else {
             return watchers.end(subject, at: step.number)
         }

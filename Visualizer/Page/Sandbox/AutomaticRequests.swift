@@ -78,7 +78,8 @@ extension Sandbox {
     private func checkKeys(of load: RunningLoad) {
         sendAutomatic(["get", LoadRequest.prefix, "--prefix", "--keys-only"]) { [unowned self] output in
             if let output {
-                load.report.lostWrites = load.confirmed.subtracting(output.split(separator: "\n").map { String($0) }).count
+                load.report.lostWrites =
+                    load.confirmed.subtracting(output.split(separator: "\n").map { String($0) }).count
             }
             print(load.report.summary, for: load.line)
             self.load = nil

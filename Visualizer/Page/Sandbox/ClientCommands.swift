@@ -32,7 +32,8 @@ extension Sandbox {
     }
 
     private var usualEndpoint: MemberID {
-        cluster.leader ?? currentMembers.first { cluster.member($0).isRunning } ?? currentMembers.first ?? cluster.ids[0]
+        cluster.leader ?? currentMembers.first { cluster.member($0).isRunning } ?? currentMembers.first
+            ?? cluster.ids[0]
     }
 
     /// Sends a `put` or a `get` for `load` or `data`. `done` receives its output, or nil after an error.
@@ -74,7 +75,8 @@ extension Sandbox {
             lastLease = call.grantedLease(in: bytes) ?? lastLease
             do {
                 print(
-                    try call.formatResponse(bytes), as: call.outputKind(for: bytes), detail: try call.leaseStatus?(bytes),
+                    try call.formatResponse(bytes), as: call.outputKind(for: bytes),
+                    detail: try call.leaseStatus?(bytes),
                     for: line)
             } catch {
                 printError("\(error)", for: line)

@@ -15,7 +15,8 @@ extension Sandbox {
         let ids = members(in: command.words)
         switch command.name {
         case "help": print(grammar.help(words.first))
-        case "status": print((currentMembers.map(status) + (load.map { [$0.report.statusLine] } ?? [])).joined(separator: "\n"))
+        case "status":
+            print((currentMembers.map(status) + (load.map { [$0.report.statusLine] } ?? [])).joined(separator: "\n"))
         case "start" where words.count > 1: try forceNewCluster(on: ids[0])
         case "start": start(all: ids.isEmpty ? currentMembers : ids)
         case "stop": for id in ids.isEmpty ? currentMembers : ids { cluster.stop(id) }

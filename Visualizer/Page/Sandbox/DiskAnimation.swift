@@ -28,9 +28,11 @@ struct DiskAnimation {
         let bytes: ByteSlice
         let json: String
 
-        init(_ id: Int, _ bytes: ByteSlice, json: String) { self.id = id
-self.bytes = bytes
-self.json = json }
+        init(_ id: Int, _ bytes: ByteSlice, json: String) {
+            self.id = id
+            self.bytes = bytes
+            self.json = json
+        }
     }
 
     /// A file as programs see it, and as it is on the disk for certain.
@@ -45,9 +47,13 @@ self.json = json }
 
     /// The member whose disk is open.
     var member: MemberID? {
-        didSet { if member != oldValue { isStale = true
-pieces = [:]
-commits = [:] } }
+        didSet {
+            if member != oldValue {
+                isStale = true
+                pieces = [:]
+                commits = [:]
+            }
+        }
     }
 
     private var stills: [(time: Int, json: String, pieces: [Piece])] = []

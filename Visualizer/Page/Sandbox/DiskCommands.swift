@@ -50,7 +50,8 @@ extension Sandbox {
     }
 
     /// `file` is `db`, or `log` for the newest file of the log.
-    private func read(_ range: Range<Int>, of file: String, at id: MemberID) throws(PromptError) -> (String, ByteSlice) {
+    private func read(_ range: Range<Int>, of file: String, at id: MemberID) throws(PromptError) -> (String, ByteSlice)
+    {
         let disk = cluster.member(id).disk
         let directory = SimulatedMember.logPath
         let newest = (try? disk.list(directory))?.last { $0.hasSuffix(".wal") } ?? ""

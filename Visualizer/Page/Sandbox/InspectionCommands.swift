@@ -60,7 +60,9 @@ extension Sandbox {
         let history = history
         var request = DiagramRequest(history, title: "A simulated member has no log file. These are the last events.")
         request.filter.members = members.map(cluster.name)
-        let own = history.displayOrder().filter { members.isEmpty || members.contains(history.record(at: $0.event).member) }
+        let own = history.displayOrder().filter {
+            members.isEmpty || members.contains(history.record(at: $0.event).member)
+        }
         // The last event of a member that is down or paused can be old.
         let limit = (own.last?.moment ?? 0) - 2_000_000_000
         let start = own.filter { $0.moment >= limit }.map(\.position).min()
@@ -68,7 +70,8 @@ extension Sandbox {
         print(try text(of: .timeline, request))
     }
 
-    private func text(of kind: DiagramKind, _ request: DiagramRequest, width: Int? = nil) throws(PromptError) -> String {
+    private func text(of kind: DiagramKind, _ request: DiagramRequest, width: Int? = nil) throws(PromptError) -> String
+    {
         do throws(DiagramError) {
             return try kind.draw(request, width: width ?? Self.columns).text.plain
         } catch {

@@ -42,7 +42,8 @@ extension Sandbox {
     }
 
     /// Calls `done` once, also if the leader never replies.
-    private func askLeader(_ method: Member.Method, _ request: ByteSlice, done: @escaping (ExternalClientReply) -> Void) {
+    private func askLeader(_ method: Member.Method, _ request: ByteSlice, done: @escaping (ExternalClientReply) -> Void)
+    {
         guard let leader = cluster.leader else { return done(.error(APIError.noLeader.text)) }
         var isOpen = true
         let end: (ExternalClientReply) -> Void = { reply in
@@ -50,7 +51,9 @@ extension Sandbox {
             isOpen = false
             done(reply)
         }
-        _ = cluster.call(method, request, at: leader) { [unowned self] reply in cluster.schedule(after: 0) { end(reply) } }
+        _ = cluster.call(method, request, at: leader) { [unowned self] reply in
+            cluster.schedule(after: 0) { end(reply) }
+        }
         cluster.schedule(after: Self.commandTimeout) { end(.error(Self.timeoutMessage)) }
     }
 

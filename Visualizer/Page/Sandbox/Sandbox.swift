@@ -117,7 +117,9 @@ package final class Sandbox {
         recordInventory()
 
         // A restore or replacement changes the member's ID, so look up the disk being displayed by member name.
-        if let open = diskAnimation.member { diskAnimation.member = members(in: [cluster.name(of: open)]).first ?? open }
+        if let open = diskAnimation.member {
+            diskAnimation.member = members(in: [cluster.name(of: open)]).first ?? open
+        }
         diskAnimation.captureFrame(cluster)
     }
 
@@ -160,7 +162,9 @@ package final class Sandbox {
     /// The `leader`, or a `follower`.
     func member(inRole role: String) throws(PromptError) -> MemberID {
         let follower = currentMembers.first { cluster.member($0).isRunning && cluster.member($0).role == .follower }
-        guard let id = role == "leader" ? cluster.leader : follower else { throw PromptError("there is no \(role) now") }
+        guard let id = role == "leader" ? cluster.leader : follower else {
+            throw PromptError("there is no \(role) now")
+        }
         return id
     }
 

@@ -42,7 +42,9 @@ package struct Setup {
         guard words.count >= 3, let size = Int(words[0]), Self.sizes.contains(size) else {
             throw PromptError("a simulated cluster must have 1 to 7 members")
         }
-        guard let seed = UInt64(words[1]) else { throw PromptError("the seed `\(words[1])` is not a number below 2^64") }
+        guard let seed = UInt64(words[1]) else {
+            throw PromptError("the seed `\(words[1])` is not a number below 2^64")
+        }
         guard let style = Style(rawValue: words[2]) else {
             throw PromptError("the style must be etcd, operated, legacy, paper, manual, stepwise or forgetful")
         }
@@ -71,10 +73,14 @@ package struct Setup {
         settings.member.raft.flaws = disabledRule?.raftFlaws ?? []
         if style == .manual || style == .stepwise { settings.member.raft.electionTicks = 1_000_000 }
         if style == .stepwise { settings.member.raft.maxMessageBytes = 1 }
-        if style == .forgetful { settings.member.snapshotCount = 6
-settings.member.keptEntries = 0 }
-        if style == .operated { settings.foundingMembers = founders
-settings.announces = true }
+        if style == .forgetful {
+            settings.member.snapshotCount = 6
+            settings.member.keptEntries = 0
+        }
+        if style == .operated {
+            settings.foundingMembers = founders
+            settings.announces = true
+        }
         return settings
     }
 

@@ -46,7 +46,9 @@ struct DisasterDiagram {
         laneWidth = max(84, Double(longest) * Self.boxWidth + 20)
         canvas = Canvas(
             title: disaster.title, subtitle: disaster.summary,
-            about: "The client believed: \(story.expectation) The truth: \(story.actualOutcome) With the rule: \(story.outcomeWithRule)")
+            about:
+                "The client believed: \(story.expectation) The truth: \(story.actualOutcome) With the rule: \(story.outcomeWithRule)"
+        )
         drawVerdicts()
         let top = y
         y += 30
@@ -54,7 +56,8 @@ struct DisasterDiagram {
         for position in story.withoutRule.indices { drawRow(position) }
         drawLanes(story.withoutRule, from: 0, at: 0)
         drawLanes(story.withRule, from: disaster.divergenceStep, at: right)
-        let same = disaster.divergenceStep == 0 ? "" : "The same as on the left, until step \(disaster.divergenceStep + 1)."
+        let same =
+            disaster.divergenceStep == 0 ? "" : "The same as on the left, until step \(disaster.divergenceStep + 1)."
         canvas.text(RichText(same, size: Self.textSize, color: Palette.muted), at: Point(right + 8, top + 10))
         drawPoints()
         drawLegend()
@@ -98,8 +101,13 @@ struct DisasterDiagram {
             for line in lines { top += write(line, x: x + 8, top: top, width: panelWidth - 20, size: 11) + 2 }
             return top + 5 - y
         }
-        func decision(_ rows: [DisasterReport.Row]) -> String { "Step \(disaster.divergenceStep + 1): \(rows[disaster.divergenceStep].text)" }
-        let harm = [decision(story.withoutRule), "The client believed: \(story.expectation)", "The truth: \(story.actualOutcome)"]
+        func decision(_ rows: [DisasterReport.Row]) -> String {
+            "Step \(disaster.divergenceStep + 1): \(rows[disaster.divergenceStep].text)"
+        }
+        let harm = [
+            decision(story.withoutRule), "The client believed: \(story.expectation)",
+            "The truth: \(story.actualOutcome)",
+        ]
         let rescue = [decision(story.withRule), story.outcomeWithRule]
         let height = max(
             column(0, "Without the rule", Palette.failureText, harm),
@@ -134,7 +142,8 @@ struct DisasterDiagram {
         for (column, card) in cards.enumerated() {
             let words = RichText("n\(column + 1)\n\(card.role.rawValue), term \(card.term)", size: 9.5, isBold: true)
             canvas.box(
-                at: Point(lane(column, in: panel), y - 15), width: laneWidth - 4, height: 28, Palette.laneHeader, words: words
+                at: Point(lane(column, in: panel), y - 15), width: laneWidth - 4, height: 28, Palette.laneHeader,
+                words: words
             )
         }
     }
@@ -163,7 +172,9 @@ struct DisasterDiagram {
     /// Returns the height.
     private mutating func draw(_ row: DisasterReport.Row, number: Int, at panel: Double) -> Double {
         canvas.text(RichText("\(number)", size: 11, color: Palette.muted, isBold: true), at: Point(panel + 4, y + 18))
-        if row.happened { drawMembers(of: row, showsAll: row.actingMember == nil || number - 1 == disaster.divergenceStep, at: panel) }
+        if row.happened {
+            drawMembers(of: row, showsAll: row.actingMember == nil || number - 1 == disaster.divergenceStep, at: panel)
+        }
         let x = panel + Self.numberWidth + lanesWidth + 4
         let textWidth = Self.textWidth - 12
         let lineCount = Self.lines(of: row.text, width: textWidth, size: Self.textSize).count + row.replies.count
@@ -195,7 +206,9 @@ struct DisasterDiagram {
         }
     }
 
-    private static func cardWidth(_ card: DisasterReport.MemberCard) -> Double { max(34, Double(card.log.count) * boxWidth + 7) }
+    private static func cardWidth(_ card: DisasterReport.MemberCard) -> Double {
+        max(34, Double(card.log.count) * boxWidth + 7)
+    }
 
     private static func look(of role: DisasterReport.MemberCard.Role) -> BoxStyle {
         switch role {
@@ -249,8 +262,10 @@ struct DisasterDiagram {
         func explain(_ text: String) {
             canvas.text(RichText(text, size: 9, color: Palette.muted), at: Point(x + 24, y))
             x += 42 + Typography.width(text, size: 9)
-            if x > width - 190 { x = 4
-y = y + 28 }
+            if x > width - 190 {
+                x = 4
+                y = y + 28
+            }
         }
         for role in [DisasterReport.MemberCard.Role.leader, .candidate, .follower] {
             canvas.box(

@@ -73,7 +73,9 @@ enum Visualizer {
                     + "`visualizer timeline LOG...` draws the members' roles from ordinary server logs.")
         }
         if let playground, let typed = try? disk.contents(of: joinPath(playground, "requests"), limit: 1 << 22) {
-            history.promptRequests = typed.lossyText.split(separator: "\n").compactMap { PromptRequest(line: String($0)) }
+            history.promptRequests = typed.lossyText.split(separator: "\n").compactMap {
+                PromptRequest(line: String($0))
+            }
         }
         return history
     }
@@ -94,7 +96,9 @@ enum Visualizer {
     }
 
     /// Runs a scenario. Its trace is written and read as lines, in the same way as the traces of real members.
-    static func runScenario(_ demo: BuiltInScenario, seed: UInt64, whatIf: WhatIf? = nil) throws(Failure) -> CausalHistory {
+    static func runScenario(_ demo: BuiltInScenario, seed: UInt64, whatIf: WhatIf? = nil) throws(Failure)
+        -> CausalHistory
+    {
         let trace = ClusterTrace()
         do { _ = try Scenario(tracingTo: trace, whatIf: whatIf).run(demo.script(seed: seed)) } catch {
             let location = "line \(error.line) of the scenario `\(demo.name)`"

@@ -28,14 +28,17 @@ extension Visualizer {
         let first = WhatIf()
         let seed = command.seed
         let original = DiagramRequest(
-            try runScenario(demo, seed: seed, whatIf: first), filter: command.filter, title: command.title ?? demo.title)
+            try runScenario(demo, seed: seed, whatIf: first), filter: command.filter, title: command.title ?? demo.title
+        )
         guard let event = command[.skipEvent] else { return (original, nil) }
         guard let second = first.skipping(event) else {
             let list = "visualizer demo \(demo.name)\(seed == 1 ? "" : " --seed \(seed)") --list-events"
             throw Failure(reason: "this run has no event `\(event)`; `\(list)` lists them", code: 2)
         }
         let history = try runScenario(demo, seed: seed, whatIf: second)
-        for surprise in second.failedCommands { StandardStream.error.write("visualizer: without \(event), \(surprise)\n") }
+        for surprise in second.failedCommands {
+            StandardStream.error.write("visualizer: without \(event), \(surprise)\n")
+        }
         // In a replay, the titles tell the two futures apart.
         let title = (command.format == .html ? nil : command.title) ?? "What if: \(demo.name) without \(event)"
         return (original, DiagramRequest(history, filter: command.filter, title: title))

@@ -93,7 +93,8 @@ extension Disaster {
         }
         func list(_ rows: [DisasterReport.Row], from first: Int) {
             for (position, row) in rows.enumerated().dropFirst(first) {
-                paragraph(row.text, start: (position == divergenceStep ? "> " : "  ") + TextPage.fitted("\(position + 1)", 4))
+                paragraph(
+                    row.text, start: (position == divergenceStep ? "> " : "  ") + TextPage.fitted("\(position + 1)", 4))
                 for reply in row.replies { paragraph(reply, start: "      * ") }
             }
             for (column, card) in (rows.last?.cards ?? []).enumerated() {

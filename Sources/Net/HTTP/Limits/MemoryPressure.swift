@@ -78,7 +78,8 @@ extension ClientMemory {
 
         let holders = all.sorted { ($0.bytes, $0.account.number) > ($1.bytes, $1.account.number) }
         if closeSlow(holders.filter(\.account.transferRate.isSlow)) { return serveNewestFirst() }
-        guard pressure.checks >= 20, let largest = holders.first, largest.bytes > max(wanted, Self.smallUsageBytes) else {
+        guard pressure.checks >= 20, let largest = holders.first, largest.bytes > max(wanted, Self.smallUsageBytes)
+        else {
             return
         }
         close(underPressure: largest.account)

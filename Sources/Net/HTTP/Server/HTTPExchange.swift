@@ -143,7 +143,8 @@ package final class HTTPExchange {
         let account = connection.account
         let bytes = held[.responses]
         guard waitingWork == nil else { return }
-        guard bytes > ClientMemory.smallUsageBytes, !isEnded, let first = account.memory.pressure.first, first !== account
+        guard bytes > ClientMemory.smallUsageBytes, !isEnded, let first = account.memory.pressure.first,
+            first !== account
         else { return resume() }
         waitingWork = (bytes, .responses, resume)
         account.wait(self)

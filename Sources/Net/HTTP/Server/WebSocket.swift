@@ -117,7 +117,9 @@ package struct WebSocketReader: ~Copyable {
     }
 
     private mutating func complete(_ bytes: ByteSlice) throws(WebSocketCloseReason) -> WebSocketEvent {
-        if kind == .text, bytes.utf8Text == nil { throw WebSocketCloseReason(code: 1007, reason: "the text is not UTF-8") }
+        if kind == .text, bytes.utf8Text == nil {
+            throw WebSocketCloseReason(code: 1007, reason: "the text is not UTF-8")
+        }
         kind = nil
         message = ByteBuffer()
         return .message(bytes)

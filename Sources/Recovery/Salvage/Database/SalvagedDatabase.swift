@@ -28,8 +28,10 @@ struct SalvagedDatabase {
     private(set) var orphanLeaves: [[Row]] = []
     private(set) var corruption: [String] = []
 
-    init(_ file: ByteView, named name: String, in source: SalvageSource, beside log: MemberLog, _ tools: Salvage.Environment)
-    {
+    init(
+        _ file: ByteView, named name: String, in source: SalvageSource, beside log: MemberLog,
+        _ tools: Salvage.Environment
+    ) {
         let isVerified = source.isVerified
         self.source = source.name
         self.isVerified = isVerified

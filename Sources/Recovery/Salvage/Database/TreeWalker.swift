@@ -65,7 +65,8 @@ struct TreeWalker {
         image.rows = rows
         let last = max(1, rows.last?.main ?? 1, raised)
         // A compaction can delete the last rows, but only shortly before it is finished.
-        if image.scheduledCompaction > max(last, image.finishedCompaction) || raised > max(0, image.scheduledCompaction) {
+        if image.scheduledCompaction > max(last, image.finishedCompaction) || raised > max(0, image.scheduledCompaction)
+        {
             gaps.append((rows.last?.revision.successor ?? .start) ..< .end)
         }
         image.revision = max(last, image.scheduledCompaction)

@@ -80,7 +80,8 @@ struct EntryEffects {
             writes.append(Write(keys: KeySpan(key: put.key), put: put, isInSuccessBranch: isInSuccess))
             if put.keepsValueOrLease { comparedKeys.append(KeySpan(key: put.key)) }
         case .requestDeleteRange(let range):
-            writes.append(Write(keys: KeySpan(key: range.key, end: range.rangeEnd), put: nil, isInSuccessBranch: isInSuccess))
+            writes.append(
+                Write(keys: KeySpan(key: range.key, end: range.rangeEnd), put: nil, isInSuccessBranch: isInSuccess))
         case .requestTxn(let nested): add(nested, isOutermost: false)
         case .requestRange(let range): if range.revision != .zero { readsRevision = true }
         case nil: break

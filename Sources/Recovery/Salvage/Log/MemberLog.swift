@@ -128,7 +128,8 @@ struct MemberLog {
             }
             owner = found
         } else if type == .snapshot {
-            guard let record = try? SnapshotRecord(decoding: data), record.index.rawValue < Row.maxPlausibleNumber else {
+            guard let record = try? SnapshotRecord(decoding: data), record.index.rawValue < Row.maxPlausibleNumber
+            else {
                 return false
             }
             takeSnapshot(LogPosition(record))
@@ -157,7 +158,9 @@ struct MemberLog {
         while let last = entries.last, last.index >= entry.index { removeLastSlot() }
         let isKnown = ((try? Command(entry))?.kind ?? .unrecognized) != .unrecognized
         if isKnown { intact.append(entries.count) }
-        entries.append(SalvagedEntry(index: entry.index, term: entry.term, record: record, integrity: isKnown ? .intact : .corrupt))
+        entries.append(
+            SalvagedEntry(index: entry.index, term: entry.term, record: record, integrity: isKnown ? .intact : .corrupt)
+        )
         isTorn = false
         commitAtLastEntry = commit
     }

@@ -158,7 +158,8 @@ extension Salvage {
             // The audit adds what the log says about leases.
             if group == [.lease] {
                 if !isCurrent { image.warnings.hasLostLeases = true }
-            } else if !isCurrent || logSummary.authOrAlarmChanges.contains(where: { $0 >= between && $0 <= image.position.index })
+            } else if !isCurrent
+                || logSummary.authOrAlarmChanges.contains(where: { $0 >= between && $0 <= image.position.index })
             {
                 image.warnings.hasLostUsers = true
             }

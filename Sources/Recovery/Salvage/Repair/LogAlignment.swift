@@ -58,8 +58,10 @@ struct LogSummary {
             }
             if effects.changesAuthOrAlarms { authOrAlarmChanges.append(index) }
             hasUsers = hasUsers || effects.hasUser
-            if effects.kind == .authDisable { isAuthOff = true
-firstWithAuth = nil }
+            if effects.kind == .authDisable {
+                isAuthOff = true
+                firstWithAuth = nil
+            }
             if effects.kind == .authEnable { isAuthOff = false }
             if effects.hasUser, !isAuthOff, firstWithAuth == nil { firstWithAuth = index }
         }
@@ -68,7 +70,9 @@ firstWithAuth = nil }
     func showsAuth(at index: LogIndex) -> Bool { firstWithAuth.map { $0 <= index } ?? false }
 
     private mutating func noteReads(of effects: EntryEffects) {
-        for put in effects.puts where put.keepsValueOrLease { partialPuts[ByteSlice(copying: put.key.view)] = effects.index }
+        for put in effects.puts where put.keepsValueOrLease {
+            partialPuts[ByteSlice(copying: put.key.view)] = effects.index
+        }
         for compare in effects.comparisons where compare.target == .value {
             if !compare.rangeEnd.isEmpty { comparedValues = nil }
             comparedValues?.insert(ByteSlice(copying: compare.key.view))

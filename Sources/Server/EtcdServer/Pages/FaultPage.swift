@@ -158,7 +158,8 @@ final class FaultPage: HTTPService {
         guard fields.contains("peers") else { return fault }
         if let direction = request["direction"] {
             guard let known = direction.string.flatMap(Fault.Direction.init) else {
-                throw InvalidFaultRequest("\"direction\" must be one of \(Self.list(Fault.Direction.allCases.map(\.rawValue)))")
+                throw InvalidFaultRequest(
+                    "\"direction\" must be one of \(Self.list(Fault.Direction.allCases.map(\.rawValue)))")
             }
             fault.direction = known
         }

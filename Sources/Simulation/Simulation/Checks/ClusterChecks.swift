@@ -46,7 +46,8 @@ extension Cluster {
 
     func stateBeforeTurn(of member: SimulatedMember) -> StateBeforeTurn {
         let raft = member.raft!
-        return StateBeforeTurn(durability: DurabilityRules.PreviousState(raft), whole: counts[.turns] % 16 == 0 ? raft : nil)
+        return StateBeforeTurn(
+            durability: DurabilityRules.PreviousState(raft), whole: counts[.turns] % 16 == 0 ? raft : nil)
     }
 
     /// Checks all rules that a turn could have violated.

@@ -29,7 +29,11 @@ extension Cluster {
                         + "received a response of revision \(request.minimumRevision) before it sent the request")
             }
             highestRevision = max(highestRevision, revision)
-            if let guest = request.user { check(request, of: guest, at: revision) } else { handleUserAdminResponse(request) }
+            if let guest = request.user {
+                check(request, of: guest, at: revision)
+            } else {
+                handleUserAdminResponse(request)
+            }
             guard let what else { return }
             let response = ClientResponse(content: what, revision: revision, by: request.member)
             responses.append(response)

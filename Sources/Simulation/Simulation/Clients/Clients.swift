@@ -71,7 +71,10 @@ struct ClientRequest {
                     .command(.authUserGrantRole), AuthUserGrantRoleRequest(user: name, role: "guests").encoded()
                 )
             case .deleteUser(let guest):
-                return (.command(.authUserDelete), AuthUserDeleteRequest(name: TemporaryUser.name(guest).lossyText).encoded())
+                return (
+                    .command(.authUserDelete),
+                    AuthUserDeleteRequest(name: TemporaryUser.name(guest).lossyText).encoded()
+                )
             }
         }
     }

@@ -100,7 +100,8 @@ extension Cluster {
             else { return receivedLeaseResponse(request, status: 0, ByteSlice(), to: member) }
             let number = allocateRequestNumber()
             forwardedLeases[number] = { [unowned self] status, body in
-                schedule(after: delay) { [unowned self] in receivedLeaseResponse(request, status: status, body, to: member)
+                schedule(after: delay) { [unowned self] in
+                    receivedLeaseResponse(request, status: status, body, to: member)
                 }
             }
             // As in the server, the request times out if the leader crashes before its response.

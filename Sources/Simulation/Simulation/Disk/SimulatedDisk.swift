@@ -142,7 +142,9 @@ package final class SimulatedDisk: Disk {
     ) {
         guard settings.keepsJournal else { return }
         journal.append(
-            DiskAction(number: operationNumber, operation: operation, path: path, offset: offset, count: count, failure: failure))
+            DiskAction(
+                number: operationNumber, operation: operation, path: path, offset: offset, count: count,
+                failure: failure))
     }
 
     /// Records an operation and reports it as a crash point. Throws if the disk is to crash here.

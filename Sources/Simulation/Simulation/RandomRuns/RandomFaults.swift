@@ -226,7 +226,9 @@ package final class RandomRun {
         cluster.schedule(after: random.roll(50...400)) { [unowned self] in
             if isOver { return }
             let id = cluster.leader ?? random.pick(cluster.ids)
-            let leaving = cluster.temporaryUsers.indices.filter { if case .active = cluster.temporaryUsers[$0] { true } else { false } }
+            let leaving = cluster.temporaryUsers.indices.filter {
+                if case .active = cluster.temporaryUsers[$0] { true } else { false }
+            }
             if cluster.member(id).member?.summary.isAuthEnabled != true {
                 cluster.enableAuth(at: id)
             } else if leaving.count > 2, let guest = leaving.first {
@@ -411,7 +413,9 @@ package final class RandomRun {
             return false
         }
         // The run should end with a simple configuration: promote learners, and leave a joint configuration.
-        if let learner = raft.configuration.learners.members.first { cluster.changeMembership(at: leader, .addNode, learner) }
+        if let learner = raft.configuration.learners.members.first {
+            cluster.changeMembership(at: leader, .addNode, learner)
+        }
         if raft.configuration.voters.isJoint { changeJointly(raft) }
         for alarm in cluster.member(leader).member?.summary.alarms ?? [] {
             cluster.setAlarm(of: alarm.memberID, .deactivate, at: leader)

@@ -69,7 +69,8 @@ final class VersionOperator {
 
     private func restartAll(with setting: ClusterVersion?) {
         for id in cluster.ids {
-            cluster.schedule(after: random.roll(1...1500)) { [unowned self] in if !isOver { restart(id, with: setting) } }
+            cluster.schedule(after: random.roll(1...1500)) { [unowned self] in if !isOver { restart(id, with: setting) }
+            }
         }
     }
 

@@ -41,7 +41,9 @@ struct ControlPlane {
 
     /// Returns when a pod could be scheduled.
     func start() throws(PlaygroundError) {
-        guard process == nil else { throw PlaygroundError("another prompt is already running Kubernetes on this cluster") }
+        guard process == nil else {
+            throw PlaygroundError("another prompt is already running Kubernetes on this cluster")
+        }
         guard Ports.isFree(port) else {
             throw PlaygroundError("another process is using port \(port), which the API server needs")
         }

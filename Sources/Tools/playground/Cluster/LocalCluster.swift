@@ -74,7 +74,8 @@ struct LocalCluster: Sendable {
 
     /// Runs `body` while no other process does the same. Two clusters that are created at the same time must not choose
     /// the same name or the same ports.
-    static func withCreationLock<Result>(_ body: () throws(PlaygroundError) -> Result) throws(PlaygroundError) -> Result {
+    static func withCreationLock<Result>(_ body: () throws(PlaygroundError) -> Result) throws(PlaygroundError) -> Result
+    {
         let disk = FileSystem()
         let lock = try disk.wrapDiskErrors { () throws(DiskError) in
             try disk.createDirectories(root)

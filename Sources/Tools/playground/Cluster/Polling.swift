@@ -32,7 +32,8 @@ struct WaitNotice {
     mutating func check(_ session: Session) {
         guard SystemClock.monotonicNanoseconds > end else { return }
         end = .max
-        session.printLine("Still waiting: \(session.reasonForWaiting)" + (session.pageCommand == nil ? " Ctrl-C gives up." : ""))
+        session.printLine(
+            "Still waiting: \(session.reasonForWaiting)" + (session.pageCommand == nil ? " Ctrl-C gives up." : ""))
     }
 }
 

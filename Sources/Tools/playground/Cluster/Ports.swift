@@ -29,7 +29,8 @@ enum Ports {
             let isFree = (1...members).allSatisfy { Self.isFree(port + $0) && Self.isFree(port + 50 + $0) }
             if isFree, !owned.contains(port) { return port }
         }
-        throw PlaygroundError("no port range is free; `playground clean --tag NAME` removes a cluster that you do not need")
+        throw PlaygroundError(
+            "no port range is free; `playground clean --tag NAME` removes a cluster that you do not need")
     }
 
     /// Whether a server could listen on this port now.

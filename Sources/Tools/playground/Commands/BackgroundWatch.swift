@@ -70,7 +70,8 @@ extension Session {
             first = header.revision.next
         }
         let keys = command.words.joined(separator: " to ")
-        printLine("Watching \(keys) from revision \(first). \(isInteractive ? "`watch stop`" : "Ctrl-C") stops the watch.")
+        printLine(
+            "Watching \(keys) from revision \(first). \(isInteractive ? "`watch stop`" : "Ctrl-C") stops the watch.")
         let request = WatchCreateRequest(key: key, rangeEnd: end, startRevision: first)
         var settings = cluster.clientSettings
         if let names = command.endpoints { settings.endpoints = names.compactMap { cluster[$0]?.clientURL } }

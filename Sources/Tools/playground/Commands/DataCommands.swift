@@ -30,9 +30,12 @@ extension Session {
     /// Sends a call, and prints and returns its response.
     @discardableResult
     func perform(_ call: EtcdctlCall, for command: PromptCommand) throws(PlaygroundError) -> ByteSlice {
-        let response = try send(call.request, as: call.path) { () throws(PlaygroundError) in try endpoint(for: command) }
+        let response = try send(call.request, as: call.path) { () throws(PlaygroundError) in try endpoint(for: command)
+        }
         do {
-            printLine(table(of: try call.formatResponse(response), titles: command.tableHeader), isTable: !command.tableHeader.isEmpty)
+            printLine(
+                table(of: try call.formatResponse(response), titles: command.tableHeader),
+                isTable: !command.tableHeader.isEmpty)
         } catch { throw PlaygroundError("\(error)") }
         return response
     }
@@ -63,11 +66,15 @@ extension Session {
             do {
                 text = try call.formatResponse(send(call.request, as: call.path, attempts: 1) { member })
                 isError = false
-            } catch { text = String("\(error)".prefix { $0 != "\n" })
-isError = true }
+            } catch {
+                text = String("\(error)".prefix { $0 != "\n" })
+                isError = true
+            }
             report.add(text, isError: isError, from: member.name, after: SystemClock.wallNanoseconds - start)
         }
-        printLine(table(of: report.rows.joined(separator: "\n"), titles: command.tableHeader), isTable: !command.tableHeader.isEmpty)
+        printLine(
+            table(of: report.rows.joined(separator: "\n"), titles: command.tableHeader),
+            isTable: !command.tableHeader.isEmpty)
         if !report.errors.isEmpty { throw PlaygroundError(report.errors.joined(separator: "\n")) }
     }
 

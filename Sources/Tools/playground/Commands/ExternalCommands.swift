@@ -51,5 +51,7 @@ func runProgram(_ command: [String], adding variables: [String: String] = [:]) t
     let code = try FileSystem().wrapDiskErrors { () throws(DiskError) in
         ChildProcess.wait(for: try ChildProcess.start(command, adding: variables))
     }
-    guard code == 0 else { throw PlaygroundError("\(command[0].split(separator: "/").last ?? "") exited with code \(code)") }
+    guard code == 0 else {
+        throw PlaygroundError("\(command[0].split(separator: "/").last ?? "") exited with code \(code)")
+    }
 }

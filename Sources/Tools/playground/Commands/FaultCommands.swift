@@ -48,7 +48,9 @@ extension Session {
     }
 
     /// Changes only this member's end of each link.
-    private func changeLinks(of member: MemberProcess, _ isCut: @escaping (String, String) -> Bool?) throws(PlaygroundError) {
+    private func changeLinks(of member: MemberProcess, _ isCut: @escaping (String, String) -> Bool?)
+        throws(PlaygroundError)
+    {
         // A member that has never started has no name that the others would know.
         let all = cluster.members.filter { FileSystem().fileExists($0.logFile) }.map(\.name)
         let peers = { (fault: JSONValue) in fault["peers"]?.elements?.compactMap(\.string) ?? [] }
@@ -88,7 +90,9 @@ extension Session {
     /// Ends every fault, one member's faults, or the cut between two members. A member that is down stays down.
     func heal(_ words: [String]) throws(PlaygroundError) {
         switch words.count {
-        case 0: try changeFaults(of: cluster.members) { member throws(PlaygroundError) in try request("DELETE", of: member) }
+        case 0:
+            try changeFaults(of: cluster.members) { member throws(PlaygroundError) in try request("DELETE", of: member)
+            }
         case 1: try heal(member: words[0])
         default: try changeLinks(at: words) { Set([$0, $1]) == Set(words) ? false : nil }
         }
@@ -106,7 +110,9 @@ extension Session {
     }
 
     /// A member that restarted during a cut only replies once the others have ended that cut, so each gets a second chance.
-    private func changeFaults(of members: [MemberProcess], _ change: (MemberProcess) throws(PlaygroundError) -> Void) throws(PlaygroundError) {
+    private func changeFaults(of members: [MemberProcess], _ change: (MemberProcess) throws(PlaygroundError) -> Void)
+        throws(PlaygroundError)
+    {
         var silent: [MemberProcess] = []
         for member in members where member.processID != nil {
             do { try change(member) } catch { silent.append(member) }
@@ -133,7 +139,8 @@ extension Session {
     private func path(of fault: JSONValue) -> String { "/\(fault["id"]?.integer(Int.self) ?? 0)" }
 
     @discardableResult
-    private func request(_ method: String, _ body: String? = nil, path: String = "", of member: MemberProcess) throws(PlaygroundError)
+    private func request(_ method: String, _ body: String? = nil, path: String = "", of member: MemberProcess)
+        throws(PlaygroundError)
         -> JSONValue
     {
         guard let endpoint = Endpoint("127.0.0.1:\(member.clientPort)") else { throw PlaygroundError("invalid port") }
@@ -145,7 +152,9 @@ extension Session {
             let body = body.map { ByteSlice(utf8: $0) }
             page.fetch(method, "/debug/faults" + path, body: body, timeout: 1_000_000_000, done: done)
         }
-        guard case .reply(let status, _, let text) = reply else { throw PlaygroundError("\(member.name) does not respond") }
+        guard case .reply(let status, _, let text) = reply else {
+            throw PlaygroundError("\(member.name) does not respond")
+        }
         guard status == 200, let json = try? JSONValue(parsing: text.view) else {
             throw PlaygroundError("\(member.name): \(text.lossyText.withoutTrailingNewline)")
         }

@@ -103,7 +103,9 @@ extension Session {
     /// `load` and `load stop`, or `load 10` for ten seconds.
     func load(_ words: [String]) throws(PlaygroundError) {
         if words.first == "stop" {
-            guard let load = background.load.withLock({ $0.take() }) else { throw PlaygroundError("no load is running") }
+            guard let load = background.load.withLock({ $0.take() }) else {
+                throw PlaygroundError("no load is running")
+            }
             return printLine(load.stop().summary)
         }
         let load = try background.load.withLock { [cluster] running throws(PlaygroundError) in

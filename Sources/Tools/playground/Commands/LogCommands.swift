@@ -52,7 +52,10 @@ struct FormattedLogLine {
         // The last line may be incomplete.
         let count = bytes.view.array.lastIndex(of: UInt8(ascii: "\n")).map { $0 + 1 } ?? 0
         let lines = bytes.view[0..<count].lossyText.split(separator: "\n")
-        return (lines.dropFirst(start > 0 && position == nil ? 1 : 0).map { FormattedLogLine($0, of: member) }, start + count)
+        return (
+            lines.dropFirst(start > 0 && position == nil ? 1 : 0).map { FormattedLogLine($0, of: member) },
+            start + count
+        )
     }
 }
 
@@ -60,7 +63,9 @@ extension Session {
     /// `logs`, `logs n2`, or `logs follow` until Ctrl-C.
     func logs(_ words: [String]) throws(PlaygroundError) {
         let isFollowing = words.last == "follow"
-        if isFollowing, pageCommand != nil { throw PlaygroundError("`logs follow` only works in the playground's terminal") }
+        if isFollowing, pageCommand != nil {
+            throw PlaygroundError("`logs follow` only works in the playground's terminal")
+        }
         let members = words.first.flatMap { cluster[$0] }.map { [$0] } ?? cluster.members
         for member in members { printLine("\(member.name): \(member.logFile)") }
         var ends: [Int?] = members.map { _ in nil }

@@ -98,7 +98,9 @@ extension Session {
         try member.start(endsWithCaller: ownsMembers)
         printLine("\(member.name) has joined as a learner: it receives the log, but does not vote.")
         try waitUntilServing([member])
-        guard let id = try entry(of: member)?.id else { throw PlaygroundError("\(member.name) was removed in the meantime") }
+        guard let id = try entry(of: member)?.id else {
+            throw PlaygroundError("\(member.name) was removed in the meantime")
+        }
         try retrying(.learnerNotReady) { () throws(PlaygroundError) in try callLeader(MemberPromoteRequest(id: id)) }
         printLine("\(member.name) has caught up and is now a voter.")
     }

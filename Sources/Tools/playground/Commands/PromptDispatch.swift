@@ -59,7 +59,9 @@ extension Session {
         grammar.closestMatch = closest
         grammar.keys = keysForCompletion
         grammar.memberInRole = { role throws(PromptError) in
-            do throws(PlaygroundError) { return try self.member(role).name } catch { throw PromptError(error.description) }
+            do throws(PlaygroundError) { return try self.member(role).name } catch {
+                throw PromptError(error.description)
+            }
         }
         return grammar
     }

@@ -41,7 +41,8 @@ extension Session {
     func execute(_ command: DrawCommand) throws(PlaygroundError) {
         // We check the parsed command rather than its words, so no way of spelling a file name gets past this.
         if pageCommand != nil, command.output != nil {
-            throw PlaygroundError("the page can't write files. Leave out the file name, and use the diagram's Download button")
+            throw PlaygroundError(
+                "the page can't write files. Leave out the file name, and use the diagram's Download button")
         }
         if let tag = command[.tag], tag != cluster.name {
             throw PlaygroundError("this is the cluster \(cluster.name); run `playground draw --tag \(tag)` in a shell")
@@ -56,7 +57,9 @@ extension Session {
     private func drawTraces(_ command: DrawCommand) throws(PlaygroundError) {
         // The page shows its Lecture button on every diagram, although the timeline has no such form.
         var command = command
-        if pageCommand?.kind == .diagram, command.diagram == .timeline, command.episode == nil, command.level == .lecture {
+        if pageCommand?.kind == .diagram, command.diagram == .timeline, command.episode == nil,
+            command.level == .lecture
+        {
             command.level = .plain
         }
         do {
@@ -66,7 +69,8 @@ extension Session {
             try deliver(diagram.canvas, diagram.text, for: command)
         } catch let error as DiagramError {
             let mayBeFile = command.output == nil && command.subject?.contains(".") == true
-            throw PlaygroundError(error.reason + (mayBeFile ? ". A file must end in \(OutputFormat.diagramExtensions)" : ""))
+            throw PlaygroundError(
+                error.reason + (mayBeFile ? ". A file must end in \(OutputFormat.diagramExtensions)" : ""))
         } catch let error as DiskError {
             throw PlaygroundError("cannot read the traces: \(error)")
         } catch { throw PlaygroundError("\(error)") }
@@ -75,13 +79,16 @@ extension Session {
     private func request(for command: DrawCommand) throws -> (DiagramKind, DiagramRequest) {
         let (reader, overview) = try readTraces()
         // On the page, a number means what it does on the page's timeline, which still has the episodes of deleted files.
-        var (kind, request) = try command.request(in: command.episode == nil ? overview : pageCommand?.outline ?? overview)
+        var (kind, request) = try command.request(
+            in: command.episode == nil ? overview : pageCommand?.outline ?? overview)
         if pageCommand != nil, let start = request.episode?.start, start < reader.deletedUntil ?? .min {
-            throw PlaygroundError("that episode can't be drawn any more, because the members have deleted their oldest traces")
+            throw PlaygroundError(
+                "that episode can't be drawn any more, because the members have deleted their oldest traces")
         }
         // These filters search the whole run, so an excerpt would give the wrong answer.
         if reader.isOutlined, [.terms, .indexes, .window, .request].contains(where: command.has) {
-            throw PlaygroundError("the traces are too long to filter here; use `visualizer` with `--tag \(cluster.name)`")
+            throw PlaygroundError(
+                "the traces are too long to filter here; use `visualizer` with `--tag \(cluster.name)`")
         }
 
         request.history = overview
@@ -121,7 +128,9 @@ extension Session {
             return (outline, reader.isOutlined ? try reader.excerpt(from: nil, bytes: budget) : outline)
         }
         guard history.count > 0 else { throw PlaygroundError("\(cluster.traceDirectory) contains no events") }
-        do { try DiagramRequest(history, filter: command.filter).requireKeys() } catch { throw PlaygroundError(error.reason) }
+        do { try DiagramRequest(history, filter: command.filter).requireKeys() } catch {
+            throw PlaygroundError(error.reason)
+        }
         let replay = cluster.replay(of: history, outline: outline, isRingOnly: false, as: command)
         try deliver(replay.html + kubernetesView(), for: command)
     }
@@ -136,7 +145,9 @@ extension Session {
     func deliver(_ canvas: Canvas, _ text: TextPage, for command: DrawCommand) throws(PlaygroundError) {
         switch command.format ?? (pageCommand?.kind == .diagram ? .svg : .txt) {
         case .txt:
-            try deliver(pageCommand == nil ? command.terminalText(text, terminalWantsColor: isColored) : text.plain, for: command)
+            try deliver(
+                pageCommand == nil ? command.terminalText(text, terminalWantsColor: isColored) : text.plain,
+                for: command)
         case .dot: try deliver(canvas.dot, for: command)
         case .svg: try deliver(canvas, as: .svg, for: command)
         case .png: try deliver(canvas, as: .png, for: command)

@@ -56,7 +56,8 @@ final class LivePage: HTTPService {
     private var replies: Mailbox<PageCommand>?
 
     /// Serves the page until the program ends, and returns its address. Port 0 means any free one.
-    static func start(for cluster: LocalCluster, as host: String?, on port: UInt16, _ prompt: PagePrompt) throws(PlaygroundError)
+    static func start(for cluster: LocalCluster, as host: String?, on port: UInt16, _ prompt: PagePrompt)
+        throws(PlaygroundError)
         -> String
     {
         let address = Mutex<Result<String, PlaygroundError>?>(nil)
@@ -94,7 +95,8 @@ final class LivePage: HTTPService {
         // Behind Docker or a forwarder, the public name isn't one of our own addresses, so we listen on all of them.
         let endpoint = Endpoint.tcp(host: publicHost == nil ? "127.0.0.1" : "0.0.0.0", port: port)
         guard let address = endpoint.numericAddress, let own = try? server.listen(at: address) else {
-            throw PlaygroundError("the page can't listen on \(endpoint). Choose a free port above 1023 with --page-port")
+            throw PlaygroundError(
+                "the page can't listen on \(endpoint). Choose a free port above 1023 with --page-port")
         }
         replies = Mailbox(on: loop) { [unowned self] commands in
             for command in commands {
@@ -123,7 +125,9 @@ final class LivePage: HTTPService {
                 respond(exchange, 500, "Can't read the traces: \(error)")
             }
         case ("POST", _, let kind?):
-            exchange.receiver = BodyCollector(upTo: 200) { [unowned self] in submit($0.lossyText, as: kind, for: exchange) }
+            exchange.receiver = BodyCollector(upTo: 200) { [unowned self] in
+                submit($0.lossyText, as: kind, for: exchange)
+            }
         default: respond(exchange, 404, "There is no such page.")
         }
     }

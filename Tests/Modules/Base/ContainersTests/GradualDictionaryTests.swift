@@ -19,10 +19,12 @@ struct GradualDictionaryTests {
         for step in 0..<200_000 {
             let key = Wide(number: UInt64(random.roll(50_000)) &* 0xF000_0000_0000_0001)
             switch random.roll(8) {
-            case 0...3: model[key] = step
-gradual[key] = step
-            case 4: model[key] = nil
-gradual[key] = nil
+            case 0...3:
+                model[key] = step
+                gradual[key] = step
+            case 4:
+                model[key] = nil
+                gradual[key] = nil
             case 5:
                 let old = gradual.update(key) { value in
                     value += 1

@@ -503,7 +503,8 @@ final class ScriptedCluster {
         for node in nodes {
             let raft = node.raft
             let kind = raft.configuration.voters.contains(raft.id) ? "Voter" : "Non-Voter"
-            transcript.append("\(raft.id): \(OutputNormalizer.role(raft.role)) (\(kind)) Term:\(raft.term) Lead:\(raft.leader)")
+            transcript.append(
+                "\(raft.id): \(OutputNormalizer.role(raft.role)) (\(kind)) Term:\(raft.term) Lead:\(raft.leader)")
         }
     }
 

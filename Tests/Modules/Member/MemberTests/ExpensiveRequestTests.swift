@@ -134,7 +134,9 @@ private struct Request {
             let isGet = choices.once(in: 2)
             let count = choices.pick([1, 127])
             var get = builder(&choices)
-            (get.key, get.rangeEnd) = choices.pick([(MeasuredMember.key(0), MeasuredMember.key(MeasuredMember.longCount)), ("k", "l")])
+            (get.key, get.rangeEnd) = choices.pick([
+                (MeasuredMember.key(0), MeasuredMember.key(MeasuredMember.longCount)), ("k", "l"),
+            ])
             let compare = Compare(
                 result: .notEqual, target: .value, key: get.key,
                 targetUnion: .value(MeasuredMember.longValue(0).prefix(10_000)),
@@ -158,7 +160,9 @@ private struct Request {
         (.call(method, message.encoded()), { "\(message)" })
     }
 
-    private static func key(_ choices: inout Choices, _ keys: Int) -> ByteSlice { MeasuredMember.key(choices.below(keys)) }
+    private static func key(_ choices: inout Choices, _ keys: Int) -> ByteSlice {
+        MeasuredMember.key(choices.below(keys))
+    }
 
     /// A single key, a part of the keys, or all of them.
     private static func end(_ choices: inout Choices, of key: ByteSlice) -> (key: ByteSlice, end: ByteSlice) {

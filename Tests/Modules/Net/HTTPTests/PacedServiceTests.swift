@@ -68,7 +68,9 @@ private final class PacedServer {
     }
 
     /// A turn has two shares: one before it waits for sockets, and one after.
-    @Test("a turn begins only some of many requests, but all without pacing", arguments: BurstKind.allCases, [true, false])
+    @Test(
+        "a turn begins only some of many requests, but all without pacing", arguments: BurstKind.allCases,
+        [true, false])
     func crowd(crowd: BurstKind, isPaced: Bool) throws {
         let test = try PacedServer(isPaced: isPaced)
         var clients: [RawClient] = []

@@ -107,7 +107,8 @@ private final class RecordingTLSClient: HTTP2ClientDelegate, HTTP2StreamHandler 
         let misled = try RecordingTLSClient(test, certificates.client(), host: "elsewhere.example")
         #expect(test.loop.run { misled.closed != nil })
         #expect(misled.closed!.contains("elsewhere.example"))
-        let trusting = try RecordingTLSClient(test, certificates.client(trusting: false) { $0.skipsVerification = true })
+        let trusting = try RecordingTLSClient(
+            test, certificates.client(trusting: false) { $0.skipsVerification = true })
         #expect(test.loop.run { trusting.ready })
     }
 

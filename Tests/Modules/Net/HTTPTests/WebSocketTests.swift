@@ -24,7 +24,9 @@ private func frame(_ kind: UInt8, _ text: String, isLast: Bool = true) -> [UInt8
 }
 
 /// Everything that a reader returns for these bytes, if they arrive in parts of this size, and its error.
-private func read(_ bytes: [UInt8], partsOf size: Int = .max, limit: Int = 1000) -> ([WebSocketEvent], WebSocketCloseReason?) {
+private func read(_ bytes: [UInt8], partsOf size: Int = .max, limit: Int = 1000) -> (
+    [WebSocketEvent], WebSocketCloseReason?
+) {
     var reader = WebSocketReader(limit: limit)
     var input = ByteBuffer()
     var events: [WebSocketEvent] = []

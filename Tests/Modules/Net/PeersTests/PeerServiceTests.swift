@@ -106,10 +106,12 @@ struct Check: Sendable {
             var text = ""
             client.fetch(words[0], words[1], fields: check.fields, body: check.body) { reply in
                 switch reply {
-                case .reply(let code, _, let body): status = code
-text = body.lossyText
-                case .failed(let reason, _): status = 0
-text = reason
+                case .reply(let code, _, let body):
+                    status = code
+                    text = body.lossyText
+                case .failed(let reason, _):
+                    status = 0
+                    text = reason
                 }
             }
             #expect(loop.run { status >= 0 })

@@ -190,7 +190,9 @@ struct SalvageTests {
         let history = try KnownHistory(seed: 1, size: 1)
         let isNoticed = (0..<UInt64(50)).contains { number in
             let trial = Trial(of: history, seed: number)
-            guard var outcome = try? Outcome(of: trial.members), !outcome.findings.keyWarnings.isEmpty else { return false }
+            guard var outcome = try? Outcome(of: trial.members), !outcome.findings.keyWarnings.isEmpty else {
+                return false
+            }
             outcome.findings.keyWarnings = [:]
             if case .wrong = OutcomeChecker(history: history, outcome: outcome, corruptions: trial.corruptions).verdict
             {

@@ -68,7 +68,9 @@ extension OnRealFiles {
         }
 
         /// Checks the log and the tree. Returns the index of the snapshot at which reading the log started.
-        private func check(_ directory: TemporaryDirectory, _ promised: AcknowledgedState, _ note: Comment) throws -> Int {
+        private func check(_ directory: TemporaryDirectory, _ promised: AcknowledgedState, _ note: Comment) throws
+            -> Int
+        {
             let disk = FileSystem()
             let recorded = try LogReader.survey(directory["member/wal"], on: disk)
             let newest = try SnapshotFiles.newest(among: recorded, in: directory["member/snap"], on: disk)

@@ -9,7 +9,9 @@ struct CorruptLogTests {
     func rules() async {
         let first = RandomFaultTests.firstSeed
         let runs = max(1, RandomFaultTests.seeds / 8)
-        let (sum, broken) = await RandomFaultTests.run(first..<(first + runs)) { RandomRun(seed: $0, corruptsLogs: true) }
+        let (sum, broken) = await RandomFaultTests.run(first..<(first + runs)) {
+            RandomRun(seed: $0, corruptsLogs: true)
+        }
         print("damaged logs, \(runs) runs: \(sum[.corruptLogs]) damaged, \(sum[.refusedStarts]) starts refused")
         for (seed, violation) in broken.prefix(5) {
             Issue.record("ETCD_TEST_FIRST_SEED=\(seed) ETCD_TEST_SEEDS=1: \(violation)")

@@ -72,7 +72,8 @@ struct SmallLogCrashTests {
     }
 
     /// Returns an error in the log after a crash, or nil.
-    private static func findLoss(_ disk: SimulatedDisk, _ promise: ExpectedRecords, _ without: OmittedStep?) -> String? {
+    private static func findLoss(_ disk: SimulatedDisk, _ promise: ExpectedRecords, _ without: OmittedStep?) -> String?
+    {
         do {
             let log = try SmallLog(disk, without: without)
             let expected = promise.acknowledged

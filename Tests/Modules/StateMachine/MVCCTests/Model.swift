@@ -219,28 +219,36 @@ struct StoreModel {
         var bytes = ByteSlice()
         var matching: Compare.CompareTarget?
         switch compare.targetUnion {
-        case .version(let number): right = number
-matching = .version
-        case .createRevision(let number): right = number.rawValue
-matching = .create
-        case .modRevision(let number): right = number.rawValue
-matching = .mod
-        case .lease(let number): right = number.rawValue
-matching = .lease
-        case .value(let value): bytes = value
-matching = .value
+        case .version(let number):
+            right = number
+            matching = .version
+        case .createRevision(let number):
+            right = number.rawValue
+            matching = .create
+        case .modRevision(let number):
+            right = number.rawValue
+            matching = .mod
+        case .lease(let number):
+            right = number.rawValue
+            matching = .lease
+        case .value(let value):
+            bytes = value
+            matching = .value
         case nil: break
         }
-        if matching != compare.target { right = 0
-bytes = ByteSlice() }
+        if matching != compare.target {
+            right = 0
+            bytes = ByteSlice()
+        }
         var left: Int64 = 0
         switch compare.target {
         case .version: left = keyValue.version
         case .create: left = keyValue.createRevision.rawValue
         case .mod: left = keyValue.modRevision.rawValue
         case .lease: left = keyValue.lease.rawValue
-        case .value: left = Int64(keyValue.value.view.compare(bytes.view))
-right = 0
+        case .value:
+            left = Int64(keyValue.value.view.compare(bytes.view))
+            right = 0
         default: left = right
         }
         return switch compare.result {

@@ -79,8 +79,8 @@ struct RealStoreTests {
             let request = random.delete()
             var mine = try ours { try fixture.delete(request) }
             var theirs = try real.call(
-                    "/v3/kv/deleterange", request, "DeleteRangeRequest", "DeleteRangeResponse",
-                    as: DeleteRangeResponse.self)
+                "/v3/kv/deleterange", request, "DeleteRangeRequest", "DeleteRangeResponse",
+                as: DeleteRangeResponse.self)
             mine = mine.map { DeleteRangeResponse(header: masked($0.header), deleted: $0.deleted, prevKVs: $0.prevKVs) }
             theirs = theirs.map {
                 DeleteRangeResponse(header: masked($0.header), deleted: $0.deleted, prevKVs: $0.prevKVs)

@@ -198,8 +198,10 @@ struct RecoveryTableTests {
         var end = 0
         let all = try SegmentName.list(in: LogFixture.directory, on: disk)
         let total = try LogReader.walk(all, in: LogFixture.directory, on: disk) { (segment, record) throws(LogError) in
-            if segment.description == name { last = record.offset
-end = record.end }
+            if segment.description == name {
+                last = record.offset
+                end = record.end
+            }
         }
         return (last, end, total.records)
     }

@@ -44,7 +44,9 @@ private final class BusyServer {
             socket.handler = receiver
             socket.startReading()
         }
-        senders = (0..<50).map { _ in CallbackSocketHandler() }.map { ($0, .connect(to: port.address, on: clients, handler: $0)) }
+        senders = (0..<50).map { _ in CallbackSocketHandler() }.map {
+            ($0, .connect(to: port.address, on: clients, handler: $0))
+        }
         while accepted.count < 50 { for loop in [clients, loop] { loop.runTurn() } }
         clients.runTurn()
     }

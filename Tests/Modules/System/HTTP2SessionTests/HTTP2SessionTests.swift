@@ -145,8 +145,10 @@ final class End: HTTP2SessionDelegate, HTTP2StreamHandler {
         server.keepsStreams = !reusing
         var used: [ObjectIdentifier] = []
         for ending in [first, second] {
-            for end in [client, server] { end.log = []
-end.body = [] }
+            for end in [client, server] {
+                end.log = []
+                end.body = []
+            }
             weak var replying: HTTP2Stream?
             server.whenOpened = { stream in
                 used.append(ObjectIdentifier(stream))

@@ -69,7 +69,8 @@ struct HandshakeTests {
             trustedCA: authority.path("ca.pem"), revocationList: crl)
     }
 
-    func serverContext(_ rules: TLSPolicy = TLSPolicy(), name: String = "server", crl: String = "") throws -> TLSContext {
+    func serverContext(_ rules: TLSPolicy = TLSPolicy(), name: String = "server", crl: String = "") throws -> TLSContext
+    {
         try TLSContext(.server, files: files(name, crl: crl), rules: rules)
     }
 

@@ -189,7 +189,8 @@ struct TraceFilesTests {
         settings.pauseNanoseconds = 600_000_000_000
         let files = try TraceFiles(settings, member: Self.member)
         let tracer = Tracer(to: TraceRecorder(files.origin, sink: files))
-        let path = try #require(TraceFileNames(member: Self.member, directory: directory.path).traceFiles(on: disk).first)
+        let path = try #require(
+            TraceFileNames(member: Self.member, directory: directory.path).traceFiles(on: disk).first)
         // Each frame has at least 40 bytes, so 1,000 of them fill more than half of the ring, but not all of it.
         for number in 0..<1_000 { tracer.emit(MemberStopped(reason: "number \(number), and so on")) }
         let end = ContinuousClock.now + .seconds(30)

@@ -80,7 +80,8 @@ struct EpisodeStepTests {
 
     @Test("an election after a fault that nobody injected names that fault, and not an earlier one")
     func observedFault() throws {
-        let records = try ScenarioCache.commands("crash n3; tick 2; restart n3; tick 5; pause n1; tick 25; resume n1; tick 2")
+        let records = try ScenarioCache.commands(
+            "crash n3; tick 2; restart n3; tick 5; pause n1; tick 25; resume n1; tick 2")
         let text = try words(.election, records.unlabeled)
         #expect(text.hasPrefix("The leader n1 stalled. n") && !text.contains("n3 crashed"), "\(text)")
     }
@@ -99,7 +100,8 @@ struct EpisodeStepTests {
 
     @Test("a heartbeat that was repeated after a partition has a step of its own")
     func repeatedHeartbeat() throws {
-        let text = try words(.read, ScenarioCache.commands("partition n1 | n2 n3; run 5; read n1 x; tick 2; heal; tick 2"))
+        let text = try words(
+            .read, ScenarioCache.commands("partition n1 | n2 n3; run 5; read n1 x; tick 2; heal; tick 2"))
         #expect(text.contains(/asked them.*network healed.*n1 asked again.*confirmed n1/), "\(text)")
     }
 

@@ -38,14 +38,18 @@ struct NodeDiagramsTests {
         private func chosen(in history: CausalHistory) -> String? {
             let (methods, isLast): (Set<TraceMethod>, Bool)
             switch self {
-            case .writeCompact: methods = [.compact]
-isLast = true
-            case .readRefused, .readThree: methods = [.range]
-isLast = true
-            case .readLost: methods = [.range]
-isLast = false
-            case .keysOfRequest: methods = [.put]
-isLast = false
+            case .writeCompact:
+                methods = [.compact]
+                isLast = true
+            case .readRefused, .readThree:
+                methods = [.range]
+                isLast = true
+            case .readLost:
+                methods = [.range]
+                isLast = false
+            case .keysOfRequest:
+                methods = [.put]
+                isLast = false
             default: return nil
             }
             let requests = history.requests(methods)

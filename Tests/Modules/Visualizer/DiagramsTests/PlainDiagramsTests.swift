@@ -161,7 +161,8 @@ struct PlainDiagramsTests {
             as [(String, UInt64)]
         {
             #expect(
-                style.contains("--\(name): light-dark(\(Palette.outline(ofTerm: term).hex.lowercased()),"), "term \(term)")
+                style.contains("--\(name): light-dark(\(Palette.outline(ofTerm: term).hex.lowercased()),"),
+                "term \(term)")
         }
     }
 }

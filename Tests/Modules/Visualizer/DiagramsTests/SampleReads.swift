@@ -90,23 +90,35 @@ extension SampleHistories {
         follower.emit(ReadIndexRequested(batch: 41, reads: 1), because: name)
         cluster.send(1, 0) { $0.type = .readIndex }
         leader.emit(ReadRoundStarted(round: 41, reads: 1, commit: 7))
-        cluster.send(0, 2) { $0.type = .heartbeat
-$0.round = 41 }
-        cluster.send(0, 1) { $0.type = .heartbeat
-$0.round = 41 }
-        cluster.send(2, 0) { $0.type = .heartbeatResp
-$0.round = 41 }
+        cluster.send(0, 2) {
+            $0.type = .heartbeat
+            $0.round = 41
+        }
+        cluster.send(0, 1) {
+            $0.type = .heartbeat
+            $0.round = 41
+        }
+        cluster.send(2, 0) {
+            $0.type = .heartbeatResp
+            $0.round = 41
+        }
         leader.emit(ReadRoundConfirmed(round: 41))
-        cluster.send(1, 0) { $0.type = .heartbeatResp
-$0.round = 41 }
+        cluster.send(1, 0) {
+            $0.type = .heartbeatResp
+            $0.round = 41
+        }
         leader.emit(ReadConfirmed(index: 7, peer: cluster.nodes[1].id))
-        cluster.send(0, 1) { $0.type = .readIndexResp
-$0.index = 7 }
+        cluster.send(0, 1) {
+            $0.type = .readIndexResp
+            $0.index = 7
+        }
         let known = follower.emit(ReadIndexKnown(batch: 41, index: 7, applied: 6))
-        cluster.send(0, 1) { $0.type = .app
-$0.index = 6
-$0.entries = 1
-$0.commit = 7 }
+        cluster.send(0, 1) {
+            $0.type = .app
+            $0.index = 6
+            $0.entries = 1
+            $0.commit = 7
+        }
         cluster.nodes[1].wait(400)
         cluster.write(1, "3", 12, index: 7)
         follower.cause = known
@@ -123,12 +135,18 @@ $0.commit = 7 }
         leader.emit(ReadQueued(request: name, batch: 1, applied: 7))
         leader.emit(ReadIndexRequested(batch: 1, reads: 1), because: name)
         leader.emit(ReadRoundStarted(round: 5, reads: 1, commit: 7))
-        cluster.send(0, 1) { $0.type = .heartbeat
-$0.round = 5 }
-        cluster.send(0, 2, isLost: true) { $0.type = .heartbeat
-$0.round = 5 }
-        cluster.send(1, 0, isLost: true) { $0.type = .heartbeatResp
-$0.round = 5 }
+        cluster.send(0, 1) {
+            $0.type = .heartbeat
+            $0.round = 5
+        }
+        cluster.send(0, 2, isLost: true) {
+            $0.type = .heartbeat
+            $0.round = 5
+        }
+        cluster.send(1, 0, isLost: true) {
+            $0.type = .heartbeatResp
+            $0.round = 5
+        }
         cluster.nodes[0].wait(7_000_000)
         if isCancelled { leader.emit(RequestCancelled(request: name), because: name) }
         leader.emit(RequestRejected(request: name, code: 14, why: "etcdserver: request timed out"), because: name)

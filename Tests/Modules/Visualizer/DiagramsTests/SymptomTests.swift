@@ -98,7 +98,9 @@ struct SymptomTests {
 
     @Test("a trace without symptoms gives a lower bound, and says why")
     func oldTrace() throws {
-        var records = try ScenarioCache.commands("crash n1; tick 25").blanking { SymptomObserved.payload(of: $0) != nil }
+        var records = try ScenarioCache.commands("crash n1; tick 25").blanking {
+            SymptomObserved.payload(of: $0) != nil
+        }
         for index in records.indices {
             guard case .memberStarted(var started) = records[index].event else { continue }
             started.symptomThreshold = 0
@@ -122,7 +124,8 @@ struct SymptomTests {
 
     @Test("a member that missed no write has no catch-up episode, and a follower's crash isn't an election")
     func episodes() throws {
-        let history = ScenarioCache.history(try ScenarioCache.commands("crash n1; tick 25; restart n1; tick 3; crash n1; tick 1"))
+        let history = ScenarioCache.history(
+            try ScenarioCache.commands("crash n1; tick 25; restart n1; tick 3; crash n1; tick 1"))
         #expect(!RunSummary(history).episodes.contains { $0.kind == .replication })
         var request = DiagramRequest(history)
         request.level = .plain

@@ -104,7 +104,8 @@ struct SandboxTests {
             #expect(diagram.prefix { $0 != "\n" }.contains(answer) && !diagram.contains("incomplete"), "\(diagram)")
         }
         #expect(
-            try DecodedAnimation(["put x 1", "put y 2", "get x", "draw read"]).outputs[4].hasPrefix("`get x` returned `1`"))
+            try DecodedAnimation(["put x 1", "put y 2", "get x", "draw read"]).outputs[4].hasPrefix(
+                "`get x` returned `1`"))
     }
 
     @Test("a removal that would cost the majority is rejected", arguments: ["kill n2", "pause n2", "isolate n2"])

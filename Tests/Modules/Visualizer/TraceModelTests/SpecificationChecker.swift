@@ -332,9 +332,11 @@ struct SpecificationChecker {
             throw Violation(line: self.line, rule: "\(line) was sent, and its sender was ready after that")
         }
         let message = inFlight.remove(at: index)
-        if message.term > node.term { node.term = message.term
-node.vote = "0"
-node.role = "StateFollower" }
+        if message.term > node.term {
+            node.term = message.term
+            node.vote = "0"
+            node.role = "StateFollower"
+        }
         let isOld = message.term < node.term
         var reply = Message(type: "\(message.type)Resp", from: id, to: message.from, term: node.term)
         switch message.type {
@@ -342,8 +344,9 @@ node.role = "StateFollower" }
             let isRecent = (message.logTerm, message.index) >= (node.lastTerm, node.log.count)
             reply.reject = isOld || !isRecent || !["0", message.from].contains(node.vote)
             if !reply.reject { node.vote = message.from }
-        case "MsgApp" where isOld, "MsgHeartbeat" where isOld: reply.type = "MsgAppResp"
-reply.reject = true
+        case "MsgApp" where isOld, "MsgHeartbeat" where isOld:
+            reply.type = "MsgAppResp"
+            reply.reject = true
         case "MsgApp", "MsgHeartbeat":
             try require(node.role != "StateLeader", "a term has one leader")
             node.role = "StateFollower"

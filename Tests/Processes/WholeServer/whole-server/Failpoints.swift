@@ -48,7 +48,8 @@ struct Failpoint {
             Failpoint("BackendAfterStartDBTxnPanic", .write, writesMetaPage),
             Failpoint("BackendBeforeWritebackBufPanic", .write, writesMetaPage, before(.sync, database)),
             Failpoint("AfterCommitPanic", .write, writesMetaPage, after(.sync, database)),
-            Failpoint("BackendAfterWritebackBufPanic", .write, writesMetaPage, after(.sync, database), turn { _ in true }),
+            Failpoint(
+                "BackendAfterWritebackBufPanic", .write, writesMetaPage, after(.sync, database), turn { _ in true }),
             Failpoint("DefragBeforeCopyPanic", .defragmentation, turn { $0.isDefragmenting }),
             Failpoint(
                 "DefragBeforeRenamePanic", .defragmentation, turn { $0.isDefragmenting },
@@ -62,11 +63,13 @@ struct Failpoint {
         let finished = logs("finished scheduled compaction")
         return [
             Failpoint("CompactBeforeCommitScheduledCompactPanic", .compaction, begun),
-            Failpoint("CompactAfterCommitScheduledCompactPanic", .compaction, begun, writesPages, writesMetaPage, commit),
+            Failpoint(
+                "CompactAfterCommitScheduledCompactPanic", .compaction, begun, writesPages, writesMetaPage, commit),
             Failpoint("CompactBeforeCommitBatchPanic", .compaction, begun, begun, writesPages),
             Failpoint("CompactAfterCommitBatchPanic", .compaction, begun, begun, writesPages, writesMetaPage, commit),
             Failpoint("CompactBeforeSetFinishedCompactPanic", .compaction, begun, begun),
-            Failpoint("CompactAfterSetFinishedCompactPanic", .compaction, finished, writesPages, writesMetaPage, commit),
+            Failpoint(
+                "CompactAfterSetFinishedCompactPanic", .compaction, finished, writesPages, writesMetaPage, commit),
         ]
     }
 

@@ -26,8 +26,9 @@ struct ModelMembers: Equatable {
         // A promotion has no URLs.
         case (.addNode, _) where wanted.isEmpty: learners.remove(id)
         case (.addNode, isMember: false), (.updateNode, isMember: true): urls[id] = wanted
-        case (.addLearnerNode, isMember: false) where learners.isEmpty: urls[id] = wanted
-learners = [id]
+        case (.addLearnerNode, isMember: false) where learners.isEmpty:
+            urls[id] = wanted
+            learners = [id]
         case (.removeNode, isMember: true) where confState.voters != [id]:
             urls[id] = nil
             learners.remove(id)

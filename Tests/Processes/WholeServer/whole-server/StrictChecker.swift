@@ -20,7 +20,8 @@ import SimulatedKernel
 extension Operator {
     func inspect() {
         let subjects: KeyValuePairs<String, (StrictChecker) -> () -> Void> = [
-            "invalid requests": StrictChecker.invalidRequests, "leases": StrictChecker.leases, "watches": StrictChecker.watches,
+            "invalid requests": StrictChecker.invalidRequests, "leases": StrictChecker.leases,
+            "watches": StrictChecker.watches,
             "space": StrictChecker.space, "quota": StrictChecker.quota, "status": StrictChecker.status,
             "metrics": StrictChecker.metrics, "members": StrictChecker.members, "leadership": StrictChecker.leadership,
             "users": StrictChecker.users,

@@ -143,8 +143,9 @@ struct WholeServer {
             case "--only-members": hasOnlyMembers = true
             case "--liveness": checksLiveness = true
             case "--power-failures": losesPower = true
-            case "--lying-disks": losesPower = true
-hasLyingDisks = true
+            case "--lying-disks":
+                losesPower = true
+                hasLyingDisks = true
             default: quit("unknown option \(option)")
             }
         }

@@ -208,8 +208,10 @@ final class MemberPlayer {
         streams.append(stream)
         var request = WatchCreateRequest(key: words.key, startRevision: try words.revision(2))
         request.watchID = Int64(streams.count)
-        if words[1] == "*" { request.key = ByteSlice([0])
-request.rangeEnd = ByteSlice([0]) }
+        if words[1] == "*" {
+            request.key = ByteSlice([0])
+            request.rangeEnd = ByteSlice([0])
+        }
         model?.watchers[request.watchID] = MemberModel.Watcher(request: request, stream: stream)
         send(.createRequest(request), on: stream)
     }

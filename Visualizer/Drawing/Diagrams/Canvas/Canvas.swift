@@ -155,9 +155,11 @@ package struct Canvas: Sendable {
     }
 
     /// An empty canvas on which the caller draws the title.
-    init(title: String, about: String) { self.title = title
-subtitle = ""
-self.altText = about }
+    init(title: String, about: String) {
+        self.title = title
+        subtitle = ""
+        self.altText = about
+    }
 
     /// Where the space below the headline begins.
     package static let top = 50.0
@@ -170,7 +172,8 @@ self.altText = about }
 
     /// Draws a box. With `isGround`, it goes below everything except arrows; use that for frames and backgrounds.
     package mutating func box(
-        at center: Point, width: Double, height: Double, _ look: BoxStyle, words: RichText? = nil, isGround: Bool = false,
+        at center: Point, width: Double, height: Double, _ look: BoxStyle, words: RichText? = nil,
+        isGround: Bool = false,
         tooltip: String = "", classes: String = ""
     ) {
         _ = add(

@@ -79,5 +79,7 @@ extension Canvas {
             "<text xml:space=\"preserve\" textLength=\"\(width)\" lengthAdjust=\"spacingAndGlyphs\" \(line.dropFirst(6))"
     }
 
-    private static func xml(_ text: String) -> String { escapingEntities(Typography.printable(text), alsoBrackets: true) }
+    private static func xml(_ text: String) -> String {
+        escapingEntities(Typography.printable(text), alsoBrackets: true)
+    }
 }

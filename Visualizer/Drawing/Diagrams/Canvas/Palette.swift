@@ -169,20 +169,24 @@ package enum Palette {
 
     // Bars of lanes.
 
-    package static let leader = BoxStyle(fill: success, line: successText, barWidth: 20, glyph: "█", terminalColor: .success)
+    package static let leader = BoxStyle(
+        fill: success, line: successText, barWidth: 20, glyph: "█", terminalColor: .success)
     package static let candidate = BoxStyle(fill: disk, line: vote, barWidth: 15, glyph: "▓", terminalColor: .vote)
     /// A member that asks whether it would win an election.
     package static let preCandidate = BoxStyle(
         fill: Color("#FFF4D6"), line: Color("#E69F00"), stroke: .dashed, barWidth: 13, glyph: "░", terminalColor: .vote)
     package static let follower = BoxStyle(fill: Color("#DCE9F5"), line: Color("#7FA8CC"))
-    package static let learner = BoxStyle(fill: readBackground, line: read, stroke: .dashed, glyph: "┊", terminalColor: .read)
+    package static let learner = BoxStyle(
+        fill: readBackground, line: read, stroke: .dashed, glyph: "┊", terminalColor: .read)
     /// A member that is not running.
     package static let down = BoxStyle(
         fill: white, line: Color("#8A8A8A"), stroke: .dotted, barWidth: 5, glyph: ":", terminalColor: .muted)
     /// A process that is suspended.
-    package static let paused = BoxStyle(fill: headerBackground, line: faint, stroke: .dotted, glyph: "=", terminalColor: .muted)
+    package static let paused = BoxStyle(
+        fill: headerBackground, line: faint, stroke: .dotted, glyph: "=", terminalColor: .muted)
     /// A client, or a part of a member that is idle.
-    package static let idle = BoxStyle(fill: Color("#F0F0F0"), line: Color("#C9C9C9"), barWidth: 7, terminalColor: .muted)
+    package static let idle = BoxStyle(
+        fill: Color("#F0F0F0"), line: Color("#C9C9C9"), barWidth: 7, terminalColor: .muted)
     /// A part of a member that is working.
     package static let busy = BoxStyle(fill: entryBackground, line: entry, barWidth: 16, glyph: "┃")
     /// A disk that is writing or syncing.

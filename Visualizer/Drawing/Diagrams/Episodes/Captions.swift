@@ -86,7 +86,8 @@ extension CaptionFormatter {
         case .commitLearned(let index):
             return Caption(
                 "",
-                "\(name) learned from \(wording("a later message", or: "leaderCommit")) that entry \(index) is committed.")
+                "\(name) learned from \(wording("a later message", or: "leaderCommit")) that entry \(index) is committed."
+            )
         case .apply(let index, let revision):
             let effect = revision.map { "creating revision \($0)" } ?? "with no key change on record"
             return Caption(
@@ -204,7 +205,9 @@ extension CaptionFormatter {
                 "last match",
                 wording(
                     "Both logs agreed up to entry \(append.index), so \(name) accepted what \(names[append.from]) sent after that.",
-                    or: "\(name) accepted AppendEntries with \(Self.previousEntry(append)), which matches its log (§5.3)."))
+                    or:
+                        "\(name) accepted AppendEntries with \(Self.previousEntry(append)), which matches its log (§5.3)."
+                ))
         case .truncate(let first, let last):
             let entries = first < last ? "entries \(first) to \(last)" : "entry \(first)"
             return Caption(
@@ -223,7 +226,8 @@ extension CaptionFormatter {
         var taught: Set<String> = [""]
         return steps.map { step in
             let caption = caption(of: step)
-            return taught.insert(caption.explanation).inserted ? "\(caption.sentence) \(caption.explanation)" : caption.sentence
+            return taught.insert(caption.explanation).inserted
+                ? "\(caption.sentence) \(caption.explanation)" : caption.sentence
         }
     }
 

@@ -88,7 +88,8 @@ struct EpisodeFigure {
 
     /// Reorders members so that those who can reach each other are neighbors, and a partition can be drawn as a wall.
     func groupedBySide(_ order: [MemberID]) -> [MemberID] {
-        let phases = [stepList.phases.phase(at: stepList.initialMoment)] + stepList.steps.compactMap { $0.change?.after.value }
+        let phases =
+            [stepList.phases.phase(at: stepList.initialMoment)] + stepList.steps.compactMap { $0.change?.after.value }
         let partitions = phases.compactMap { $0.sides(among: order) }.filter { $0.count > 1 }
         let sides = { (member: MemberID) in partitions.map { $0.firstIndex { $0.contains(member) } ?? 0 } }
         return order.sorted { sides($0).lexicographicallyPrecedes(sides($1)) }

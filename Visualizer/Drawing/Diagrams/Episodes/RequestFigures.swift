@@ -53,7 +53,8 @@ extension EpisodeFigure {
 
     /// What a write and a read have in common.
     private init(
-        _ list: StepList, _ request: ClientRequest, _ involved: Participants, _ client: Client, _ words: CaptionFormatter
+        _ list: StepList, _ request: ClientRequest, _ involved: Participants, _ client: Client,
+        _ words: CaptionFormatter
     ) {
         self.init(list, words, answer: "`\(client.command)` \(request.reply.verb)\(words.time(of: request, list)).")
         self.client = client
@@ -129,7 +130,9 @@ extension EpisodeFigure {
                 ? ["A write is acknowledged once a majority has it on disk and it has been applied."] : []
         }
         if write.client.reply == .success, write.lateCommit == nil { return [] }
-        if write.leaderPath.index == .zero { return write.effect == .applied ? [] : ["The traces show no log entry for it."] }
+        if write.leaderPath.index == .zero {
+            return write.effect == .applied ? [] : ["The traces show no log entry for it."]
+        }
         let share = "\(write.holders.count) of \(write.members.voters.count)"
         return [
             "As leader of term \(write.leaderPath.term), \(formatter.names[write.members.leader]) only heard of a copy on \(share) disks, and needed \(write.members.majority)."
@@ -161,7 +164,8 @@ extension EpisodeFigure {
         if words.level == .details { waterfall = Waterfall(read.path, in: words.history) }
 
         guard read.client.reply == .success else {
-            if read.path.queued != nil, !stepList.steps.contains(where: { $0.event != nil && $0.event == read.path.indexKnown })
+            if read.path.queued != nil,
+                !stepList.steps.contains(where: { $0.event != nil && $0.event == read.path.indexKnown })
             {
                 summary.append(
                     "\(words.names[read.members.contacted]) had not confirmed that its data was up to date, so it returned none."

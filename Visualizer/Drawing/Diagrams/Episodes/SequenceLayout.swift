@@ -47,7 +47,9 @@ struct SequenceLayout {
         diagram.summary.insert(contentsOf: figure.waitSentence, at: 0)
 
         addHeads()
-        for (step, sentence) in zip(figure.stepList.steps, words.sentences(of: figure.stepList.steps)) { add(step, sentence) }
+        for (step, sentence) in zip(figure.stepList.steps, words.sentences(of: figure.stepList.steps)) {
+            add(step, sentence)
+        }
         markLongestWait()
     }
 
@@ -178,7 +180,9 @@ struct SequenceLayout {
     /// Adds the lanes and the partitions as they are now.
     private func styled(_ row: Row) -> Row {
         var row = row
-        row.partitionBoundaries = figure.stepList.phases.phase(at: networkMoment).partitionBoundaries(in: members).map { $0 + firstColumn }
+        row.partitionBoundaries = figure.stepList.phases.phase(at: networkMoment).partitionBoundaries(in: members).map {
+            $0 + firstColumn
+        }
 
         // Messages that are lost at the same wall would be identical arrows.
         if let messages = row.messages, !messages.isInward {

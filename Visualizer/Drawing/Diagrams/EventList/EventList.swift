@@ -129,7 +129,8 @@ package struct EventList {
         let narration = narrator.narration(of: occurrence, in: chronicle)
         guard narration.isMajor || showsMinor else { return fold("minor event") }
         var line = Line(
-            moment: now, lane: lane, glyph: narration.glyph, text: narration.text, color: narration.color, laneStyles: looks)
+            moment: now, lane: lane, glyph: narration.glyph, text: narration.text, color: narration.color,
+            laneStyles: looks)
         if let message {
             line.peerLane = excerpt.lanes[message.receiveEvent == nil ? message.content.to : message.content.from]
             line.fate = message.delivery
@@ -153,7 +154,8 @@ package struct EventList {
         {
             lines[lines.count - 1].collapsedNote = aside
         } else {
-            lines.append(Line(moment: now, lane: nil, glyph: .other, text: "(\(parts))", color: .muted, laneStyles: looks))
+            lines.append(
+                Line(moment: now, lane: nil, glyph: .other, text: "(\(parts))", color: .muted, laneStyles: looks))
         }
     }
 
@@ -220,7 +222,8 @@ package struct EventList {
             }
             spans.append(TextSpan(String(sign), ink))
             var filler: Character = " "
-            if isFirst, let own = line.lane, let other = line.peerLane, lane >= min(own, other), lane < max(own, other) {
+            if isFirst, let own = line.lane, let other = line.peerLane, lane >= min(own, other), lane < max(own, other)
+            {
                 filler = line.fate == .received ? "─" : "╌"
             }
             spans.append(TextSpan(String(repeating: filler, count: pitch - 1), filler == " " ? .plain : line.color))

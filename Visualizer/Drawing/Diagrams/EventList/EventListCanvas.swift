@@ -23,7 +23,8 @@ extension EventList {
             let words = RichText(line.text, size: line.lane == nil ? 8 : 9, color: line.color.canvasColor)
             canvas.text(words, at: Point(left, y(row)), classes: "note")
             // A separate text, because Graphviz draws a text in two styles slightly higher than its neighbors.
-            canvas.text(RichText(line.collapsedNote, size: 8, color: Palette.faint), at: Point(left + words.width + 4, y(row)))
+            canvas.text(
+                RichText(line.collapsedNote, size: 8, color: Palette.faint), at: Point(left + words.width + 4, y(row)))
         }
         let bottom = canvas.legend(legend, at: Point(0, y(lines.count) + 4), width: left + 300)
         return (canvas, bottom + 2)

@@ -62,7 +62,8 @@ struct EventFormatter: Sendable {
         return switch record.event {
         // The trace itself, the member's process and its role.
         case .gap(let gap):
-            EventDescription(.question, "events \(gap.first.rawValue) to \(gap.last.rawValue) were not recorded", .failure)
+            EventDescription(
+                .question, "events \(gap.first.rawValue) to \(gap.last.rawValue) were not recorded", .failure)
         case .idleRemoved: .minor("was idle; its heartbeats were removed from the trace")
         case .memberStarted(let started):
             EventDescription(.start, "starts" + (started.version.isEmpty ? "" : " (\(started.version))"), .muted)
@@ -102,7 +103,8 @@ struct EventFormatter: Sendable {
 
         // The Raft log.
         case .entriesAppended(let appended):
-            EventDescription(.entries, "appends \(range(appended.first, appended.last)) of term \(terms(of: appended))", .entry)
+            EventDescription(
+                .entries, "appends \(range(appended.first, appended.last)) of term \(terms(of: appended))", .entry)
         case .entriesTruncated(let cut):
             EventDescription(.failure, "truncates its log from entry \(cut.first) on", .failure)
         case .commitAdvanced(let commit): EventDescription(.success, "commits up to \(commit.commit)", .success)
@@ -130,10 +132,12 @@ struct EventFormatter: Sendable {
             )
         case .raftMessageTransmitted: .minor("writes a message to its connection")
         case .memberNamed(let named): .minor("learns that \(named.peer) is \(Typography.printable(named.name))")
-        case .proposalRejected(let rejected): EventDescription(.failure, "rejects a proposal: \(rejected.why)", .failure)
+        case .proposalRejected(let rejected):
+            EventDescription(.failure, "rejects a proposal: \(rejected.why)", .failure)
         case .readRoundStarted(let round):
             EventDescription(
-                .other, "confirms its leadership for \(Typography.pluralized(round.reads, "read")): round \(round.round)",
+                .other,
+                "confirms its leadership for \(Typography.pluralized(round.reads, "read")): round \(round.round)",
                 .read)
         case .readRoundConfirmed(let round):
             EventDescription(.success, "is still the leader: a majority replied to round \(round.round)", .read)
@@ -191,10 +195,12 @@ struct EventFormatter: Sendable {
             .minor(
                 "\(written.change == .put ? "writes" : "deletes") \(RequestFormatter.key(written.key)) at revision "
                     + "\(written.main).\(written.sub)", .entry)
-        case .txnDecided(let decided): .minor("takes the transaction's branch " + RequestFormatter.branch(decided), .entry)
+        case .txnDecided(let decided):
+            .minor("takes the transaction's branch " + RequestFormatter.branch(decided), .entry)
         case .storeRestored(let store):
             .minor(
-                "finds \(Typography.pluralized(store.keys, "key")) in its database, at revision \(store.revision)", .entry)
+                "finds \(Typography.pluralized(store.keys, "key")) in its database, at revision \(store.revision)",
+                .entry)
         case .pagesIssued(let pages): .minor("writes its database up to entry \(pages.applied)", .entry)
         case .pagesDurable(let pages): .minor("has fsynced batch \(pages.transaction) of its database", .entry)
         case .snapshotStored(let snapshot): .minor("stores a snapshot up to entry \(snapshot.index)", .entry)
@@ -224,7 +230,8 @@ struct EventFormatter: Sendable {
         case .entryApplied(let applied): .minor("applies entry \(applied.term)/\(applied.index)")
         case .responsesSent(let sent): .minor("sends \(Typography.pluralized(sent.responses, "response"))")
         case .requestCompleted(let replied) where replied.code != 0:
-            EventDescription(.failure, "replies to request \(replied.request.rawValue) with error \(replied.code)", .failure)
+            EventDescription(
+                .failure, "replies to request \(replied.request.rawValue) with error \(replied.code)", .failure)
         case .requestCompleted(let replied):
             EventDescription(.success, "replies to request \(replied.request.rawValue)", .success)
         case .requestRejected(let rejected):
@@ -297,7 +304,8 @@ struct EventFormatter: Sendable {
         switch changed.role {
         case .leader where !changed.isElection: .minor("leads term \(changed.term)", .success)
         case .leader: EventDescription(.leadership, "becomes leader in term \(changed.term)", .success)
-        case .candidate: EventDescription(.campaign, "becomes candidate in term \(changed.term) and votes for itself", .vote)
+        case .candidate:
+            EventDescription(.campaign, "becomes candidate in term \(changed.term) and votes for itself", .vote)
         case .preCandidate: EventDescription(.campaign, "becomes pre-candidate, still in term \(changed.term)", .vote)
         case .follower:
             changed.leader == .none
@@ -384,7 +392,9 @@ extension TraceRecord {
     /// The same for any event, and without the subject. That of a received message is its sender.
     package func text(naming names: [MemberID: String]) -> String {
         let names = MemberNames(names)
-        if case .raftMessageReceived(let received) = event { return ReasonFormatter.purpose(of: received.message, names) }
+        if case .raftMessageReceived(let received) = event {
+            return ReasonFormatter.purpose(of: received.message, names)
+        }
         return EventFormatter(names: names).sentence(self).text
     }
 }

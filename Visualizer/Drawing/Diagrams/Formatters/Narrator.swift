@@ -52,9 +52,11 @@ package struct Narrator: Sendable {
             return Narration(glyph: .receipt, text: words, color: .muted, isMajor: true)
         case .departure(let message):
             let label =
-                label(message.content, from: chronicle.replicas[record.member]) + MessageFormatter.outcome(message.delivery)
+                label(message.content, from: chronicle.replicas[record.member])
+                + MessageFormatter.outcome(message.delivery)
             sentence = .minor(
-                "sends to \(names[message.content.to]): \(label)", MessageFormatter.arrowStyle(message.content).color.terminalColor)
+                "sends to \(names[message.content.to]): \(label)",
+                MessageFormatter.arrowStyle(message.content).color.terminalColor)
         case .refusal(let refusal): sentence = words.sentence(record, refusal: refusal)
         case .outdatedConfiguration(let change): sentence = words.catchingUp(with: change)
         case .statusRequest:
@@ -75,7 +77,8 @@ package struct Narrator: Sendable {
         return Narration(
             glyph: isLost ? .loss : .receipt,
             text: "\(names[content.from]) -> \(names[content.to])  \(label(content, from: sender))\(outcome)",
-            color: isLost ? .failure : MessageFormatter.arrowStyle(content).color.terminalColor, isMajor: content.isMajor)
+            color: isLost ? .failure : MessageFormatter.arrowStyle(content).color.terminalColor,
+            isMajor: content.isMajor)
     }
 
     package func sentence(_ change: CutLinks.Change) -> String {

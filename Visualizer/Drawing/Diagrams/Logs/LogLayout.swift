@@ -28,7 +28,9 @@ extension LogFigure {
     }
 
     fileprivate var captions: [(time: String, sentence: String)] {
-        zip(stepList.steps, formatter.sentences(of: stepList.steps)).map { (formatter.timestamp($0.moment - stepList.origin), $1) }
+        zip(stepList.steps, formatter.sentences(of: stepList.steps)).map {
+            (formatter.timestamp($0.moment - stepList.origin), $1)
+        }
     }
 
     fileprivate func allNotes(_ request: DiagramRequest, conflictSign: String) -> [String] {
@@ -95,7 +97,8 @@ extension LogFigure {
             for column in 0...row.cells.count {
                 let hasBorder = row.cells.prefix(column + 1).suffix(column == row.cells.count ? 1 : 2).contains(
                     where: \.isBoxed)
-                spans.append(column == row.commitColumn ? TextSpan("┃", .bold) : TextSpan(hasBorder ? "│" : " ", .muted))
+                spans.append(
+                    column == row.commitColumn ? TextSpan("┃", .bold) : TextSpan(hasBorder ? "│" : " ", .muted))
                 guard column < row.cells.count else { break }
                 spans.append(
                     TextSpan(
@@ -185,7 +188,8 @@ private struct LogSlide {
 
     private mutating func drawIndexes() {
         let y = page.bottom + size * 0.6
-        page.canvas.write(RichText("log index", size: size - 1, color: Palette.muted), at: Point(edges[0] - 6, y), .right)
+        page.canvas.write(
+            RichText("log index", size: size - 1, color: Palette.muted), at: Point(edges[0] - 6, y), .right)
         for case (let column, let index?) in figure.columns.enumerated() {
             let label = RichText("\(index)", size: size - 1, color: Palette.muted, isBold: true)
             page.canvas.write(label, at: Point((edges[column] + edges[column + 1]) / 2, y), .center)
@@ -204,7 +208,8 @@ private struct LogSlide {
             // The indexes at the top would scroll out of sight.
             if page.bottom - lastIndexes > SlidePage.height { drawIndexes() }
         } else {
-            page.canvas.write(RichText(panel.heading, size: size, isBold: true), at: Point(4, page.bottom + rowHeight / 2))
+            page.canvas.write(
+                RichText(panel.heading, size: size, isBold: true), at: Point(4, page.bottom + rowHeight / 2))
         }
         for row in panel.rows { draw(row) }
         if panel.hasPointers { drawPointers() }
@@ -221,7 +226,8 @@ private struct LogSlide {
             let point = Point(edges[column] + 9, page.bottom + 4 + depths[column, default: 0])
             page.badge(index + 1, at: point, step.color)
             page.canvas.write(
-                RichText(figure.formatter.caption(of: step).shortLabel, color: step.color), at: Point(point.x + 8, point.y))
+                RichText(figure.formatter.caption(of: step).shortLabel, color: step.color),
+                at: Point(point.x + 8, point.y))
             depths[column, default: 0] += 12
         }
         page.bottom += depths.values.max() ?? 0
@@ -249,9 +255,11 @@ private struct LogSlide {
         switch cell {
         case .empty: break
         case .missing:
-            page.canvas.box(at: center, width: width, height: rowHeight, BoxStyle(line: Palette.gridLine, stroke: .dotted))
+            page.canvas.box(
+                at: center, width: width, height: rowHeight, BoxStyle(line: Palette.gridLine, stroke: .dotted))
             write("missing", "", at: center, width: width - 4, Palette.faint)
-        case .more: page.canvas.write(RichText("···", size: size, color: Palette.faint, isBold: true), at: center, .center)
+        case .more:
+            page.canvas.write(RichText("···", size: size, color: Palette.faint, isBold: true), at: center, .center)
         case .snapshot, .unknown:
             page.canvas.box(
                 at: center, width: width, height: rowHeight,

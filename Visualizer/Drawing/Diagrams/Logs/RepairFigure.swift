@@ -82,7 +82,8 @@ extension LogFigure {
 
         // The entry before the first difference is the one at which the two logs match.
         showEntries(
-            from: LogIndex(rawValue: repair.firstMismatch.rawValue &- 1), to: last, of: after?.state[member]?.last ?? last)
+            from: LogIndex(rawValue: repair.firstMismatch.rawValue &- 1), to: last,
+            of: after?.state[member]?.last ?? last)
         panels = [
             Panel(
                 heading: after == nil ? "Logs" : "Before",
@@ -100,7 +101,8 @@ extension LogFigure {
             summary.append("Before any repair, " + formatter.sentence(about: later, of: member))
         }
         if !repair.hasConflict, repair.lastMissed < repair.leader.last {
-            notes.append("The entries after \(repair.lastMissed) were written once \(formatter.names[member]) was back.")
+            notes.append(
+                "The entries after \(repair.lastMissed) were written once \(formatter.names[member]) was back.")
         }
     }
 
@@ -151,7 +153,8 @@ extension LogFigure {
         let own = phase.obstacle(of: creator)
         if creator == repair.log.member, own != nil, own == repair.obstacle { return [] }
 
-        let suspects = own == nil ? formatter.names.members.filter(history.voters(of: repair.leader).contains) : [creator]
+        let suspects =
+            own == nil ? formatter.names.members.filter(history.voters(of: repair.leader).contains) : [creator]
         let sentences = suspects.compactMap { member in
             phase.obstacle(of: member).map { formatter.sentence(about: $0, of: member) }
         }
@@ -244,7 +247,9 @@ extension LogFigure {
         let appends = attempts.filter { $0.type == .app }.map { append in
             let verb = append == attempts.last ? "accepts" : "rejects"
             return Panel(
-                heading: "\(name) \(verb) \(CaptionFormatter.previousEntry(append)) from \(formatter.names[append.from]).", rows: [])
+                heading:
+                    "\(name) \(verb) \(CaptionFormatter.previousEntry(append)) from \(formatter.names[append.from]).",
+                rows: [])
         }
 
         // A new leader decides which of the others' entries will survive, so we show them all.

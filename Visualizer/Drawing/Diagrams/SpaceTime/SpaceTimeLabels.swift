@@ -27,7 +27,8 @@ extension SpaceTimeLanes {
     private mutating func labelMark(of step: EpisodeStep) {
         guard step.isAtClient || members.contains(step.member) else { return }
         var point = position(of: step)
-        var label = RichText(formatter.caption(of: step).shortLabel, size: Self.fontSize, color: step.color, isBold: true)
+        var label = RichText(
+            formatter.caption(of: step).shortLabel, size: Self.fontSize, color: step.color, isBold: true)
         if let fsync = step.fsync {
             // If the bar is too short for its label, that goes beside it.
             let extent = extent(of: fsync, in: step)
@@ -125,7 +126,8 @@ extension SpaceTimeLanes {
         page.canvas.arrow(
             from: Point(Self.left, y), to: Point(Self.right, y), ArrowStyle(color: Palette.faint, width: 0.6))
         page.canvas.write(
-            RichText("time, not\nto scale", size: Self.fontSize, color: Palette.muted, isBold: true), at: Point(4, y + 3))
+            RichText("time, not\nto scale", size: Self.fontSize, color: Palette.muted, isBold: true),
+            at: Point(4, y + 3))
         for x in axis.breaks {
             for shift in [-1.5, 1.5] {
                 page.canvas.arrow(

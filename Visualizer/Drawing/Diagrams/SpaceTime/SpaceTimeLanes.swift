@@ -59,9 +59,12 @@ struct SpaceTimeLanes {
     /// The member that broadcasts goes in the middle, so that few arrows cross a lane. The client's member or the old
     /// leader goes on top.
     private static func order(of figure: EpisodeFigure) -> [MemberID] {
-        let oldLeader = figure.client == nil ? figure.stepList.phases.phase(at: figure.stepList.initialMoment).newestLeader : nil
+        let oldLeader =
+            figure.client == nil ? figure.stepList.phases.phase(at: figure.stepList.initialMoment).newestLeader : nil
         var order = figure.groupedBySide(figure.members.sorted { $0 == oldLeader && $1 != oldLeader })
-        let hasWall = figure.stepList.steps.contains { !figure.stepList.phases.phase(at: $0.moment).partitionBoundaries(in: order).isEmpty }
+        let hasWall = figure.stepList.steps.contains {
+            !figure.stepList.phases.phase(at: $0.moment).partitionBoundaries(in: order).isEmpty
+        }
         if hasWall, figure.client != nil { return order }
         if let hub = figure.broadcaster, let index = order.firstIndex(of: hub),
             figure.stepList.steps.contains(where: { $0.outgoing.count > 1 })
@@ -112,7 +115,8 @@ struct SpaceTimeLanes {
 
     @discardableResult
     mutating func bar(
-        _ extent: ClosedRange<Double>, _ y: Double, height: Double = laneHeight, _ look: BoxStyle, isGround: Bool = false
+        _ extent: ClosedRange<Double>, _ y: Double, height: Double = laneHeight, _ look: BoxStyle,
+        isGround: Bool = false
     ) -> LabelPlacer.Area {
         let center = Point((extent.lowerBound + extent.upperBound) / 2, y)
         let width = extent.upperBound - extent.lowerBound
@@ -123,7 +127,9 @@ struct SpaceTimeLanes {
     /// The timeline's bar, except that Raft's three roles are the only ones. A term's color is kept for its leader and
     /// candidates, so that they stand out.
     func role(of member: MemberID, in phase: Phase) -> Timeline.Bar? {
-        guard var bar = formatter.names.bar(of: member, in: phase), let state = phase.members[member] else { return nil }
+        guard var bar = formatter.names.bar(of: member, in: phase), let state = phase.members[member] else {
+            return nil
+        }
         if state.isAwaitingAdd, !state.leads { return nil }
         guard state.isUp, !state.isFrozen, !state.leads else { return bar }
         if state.role == .candidate {
@@ -151,7 +157,8 @@ struct SpaceTimeLanes {
         // The margin has the state in which the episode found the member, unless its role is about to change.
         let phase = figure.stepList.phases.phase(at: figure.stepList.initialMoment)
         let fault = formatter.names.fault(of: member, in: phase)
-        let name = Typography.fitted(formatter.names.withoutDomains[member], width: Self.left - 12, size: 10, isBold: true)
+        let name = Typography.fitted(
+            formatter.names.withoutDomains[member], width: Self.left - 12, size: 10, isBold: true)
         let state = RichText(
             wrapping: fault.map { phase.members[member]?.leads == true ? "leader, " + $0 : $0 }
                 ?? phase.members[member].role.lowercased(), width: Self.left - 10, size: 7.5,
@@ -171,7 +178,9 @@ struct SpaceTimeLanes {
 
     private mutating func drawWalls() {
         for (extent, y) in partitionLines {
-            for shift in [-1.0, 1] { betweenLanes.areas.append(bar(extent, y + shift, height: 0.8, Palette.partitionLine)) }
+            for shift in [-1.0, 1] {
+                betweenLanes.areas.append(bar(extent, y + shift, height: 0.8, Palette.partitionLine))
+            }
         }
     }
 

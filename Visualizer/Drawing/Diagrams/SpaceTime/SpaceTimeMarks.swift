@@ -42,7 +42,8 @@ extension SpaceTimeLanes {
         let lower = y(first.member) - Self.laneHeight / 2
         let look = ArrowStyle(color: color, width: 1.1)
         if !first.isAtClient {
-            line(from: Point(start, upper), to: Point(start + slope, lower), ArrowStyle(color: Palette.text, width: 1.1))
+            line(
+                from: Point(start, upper), to: Point(start + slope, lower), ArrowStyle(color: Palette.text, width: 1.1))
         }
         guard last.isReply else { return }
         line(from: Point(end - slope, lower), to: Point(end, upper), look)
@@ -137,7 +138,8 @@ extension SpaceTimeLanes {
         guard step.isAtClient || members.contains(step.member) else { return }
         let point = position(of: step)
         if let fsync = step.fsync {
-            insideLanes.areas.append(bar(extent(of: fsync, in: step), point.y, height: Self.laneHeight - 3, Palette.fsync))
+            insideLanes.areas.append(
+                bar(extent(of: fsync, in: step), point.y, height: Self.laneHeight - 3, Palette.fsync))
             if step.isOpenFsync, extent(of: fsync, in: step).upperBound == Self.right - 8 {
                 page.canvas.arrow(
                     from: Point(Self.right - 12, point.y), to: Point(Self.right + 1, point.y), Palette.message)

@@ -36,7 +36,9 @@ struct SpaceTimeSlide {
         var figure = Self.thinned(figure)
 
         // Without a long wait the axis is nearly linear, and nothing needs pointing out.
-        if figure.stepList.longestWait?.nanoseconds ?? 0 < SpaceTimeAxis.shortestBreak { figure.stepList.longestWait = nil }
+        if figure.stepList.longestWait?.nanoseconds ?? 0 < SpaceTimeAxis.shortestBreak {
+            figure.stepList.longestWait = nil
+        }
 
         let gaps = Double(max(1, figure.members.count - (figure.client == nil ? 1 : 0)))
         var choice = (size: 0.0, captions: 0, pitch: 0.0)
@@ -56,7 +58,8 @@ struct SpaceTimeSlide {
         numbered = Self.stepsToCaption(in: figure, limit: captions)
         let heading = request.heading(figure.headline, figure.summary)
         page = SlidePage(
-            answer: heading.answer, summary: heading.summary, about: figure.formatter.sentences(of: figure.stepList.steps),
+            answer: heading.answer, summary: heading.summary,
+            about: figure.formatter.sentences(of: figure.stepList.steps),
             size: size)
         page = SpaceTimeLanes(figure, numbered: numbered, on: page, pitch: pitch).page
         if request.isFigureOnly { return }
@@ -82,7 +85,9 @@ struct SpaceTimeSlide {
             if case .preVoteFailed = step.kind, step.importance < .major { step.outgoing = [] }
             return step
         }
-        if figure.stepList.steps.count < whole.stepList.steps.count { figure.notes.append("Not all refusals are drawn.") }
+        if figure.stepList.steps.count < whole.stepList.steps.count {
+            figure.notes.append("Not all refusals are drawn.")
+        }
 
         // The diagram can end before the faults do.
         while let last = figure.stepList.steps.last, last.change != nil, last.importance == .minor {
@@ -95,7 +100,9 @@ struct SpaceTimeSlide {
             for index in figure.stepList.steps.indices
             where before > arrowLimit && figure.stepList.steps[index].importance <= importance {
                 figure.stepList.steps[index].outgoing.removeAll { types.contains($0.content.type) }
-                figure.stepList.steps[index].incoming.removeAll { $0.content.isReply && types.contains($0.content.type) }
+                figure.stepList.steps[index].incoming.removeAll {
+                    $0.content.isReply && types.contains($0.content.type)
+                }
             }
             if arrows(figure) < before { figure.notes.append(note) }
         }
@@ -130,13 +137,17 @@ struct SpaceTimeSlide {
         let messages = figure.stepList.steps.flatMap(\.outgoing)
         let signs = [
             (
-                figure.formatter.sentences(of: numbered.map { figure.stepList.steps[$0] }).joined().contains("§" as Character),
+                figure.formatter.sentences(of: numbered.map { figure.stepList.steps[$0] }).joined().contains(
+                    "§" as Character),
                 "§: a section of the Raft paper."
             ),
             (messages.contains { $0.isLate && $0.received != nil }, "Gray arrow: not waited for."),
             (messages.contains { $0.fate == .lost }, "×: it did not arrive."),
             (messages.contains { $0.fate == .notRecorded }, "?: not known to have arrived in time."),
-            (figure.client == nil && figure.stepList.steps.contains { $0.fsync != nil }, "White bar: the fsync of a vote."),
+            (
+                figure.client == nil && figure.stepList.steps.contains { $0.fsync != nil },
+                "White bar: the fsync of a vote."
+            ),
         ]
         return signs.filter(\.0).map(\.1)
     }

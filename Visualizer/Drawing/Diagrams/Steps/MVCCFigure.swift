@@ -95,14 +95,17 @@ struct MVCCFigure {
         // The newest revision of each kind is explained.
         var kinds: Set<String> = []
         let examples = revisions.reversed().filter { kinds.insert(origin(of: $0).label).inserted }
-        for revision in examples.reversed() { diagram.addStep("Revision \(revision): \(origin(of: revision).sentence).") }
+        for revision in examples.reversed() {
+            diagram.addStep("Revision \(revision): \(origin(of: revision).sentence).")
+        }
         if space.compacted > .zero {
             let rule = words.wording("", or: " Each key keeps the value that it had then.")
             diagram.addStep(
                 "A compaction has freed space, so revisions before \(space.compacted) can no longer be read.\(rule)")
         }
         if let own {
-            diagram.addStep("`\(RequestFormatter.commandLine(own.request, limit: 48))` saw the values in the marked column.")
+            diagram.addStep(
+                "`\(RequestFormatter.commandLine(own.request, limit: 48))` saw the values in the marked column.")
         } else if let old = readable.last(where: { lives.record(of: subject, at: $0)?.written.change == .put }),
             let record = lives.record(of: subject, at: old)
         {
@@ -144,7 +147,8 @@ struct MVCCFigure {
     private func origin(of revision: Revision) -> (label: String, sentence: String) {
         let changes = space.records.filter { $0.written.main == revision }
         let first = changes[0].written
-        let keys = changes.count > 2 ? "\(changes.count) keys" : CaptionFormatter.list(changes.map { "`\(name($0.key))`" })
+        let keys =
+            changes.count > 2 ? "\(changes.count) keys" : CaptionFormatter.list(changes.map { "`\(name($0.key))`" })
         if let end = endOfLease(at: revision) {
             // With as many digits as etcdctl prints.
             let name = (String(repeating: "0", count: 16) + String(end.lease.rawValue, radix: 16)).suffix(16)
@@ -236,7 +240,11 @@ struct MVCCFigure {
         let marked = read.flatMap(columns.firstIndex)
         if let marked { rows.append(.init(tiles: [marked: .init(text: "^ read", isBold: true)])) }
         let wall = revisions.last { $0 < space.compacted }.flatMap(columns.firstIndex)
-        return rows.map { .init(label: $0.label, tiles: $0.tiles, partitionBoundaries: wall.map { [$0] } ?? [], highlightedColumn: marked) }
+        return rows.map {
+            .init(
+                label: $0.label, tiles: $0.tiles, partitionBoundaries: wall.map { [$0] } ?? [],
+                highlightedColumn: marked)
+        }
     }
 
     private func stored(at revision: Revision) -> StepDiagram.Tile {
@@ -262,7 +270,8 @@ struct MVCCFigure {
                 continue
             }
             let span = records.count { $0 == record }
-            let value = CaptionFormatter.value(written, limit: min(32, span * 54 / min(Self.blockSize, revisions.count)) - 1)
+            let value = CaptionFormatter.value(
+                written, limit: min(32, span * 54 / min(Self.blockSize, revisions.count)) - 1)
             let remark = isNew ? words.wording("", or: "v\(written.version)") : "from \(written.main)"
             let look = lives.record(of: key, at: space.revision) == record ? Palette.currentValue : Palette.laneHeader
             let text = record.isRemoved ? "(\(value))" : value

@@ -155,7 +155,10 @@ struct StepDiagram {
         whole.summary = heading.summary
         let fates = rows.compactMap(\.messages).flatMap { $0.fates.values }
         let signs: [(Bool, String)] = [
-            (hasLanes && rows.contains { !$0.partitionBoundaries.isEmpty }, "Double line: links cut in one or both directions."),
+            (
+                hasLanes && rows.contains { !$0.partitionBoundaries.isEmpty },
+                "Double line: links cut in one or both directions."
+            ),
             (rows.contains { $0.lanes.values.contains(.inactive) }, "Dotted lane: not running."),
             (fates.contains(.lost) || fates.contains(.neverSent), "×: it did not arrive."),
             (fates.contains(.notRecorded), "?: not known to have arrived in time."),

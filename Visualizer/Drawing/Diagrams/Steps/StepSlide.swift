@@ -154,7 +154,9 @@ struct StepSlide {
     private static let tierHeight = 6.0
 
     private func height(of row: StepDiagram.Row) -> Double {
-        if let messages = row.messages { return small * 1.2 + Double(messages.arrowRows.count) * Self.tierHeight + spacing }
+        if let messages = row.messages {
+            return small * 1.2 + Double(messages.arrowRows.count) * Self.tierHeight + spacing
+        }
         let tiles = row.tiles.values.map { words($0).height }
         return max(row.label.isEmpty ? 0 : label(row).height, tiles.max() ?? 0) + (hasLanes ? 4.5 : 6) + spacing
     }

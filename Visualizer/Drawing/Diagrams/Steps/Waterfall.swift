@@ -99,7 +99,9 @@ package struct Waterfall: Hashable, Sendable {
             let from = Int(Double(start) / Double(total) * Double(space))
             let length = max(1, Int((Double(stretch.nanoseconds) / Double(total) * Double(space)).rounded()))
             let bar = String(repeating: " ", count: min(from, space - 1)) + String(repeating: "█", count: length)
-            row(stretch.name, .plain, stretch.nanoseconds, TextSpan(String(bar.prefix(space)), stretch.style.terminalColor))
+            row(
+                stretch.name, .plain, stretch.nanoseconds,
+                TextSpan(String(bar.prefix(space)), stretch.style.terminalColor))
             start += stretch.nanoseconds
         }
         row("total", .muted, total, TextSpan(""))

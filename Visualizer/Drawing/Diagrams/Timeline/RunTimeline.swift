@@ -198,10 +198,15 @@ extension Timeline {
         let result = request.result(run.data, at: interval.end)
         let isObvious = request.outcome == .success && request.received?.method == .put
         let label = command + via + (isObvious ? "" : ": " + result)
-        let look = request.hasFailed ? Palette.faulty : request.outcome == .success ? Palette.currentValue : Palette.compactedValue
-        var labels = [CaptionFormatter.truncated(of: label, limit: 60), CaptionFormatter.truncated(of: command, limit: 16), ""]
+        let look =
+            request.hasFailed
+            ? Palette.faulty : request.outcome == .success ? Palette.currentValue : Palette.compactedValue
+        var labels = [
+            CaptionFormatter.truncated(of: label, limit: 60), CaptionFormatter.truncated(of: command, limit: 16), "",
+        ]
         if let missed = request.missed {
-            let remark = "stale, missed " + CaptionFormatter.truncated(of: CaptionFormatter.command(missed.change), limit: 32)
+            let remark =
+                "stale, missed " + CaptionFormatter.truncated(of: CaptionFormatter.command(missed.change), limit: 32)
             labels = ["\(labels[0]) (\(remark))", remark, "stale", ""]
         }
         requests.append(
@@ -294,14 +299,17 @@ extension Timeline {
         lanes.append(Lane(label: name, bars: bars, dots: lease.renewals))
 
         guard let end = lease.end, end != .revoked else { return }
-        var reasons = ["TTL \(lease.granted.ttl) s"] + lease.renewals.suffix(1).map { "last renewed at \(timestamp($0))" }
+        var reasons =
+            ["TTL \(lease.granted.ttl) s"] + lease.renewals.suffix(1).map { "last renewed at \(timestamp($0))" }
         if let restart = restarts.last, restart > lease.renewals.last ?? .min {
             reasons.append("restarted by the new leader at \(timestamp(restart))")
         }
         let keys =
-            lease.deleted.count == 1 ? RequestFormatter.key(lease.deleted[0].key, limit: 24) : "\(lease.deleted.count) keys"
+            lease.deleted.count == 1
+            ? RequestFormatter.key(lease.deleted[0].key, limit: 24) : "\(lease.deleted.count) keys"
         let text = "\(name) \(end.rawValue) after \(Self.duration(life.length)) (\(reasons.joined(separator: ", ")))"
-        notes.append(Note(time: life.end, text: text + (lease.deleted.isEmpty ? "" : ", deleting \(keys)"), color: .read))
+        notes.append(
+            Note(time: life.end, text: text + (lease.deleted.isEmpty ? "" : ", deleting \(keys)"), color: .read))
     }
 
     /// Clients are named after their leases. Those that overlap get separate lanes.
@@ -317,7 +325,8 @@ extension Timeline {
                 let acquired = stay.value.acquired
                 var steps: [(Int64, String)] = []
                 if acquired != stay.start {
-                    let bar = Bar(labels: ["\(client) waits", "waits"], style: Palette.compactedValue, color: Palette.muted)
+                    let bar = Bar(
+                        labels: ["\(client) waits", "waits"], style: Palette.compactedValue, color: Palette.muted)
                     lanes[row].bars.append(Interval(stay.start, acquired ?? stay.end, bar))
                     steps.append((stay.start, "waits for"))
                 }
@@ -340,7 +349,8 @@ extension Timeline {
         let watch = life.value
         let name = "watch " + RequestFormatter.keys(watch.created.key.slice, watch.created.rangeEnd.slice, limit: 24)
         let bar = Interval(
-            life.start, life.end, Bar(labels: ["at " + names[watch.member]], style: Palette.value, color: Palette.muted))
+            life.start, life.end, Bar(labels: ["at " + names[watch.member]], style: Palette.value, color: Palette.muted)
+        )
         // A client that loses its member watches the same keys at another one, from the revision it had reached.
         let earlier = lanes.firstIndex { lane in
             lane.label == name && watch.created.start != .zero
@@ -370,7 +380,8 @@ extension Timeline {
                 let value = CaptionFormatter.value(version.value)
                 let put = Bar(labels: ["\(value) (revision \(version.value.main))", value], style: Palette.value)
                 let deleted = Bar(
-                    labels: ["deleted", "×"], style: BoxStyle(line: Palette.gridLine, lineWidth: 0.4), color: Palette.faint)
+                    labels: ["deleted", "×"], style: BoxStyle(line: Palette.gridLine, lineWidth: 0.4),
+                    color: Palette.faint)
                 return Interval(version.start, version.end, version.value.change == .put ? put : deleted)
             }
             lanes.append(Lane(label: "key " + KeyNames().name(key, limit: 24), bars: bars))
@@ -409,9 +420,12 @@ extension RunRequest {
         if let granted = entry?.granted { return "lease grant \(granted.ttl)" }
         if let revoked = entry?.revoked { return "lease revoke \(revoked.short)" }
         if received?.method == .put, let written = entry?.writes.first {
-            return CaptionFormatter.command(written) + (written.lease == .none ? "" : " with lease \(written.lease.short)")
+            return CaptionFormatter.command(written)
+                + (written.lease == .none ? "" : " with lease \(written.lease.short)")
         }
-        guard let received, promptRequest == nil || received.method == .txn else { return promptRequest.map(CaptionFormatter.command) ?? "" }
+        guard let received, promptRequest == nil || received.method == .txn else {
+            return promptRequest.map(CaptionFormatter.command) ?? ""
+        }
         if received.method == .lease { return "lease grant or revoke" }
         return RequestFormatter.commandLine(received, limit: 32) + (received.serializable ? " --consistency=s" : "")
     }
@@ -447,7 +461,8 @@ extension RunRequest {
         if let range, received?.method == .range {
             let count =
                 range.found == 0
-                ? "not found" : (range.returned < range.found ? "counted " : "") + Typography.pluralized(range.found, "key")
+                ? "not found"
+                : (range.returned < range.found ? "counted " : "") + Typography.pluralized(range.found, "key")
             return data.value(of: range, at: moment).map { CaptionFormatter.value($0) } ?? count
         }
         if let granted = entry?.granted { return granted.lease.short }

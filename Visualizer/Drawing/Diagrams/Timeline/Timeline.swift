@@ -120,8 +120,9 @@ package struct Timeline {
     }
 
     /// Adds a lane that marks when a numbered piece of evidence was logged, and quotes it below the lanes.
-    package mutating func addEvidenceLane(_ quote: String, as number: Int, from source: String, during times: [ClosedRange<Int64>])
-    {
+    package mutating func addEvidenceLane(
+        _ quote: String, as number: Int, from source: String, during times: [ClosedRange<Int64>]
+    ) {
         let bars = times.map { Interval($0.lowerBound, $0.upperBound, Bar(labels: [], style: Palette.reading)) }
         if !bars.isEmpty { lanes.append(Lane(label: "[\(number)] \(source)", bars: bars)) }
         captions.append((number, "", quote))
@@ -147,7 +148,8 @@ package struct Timeline {
 
     package static func duration(_ nanoseconds: Int64) -> String {
         let minutes = (nanoseconds + 30_000_000_000) / 60_000_000_000
-        return minutes < 3 ? CaptionFormatter.duration(nanoseconds) : minutes < 180 ? "\(minutes) min" : "\(minutes / 60) h"
+        return minutes < 3
+            ? CaptionFormatter.duration(nanoseconds) : minutes < 180 ? "\(minutes) min" : "\(minutes / 60) h"
     }
 
     // MARK: The headline

@@ -123,7 +123,8 @@ struct TimelineSlide {
 
     private mutating func divider() {
         canvas.arrow(
-            from: Point(4, y + 1), to: Point(right, y + 1), ArrowStyle(color: Palette.gridLine, width: 0.5, head: .none))
+            from: Point(4, y + 1), to: Point(right, y + 1), ArrowStyle(color: Palette.gridLine, width: 0.5, head: .none)
+        )
         y += 5
     }
 
@@ -201,7 +202,8 @@ struct TimelineSlide {
 
     private mutating func draw(_ lane: Timeline.Lane, height: Double, isMember: Bool = false) {
         let middle = y + height / 2
-        write(Typography.fitted(lane.label, width: left - 12, size: size, isBold: isMember), 4, middle, isBold: isMember)
+        write(
+            Typography.fitted(lane.label, width: left - 12, size: size, isBold: isMember), 4, middle, isBold: isMember)
         var covered = 0.0
         let bars = lane.bars.filter { $0.clipped(to: timeline.range) != nil }
         for (index, interval) in bars.enumerated() {
@@ -256,7 +258,9 @@ struct TimelineSlide {
             }
             if isPlaced { continue }
             unlabeled += 1
-            if crowded.insert(start.rounded()).inserted { box(start...end, y - 2, height: 3, BoxStyle(fill: bar.color)) }
+            if crowded.insert(start.rounded()).inserted {
+                box(start...end, y - 2, height: 3, BoxStyle(fill: bar.color))
+            }
         }
         y += Double(max(1, packer.rows.count)) * pitch + 2
     }
@@ -353,7 +357,8 @@ struct TimelineSlide {
 extension MemberState {
     /// How the state is drawn in both forms. Nil if the member isn't part of the cluster.
     var bar: Timeline.Bar? {
-        func bar(_ sign: Character, _ ink: TextColor, _ fill: Color, _ color: Color, _ labels: String...) -> Timeline.Bar
+        func bar(_ sign: Character, _ ink: TextColor, _ fill: Color, _ color: Color, _ labels: String...)
+            -> Timeline.Bar
         {
             let look = BoxStyle(
                 fill: fill, line: isUp ? nil : Palette.gridLine, stroke: isUp ? .solid : .dashed, lineWidth: 0.6,
@@ -368,7 +373,8 @@ extension MemberState {
         case .unknown: bar("?", .muted, Palette.white, Palette.faint, "unknown", "?")
         case .crashed, .stopped: bar("×", .failure, Palette.headerBackground, Palette.fault, "down", "×")
         case .paused: bar("=", .failure, Palette.gridLine, Palette.text, leads ? "paused leader" : "paused", "paused")
-        case .silent: bar("-", .failure, Palette.headerBackground, Palette.fault, "silent, and its trace has ended", "silent")
+        case .silent:
+            bar("-", .failure, Palette.headerBackground, Palette.fault, "silent, and its trace has ended", "silent")
         case _ where impairment == .stalled:
             bar("z", .failure, Palette.gridLine, Palette.text, leads ? "stalled leader" : "stalled", "stalled")
         case _ where leads: bar("█", .success, dark, Palette.white, "LEADER, term \(term)", "LEADER", "t\(term)")

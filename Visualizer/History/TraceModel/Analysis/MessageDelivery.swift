@@ -66,7 +66,9 @@ extension CausalHistory {
     /// The fate of a message to which its sender received a reply. A member that replies has received a message, even
     /// if it has not written its own events yet. But if `isEquivalent` accepts another one that was sent to it, that one may
     /// be meant.
-    func deliveryStatus(of sending: Int, repliedAt reply: Int?, since first: Int, isAlike: (TraceMessage) -> Bool) -> DeliveryStatus {
+    func deliveryStatus(of sending: Int, repliedAt reply: Int?, since first: Int, isAlike: (TraceMessage) -> Bool)
+        -> DeliveryStatus
+    {
         guard let message = message(sentAt: sending) else { return .notRecorded }
         guard message.delivery == .notRecorded, let reply, reply > sending else { return message.delivery }
         let alike = (min(first, sending)..<reply).count { event in
@@ -147,7 +149,9 @@ extension CausalHistory {
         if mayBeDeferred(sending) { return false }
         let lane = lane(of: sending)
         for next in (departure + 1)..<lanes[lane].events.upperBound {
-            if sequences[next] != sequences[next - 1] &+ 1 || moments[next] > moments[departure] &+ Coverage.maxTurnDuration {
+            if sequences[next] != sequences[next - 1] &+ 1
+                || moments[next] > moments[departure] &+ Coverage.maxTurnDuration
+            {
                 break
             }
             guard let written = payload(RaftMessageTransmitted.self, at: next).flatMap({ event($0.sent, inLane: lane) })

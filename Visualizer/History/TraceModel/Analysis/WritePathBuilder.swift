@@ -111,8 +111,10 @@ struct WritePathBuilder {
         }
     }
 
-    private mutating func forget() { written = []
-compacted = nil }
+    private mutating func forget() {
+        written = []
+        compacted = nil
+    }
 
     /// Events of the backend's file, which is written after the response.
     private mutating func store(_ facts: Event, _ event: Int) {

@@ -62,7 +62,9 @@ package struct ElectionEpisode {
     }
 
     /// Whether the next episode began while a fault of this one was still active.
-    package var isInterrupted: Bool { !laterStages.isEmpty && stages[stages.count - 1].faults.contains { $0.since >= start } }
+    package var isInterrupted: Bool {
+        !laterStages.isEmpty && stages[stages.count - 1].faults.contains { $0.since >= start }
+    }
 
     /// The cluster as the episode left it. Symptoms are dated back a little, so we stay clear of the next episode.
     package func finalPhase(in phases: [Interval<Phase>]) -> Phase {

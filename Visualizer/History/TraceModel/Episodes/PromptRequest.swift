@@ -81,7 +81,8 @@ extension CausalHistory {
         let names = names
         var matches: [Int: PromptRequest] = [:]
         // Successes go first, so a command that reached no member can't claim the next one's request.
-        for typed in promptRequests.filter({ !$0.reply.isFailure }) + promptRequests.filter(\.reply.isFailure).reversed()
+        for typed in promptRequests.filter({ !$0.reply.isFailure })
+            + promptRequests.filter(\.reply.isFailure).reversed()
         {
             let addressed = names.filter { $0.value == typed.endpoints }
             let candidates = arrivals.filter { typed.matches($0.request, at: $0.wall) }.map(\.event)

@@ -20,7 +20,9 @@ package struct ReadEpisode {
     }
 
     /// The voters that confirmed the leader, with the leader itself.
-    package var confirmingVoters: [MemberID] { members.voters.filter { $0 == members.leader || path.confirming.contains($0) } }
+    package var confirmingVoters: [MemberID] {
+        members.voters.filter { $0 == members.leader || path.confirming.contains($0) }
+    }
 
     /// Whether the traces show that a majority confirmed the leader for this read.
     package var isConfirmed: Bool {
@@ -54,7 +56,9 @@ package struct ReadEpisode {
             let written = space.record(of: range.key.slice, at: range.revision)?.written
         else { return nil }
         // An outline skips only the revisions of a load, whose keys all have the same value.
-        if history.detailedRange.lowerBound > .min, history.eventsAfterGaps.isEmpty, space.untraced.isEmpty { return written }
+        if history.detailedRange.lowerBound > .min, history.eventsAfterGaps.isEmpty, space.untraced.isEmpty {
+            return written
+        }
         let since = Set(space.records.map(\.written.main).filter { $0 > written.main && $0 <= range.revision })
         return Int64(since.count) == range.revision.rawValue &- written.main.rawValue ? written : nil
     }

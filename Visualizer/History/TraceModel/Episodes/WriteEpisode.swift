@@ -72,7 +72,8 @@ package struct WriteEpisode {
             leader.term > leaderPath.term
         else { return nil }
         let logs = history.state(at: history.cut(through: event)).replicas.values
-        let copies = logs.filter { $0.term(at: leaderPath.index) == leaderPath.term && $0.durable >= leaderPath.index }.map(\.member)
+        let copies = logs.filter { $0.term(at: leaderPath.index) == leaderPath.term && $0.durable >= leaderPath.index }
+            .map(\.member)
         return (event, leader.term, members.voters.filter(copies.contains))
     }
 
@@ -80,12 +81,15 @@ package struct WriteEpisode {
     package var truncation: Int? {
         guard let appended = leaderPath.appended else { return nil }
         let later = (appended..<history.count).prefix { history.member(at: $0) == members.leader }
-        return later.first { history.payload(EntriesTruncated.self, at: $0).map { $0.first <= leaderPath.index } == true }
+        return later.first {
+            history.payload(EntriesTruncated.self, at: $0).map { $0.first <= leaderPath.index } == true
+        }
     }
 
     /// Whether one member applied the entry, and another entry took its place nevertheless.
     package var isLost: Bool {
-        effect == .applied && leaderPath.index != .zero && history.applyEvent(rulingOut: leaderPath.index, leaderPath.term) != nil
+        effect == .applied && leaderPath.index != .zero
+            && history.applyEvent(rulingOut: leaderPath.index, leaderPath.term) != nil
     }
 
     package var changes: [RevisionWritten] { applied.map(history.changes) ?? [] }

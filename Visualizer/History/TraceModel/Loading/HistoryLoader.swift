@@ -170,7 +170,9 @@ package struct HistoryLoader: ~Copyable {
             if let delay = history.timeUntilCrash(after: last) {
                 record.time?.wall += delay
                 record.time?.monotonic &+= UInt64(delay)
-            } else if runningCheckedAt == nil, history.didStaySilent(after: last), history.isSilenceWitnessed(after: last) {
+            } else if runningCheckedAt == nil, history.didStaySilent(after: last),
+                history.isSilenceWitnessed(after: last)
+            {
                 undatedCrashes.insert(TraceOrigin(member: record.member, epoch: record.epoch))
             }
             add(record)

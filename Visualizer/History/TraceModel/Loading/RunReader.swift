@@ -119,7 +119,8 @@ package struct RunReader<D: Disk> {
             for record in appends(missedIn: episode, before: windows[windows.count - 1]) { loader.add(record) }
         }
         var history = loader.finish()
-        history.detailedRange = windows[0].lowerBound...max(windows[0].upperBound, windows[windows.count - 1].upperBound)
+        history.detailedRange =
+            windows[0].lowerBound...max(windows[0].upperBound, windows[windows.count - 1].upperBound)
         // The outline has the outcome of every election and request, except for those of a load. It doesn't have the logs.
         let isDecided = episode.map { $0.kind != .replication } ?? false
         history.mayContinue = !isDecided && history.detailedRange.upperBound < history.moments.max() ?? 0

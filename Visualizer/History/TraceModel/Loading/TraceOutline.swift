@@ -202,8 +202,10 @@ struct TraceOutline: Sendable {
         func end(_ request: EventSequence, _ reply: ClientReply) -> Bool {
             guard let known = open.removeValue(forKey: request) else { return false }
             guard let index = known else { return true }
-            if index >= 0 { load[index].end = max(time, load[index].start)
-load[index].value.reply = reply }
+            if index >= 0 {
+                load[index].end = max(time, load[index].start)
+                load[index].value.reply = reply
+            }
             return false
         }
         switch record.event {

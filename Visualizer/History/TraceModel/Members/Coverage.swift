@@ -37,7 +37,8 @@ struct Coverage: Sendable {
     /// `newest` is the moment of the last event of any member. With `isComplete`, the traces are those of the
     /// simulator, whose messages take a few milliseconds.
     init(_ lanes: some Collection<Int>, in history: CausalHistory, newest: Int64, isComplete: Bool) {
-        (maxMessageDelay, writing, clockError) = isComplete ? (4_000_000, 0, 0) : (1_000_000_000, 50_000_000, 50_000_000)
+        (maxMessageDelay, writing, clockError) =
+            isComplete ? (4_000_000, 0, 0) : (1_000_000_000, 50_000_000, 50_000_000)
         guard history.hasTimes else { return }
         var end = Int64.min
         var latest = Int64.min

@@ -87,7 +87,9 @@ extension CausalHistory {
         for (number, lane) in lanes.enumerated() {
             if number > 0, lanes[number - 1].member != lane.member { active = [] }
             for event in lane.events
-            where event == lane.events.lowerBound || isAny(of: Self.faultKinds, event) || eventsAfterGaps.contains(event) {
+            where event == lane.events.lowerBound || isAny(of: Self.faultKinds, event)
+                || eventsAfterGaps.contains(event)
+            {
                 // No fault outlives its process, and after lost history we can't claim that one is still active.
                 let isReset = event == lane.events.lowerBound || isProcessExit(event) || eventsAfterGaps.contains(event)
                 let before = isReset ? [] : active.map { faults[$0].target }

@@ -157,8 +157,10 @@ package struct Replica: Hashable, Sendable {
     /// Removes the entries from `index` on. An index before `first` removes all of them.
     private mutating func truncate(from index: LogIndex) {
         // The entries in between are not in the trace, which does not mean that the log lacks them.
-        if index > last.after { isLogStartKnown = false
-baseTerm = .zero }
+        if index > last.after {
+            isLogStartKnown = false
+            baseTerm = .zero
+        }
         let keeps = index.rawValue &- first.rawValue
         if index < first || keeps > UInt64(entries.count) {
             entries = []

@@ -70,7 +70,8 @@ package struct HistoryCursor: Sendable {
         remaining =
             remaining.filter {
                 history.isAny(of: messages, $0.event)
-                    ? history.detailedRange.contains(history.moment(of: $0.event)) : !history.isAny(of: handling, $0.event)
+                    ? history.detailedRange.contains(history.moment(of: $0.event))
+                    : !history.isAny(of: handling, $0.event)
             }[...]
     }
 
@@ -108,7 +109,8 @@ package struct HistoryCursor: Sendable {
             guard let message = history.message(sentAt: event) else { return nil }
             return message.receiveEvent == nil && message.delivery != .merged ? .message(message) : .departure(message)
         case .raftMessageReceived(let received):
-            guard let message = history.partner(of: event).flatMap(history.message), !history.isDuplicateReceive(event) else {
+            guard let message = history.partner(of: event).flatMap(history.message), !history.isDuplicateReceive(event)
+            else {
                 return .unmatchedReceive(received.message, isDuplicate: history.partner(of: event) != nil)
             }
             return .message(message)

@@ -138,7 +138,9 @@ package struct CausalHistory: Sendable {
     package func partner(of event: Int) -> Int? { partners[event] < 0 ? nil : Int(partners[event]) }
 
     /// Whether an event reports the receipt of a message that had been received before.
-    package func isDuplicateReceive(_ event: Int) -> Bool { partner(of: event).map { partner(of: $0) != event } ?? false }
+    package func isDuplicateReceive(_ event: Int) -> Bool {
+        partner(of: event).map { partner(of: $0) != event } ?? false
+    }
 
     /// The event at which a message left: the sending itself, or the sync that it waited for. Nil if it never left.
     package func departure(of sending: Int) -> Int? {

@@ -66,7 +66,8 @@ extension CausalHistory {
             previous = part
             for (number, lane) in lanes.enumerated() {
                 let effect = (lane.events.lowerBound..<part.ends[number]).first { event in
-                    dependencies[event] >= 0 && dependencies[event] >= part.ends[self.lane(of: Int(dependencies[event]))]
+                    dependencies[event] >= 0
+                        && dependencies[event] >= part.ends[self.lane(of: Int(dependencies[event]))]
                 }
                 part.ends[number] = effect ?? part.ends[number]
             }

@@ -222,7 +222,9 @@ extension CausalHistory {
 
     func findRoles() -> [RoleInterval] {
         var replicas: [MemberID: Replica] = [:]
-        let changes = displayOrder { (isAny(of: Self.roleKinds, $0) || eventsAfterGaps.contains($0)) && !isSuspended($0) }
+        let changes = displayOrder {
+            (isAny(of: Self.roleKinds, $0) || eventsAfterGaps.contains($0)) && !isSuspended($0)
+        }
         return changes.map(\.event).map { event in
             let record = record(at: event)
             if eventsAfterGaps.contains(event), let role = role(afterLossAt: event) {

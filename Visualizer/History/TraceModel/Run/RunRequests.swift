@@ -163,7 +163,8 @@ package struct RunRequests {
     private func follow(_ received: RequestReceived, from arrival: Int, _ data: StoreActivity, until now: Int64)
         -> Interval<RunRequest>
     {
-        var request = RunRequest(arrival: arrival, received: received, promptRequest: history.promptRequest(at: arrival))
+        var request = RunRequest(
+            arrival: arrival, received: received, promptRequest: history.promptRequest(at: arrival))
         let end: Int64
         (request.outcome, end) = outcome(of: arrival, until: now)
         if let proposal = proposals[arrival] {

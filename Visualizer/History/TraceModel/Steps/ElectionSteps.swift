@@ -107,7 +107,8 @@ extension ElectionEpisode {
             let sent = command.flatMap {
                 history.content($0)?.to == successor && period.contains(history.moment(of: $0)) ? [$0] : nil
             }
-            return history.step(.transfer(to: successor, stepDownReason(of: stage)), at: event, .major, outgoing: sent ?? [])
+            return history.step(
+                .transfer(to: successor, stepDownReason(of: stage)), at: event, .major, outgoing: sent ?? [])
         }
         if let new = history.payload(ConfigurationChanged.self, at: event) {
             return history.step(.membership(change(in: stage), new.configuration), at: event, .major)
@@ -144,7 +145,8 @@ extension ElectionEpisode {
             chain.add(.winner, until: shortage.start)
             chain.add(shortage.value, until: shortage.end)
         }
-        if let transfer = stages.last(where: { $0.kind == .transfer }), case .overdueDisk = stepDownReason(of: transfer) {
+        if let transfer = stages.last(where: { $0.kind == .transfer }), case .overdueDisk = stepDownReason(of: transfer)
+        {
             chain.wait(for: .fsync([history.member(at: transfer.events[0])]), until: transfer.events[0])
         }
 

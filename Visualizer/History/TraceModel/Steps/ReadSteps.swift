@@ -88,7 +88,9 @@ extension ReadEpisode {
             }
         }
         guard let confirmed = path.roundConfirmed else { return steps }
-        return steps + [history.step(.leadershipConfirmed(members.count(confirmingVoters)), at: confirmed, incoming: replies)]
+        return steps + [
+            history.step(.leadershipConfirmed(members.count(confirmingVoters)), at: confirmed, incoming: replies)
+        ]
     }
 
     /// The replies that were lost, or arrived when the leader no longer needed them.

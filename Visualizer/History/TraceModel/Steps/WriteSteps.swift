@@ -82,7 +82,8 @@ extension WriteEpisode {
             else { return nil }
             let isCounted = !isCommitted || holders.contains(append.to)
             return history.step(
-                .resend(leaderPath.index, to: append.to), at: sending, isCounted ? .major : .detail, outgoing: [sending])
+                .resend(leaderPath.index, to: append.to), at: sending, isCounted ? .major : .detail, outgoing: [sending]
+            )
         }
     }
 
@@ -174,9 +175,11 @@ extension WriteEpisode {
             let notice = commitNotice.map { [$0] } ?? []
             steps.append(history.step(.apply(entry.index, changes.first?.main), at: applied, incoming: notice))
         }
-        if effect == .discarded || isLost, let rival = history.applyEvent(rulingOut: leaderPath.index, leaderPath.term) {
+        if effect == .discarded || isLost, let rival = history.applyEvent(rulingOut: leaderPath.index, leaderPath.term)
+        {
             let kind: EpisodeStep.Kind =
-                truncation == nil ? .superseded(leaderPath.index) : .truncate(first: leaderPath.index, last: leaderPath.index)
+                truncation == nil
+                ? .superseded(leaderPath.index) : .truncate(first: leaderPath.index, last: leaderPath.index)
             steps.append(history.step(kind, at: truncation ?? rival))
         }
         return steps
@@ -184,7 +187,8 @@ extension WriteEpisode {
 
     private var commitStep: EpisodeStep? {
         if isCommitted, let committed = leaderPath.committed {
-            return history.step(.commit(leaderPath.index, members.count(holders)), at: committed, incoming: decisiveReplies)
+            return history.step(
+                .commit(leaderPath.index, members.count(holders)), at: committed, incoming: decisiveReplies)
         }
         guard let (event, term, copies) = lateCommit else { return nil }
         return history.step(

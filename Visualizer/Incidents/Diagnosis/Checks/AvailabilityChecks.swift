@@ -20,7 +20,9 @@ extension Diagnosis {
                     && !new[.launched].isEmpty
                     && new.start >= old.end
             }
-            let broken = connectionFailures(toReach: member).mentioning("unexpected EOF").filter { !isPlanned($0.time - 1) }
+            let broken = connectionFailures(toReach: member).mentioning("unexpected EOF").filter {
+                !isPlanned($0.time - 1)
+            }
             let restart = restarts.first.map { $0.1[.launched] } ?? []
             guard runs.last?.exitError == nil, let sign = broken.first ?? restart.first,
                 !isExplained(sign) || !kernel.isEmpty
@@ -69,7 +71,9 @@ extension Diagnosis {
             let facts = connectionFailures(toReach: member).between(back, .infinity)
             // A restart takes less than half a minute.
             // Its own last words, or the error of the others, say more.
-            guard facts.timeSpan >= 30, !isExplained(facts[0]), fatalErrors.of(member).isEmpty, clusterOverview.hasMemberList else {
+            guard facts.timeSpan >= 30, !isExplained(facts[0]), fatalErrors.of(member).isEmpty,
+                clusterOverview.hasMemberList
+            else {
                 continue
             }
             reportUnreachable(of: member, facts)

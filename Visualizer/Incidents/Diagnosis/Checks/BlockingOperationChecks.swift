@@ -44,7 +44,8 @@ extension Diagnosis {
             Finding(
                 "A \(isCompaction ? "large compaction" : "defragmentation") blocked \(same.members.asEnglishList)",
                 about: same.members,
-                story: "It locked the database for \(seconds.asDuration), until \(end.timeOfDay), blocking all requests."
+                story:
+                    "It locked the database for \(seconds.asDuration), until \(end.timeOfDay), blocking all requests."
                     + (limit.map { " The compaction batch limit was set to \($0) instead of 1000." } ?? ""),
                 innocent: "The disk, the network, and the requests that took too long.",
                 clues: [citation(flags), same, victims(of: end, lasting: seconds)],
@@ -61,7 +62,8 @@ extension Diagnosis {
 
     private func blocks(_ end: Fact, for seconds: Double) -> Bool {
         // Any disk copies a few megabytes in a moment. If that took long, something else was slow.
-        guard seconds >= Self.slowRequestThreshold, end.number("current-db-size-bytes") ?? .max > 5_000_000, !isExplained(end)
+        guard seconds >= Self.slowRequestThreshold, end.number("current-db-size-bytes") ?? .max > 5_000_000,
+            !isExplained(end)
         else { return false }
         return seconds >= Self.electionTimeout || isWaitedFor(end, seconds)
     }
@@ -104,7 +106,9 @@ extension Diagnosis {
             return request.occurrences(of: "range_end:") >= 5 || request.containsAny("sort_target:VALUE")
                 || (fact.seconds >= Self.electionTimeout && request.occurrences(of: "request_put:") >= 100)
         }
-        let deletions = slow.mentioning("delete_range:").mentioning("range_end:").filter { deletedKeys($0) ?? .max >= 2000 }
+        let deletions = slow.mentioning("delete_range:").mentioning("range_end:").filter {
+            deletedKeys($0) ?? .max >= 2000
+        }
         let groups = [transactions, deletions, largeReads(in: slow)].map(unexplained)
         let refused = evidence[.output].mentioning("too many requests")
         guard let heavy = groups.max(by: { $0.totalSeconds < $1.totalSeconds }), let worst = heavy.longest else {
@@ -163,7 +167,8 @@ extension Diagnosis {
             )
         }
         let kind =
-            request.containsAny("sort_target:") ? "sorted reads" : request.containsAny("request_range:") ? "range reads" : "writes"
+            request.containsAny("sort_target:")
+            ? "sorted reads" : request.containsAny("request_range:") ? "range reads" : "writes"
         return (
             "A large transaction with many \(kind) blocked \(members)",
             "A transaction of \(operations) operations, with \(kind) under \(keys), took \(time). "

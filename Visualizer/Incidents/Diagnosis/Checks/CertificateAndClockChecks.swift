@@ -50,7 +50,8 @@ extension Diagnosis {
         let remote = evidence.name(of: (fact["remote-addr"] ?? "").host)
         // 3.4 does not say on which port it rejected the connection.
         let isPeer =
-            fact.mentions(["on peer endpoint"]) || (!fact.mentions(["on client endpoint"]) && evidence.members.contains(remote))
+            fact.mentions(["on peer endpoint"])
+            || (!fact.mentions(["on client endpoint"]) && evidence.members.contains(remote))
         if isOwn { return Certificate(kind: isPeer ? .peer : .server, holder: fact.member) }
         return remote.isEmpty ? nil : Certificate(kind: isPeer ? .peer : .client, holder: remote)
     }
@@ -71,10 +72,12 @@ extension Diagnosis {
         report(
             Finding(
                 entry.title(["certificate": "The \(kind.rawValue) certificate of \(holder)"]), about: [holder],
-                story: "Since \(facts[0].timeOfDay), it has been rejected by \(rejecting)\(detail ?? ""). \(entry.meaning)",
+                story:
+                    "Since \(facts[0].timeOfDay), it has been rejected by \(rejecting)\(detail ?? ""). \(entry.meaning)",
                 innocent: "The network.", clues: [reasons, others],
                 .stated("The failed handshakes give this reason."),
-                against: since.filter { peer(of: $0) == holder }, missing: kind == .peer ? clusterOverview.missingEvidence : [],
+                against: since.filter { peer(of: $0) == holder },
+                missing: kind == .peer ? clusterOverview.missingEvidence : [],
                 steps: steps(of: entry).map { $0.fillingPlaceholders { files[$0] } }, entry: entry))
     }
 
@@ -105,7 +108,8 @@ extension Diagnosis {
         report(
             Finding(
                 "The clock on \(odd.asEnglishList) is \(drift) \(direction)", about: odd,
-                story: "The clock on \(ahead.asEnglishList) is \(drift) ahead of \(behind.asEnglishList). Only the member that is "
+                story:
+                    "The clock on \(ahead.asEnglishList) is \(drift) ahead of \(behind.asEnglishList). Only the member that is "
                     + "ahead logs the warning, which names its peer. Allow for the offset when you compare their logs.",
                 innocent:
                     "\((isAhead ? behind : ahead).asEnglishList). Clock drift doesn't affect elections or data.",

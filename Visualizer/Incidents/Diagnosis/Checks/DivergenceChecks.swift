@@ -100,7 +100,8 @@ extension Diagnosis {
     /// The last statuses. If they neither show nor refute a difference that an earlier round has shown, that round.
     var statusesToCompare: [MemberStatus] {
         let last = evidence.statuses
-        guard !last.contains(where: \.isLive), !differences(among: last).contains(where: \.missingEvidence.isEmpty) else {
+        guard !last.contains(where: \.isLive), !differences(among: last).contains(where: \.missingEvidence.isEmpty)
+        else {
             return last
         }
         let earlier = evidence.statusRounds.last { round in

@@ -18,7 +18,8 @@ extension Diagnosis {
     var fatalErrors: [Fact] { evidence.runs.compactMap(\.exitError).sortedByTime }
 
     func findFailedStarts() {
-        for failure in fatalErrors + evidence.warnings.filter({ $0.kind == .measured }) where !isBlamed(failure.member) {
+        for failure in fatalErrors + evidence.warnings.filter({ $0.kind == .measured }) where !isBlamed(failure.member)
+        {
             guard let entry = meaning(of: failure), entry.rank == .cause,
                 !findings.contains(where: { $0.title == title(entry, failure) })
             else { continue }

@@ -122,7 +122,8 @@ extension Diagnosis {
                 leaders.allSatisfy({ fact in starts.contains { $0.id == fact.peer && $0.start < fact.time } }),
                 let proof = olderData(of: member, than: starts)
             else { continue }
-            let story = "\(others.asEnglishList) started without data and formed a new cluster, but \(member) kept its own."
+            let story =
+                "\(others.asEnglishList) started without data and formed a new cluster, but \(member) kept its own."
             return (member, others, story, [[proof]] + starts.map { $0[.identified] })
         }
         return nil

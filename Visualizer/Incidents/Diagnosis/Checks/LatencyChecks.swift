@@ -34,7 +34,10 @@ extension Diagnosis {
                 $0.oldLeader == member && $0.fact.time > start && $0.fact.time < end + 5
             })
         else { return ("", []) }
-        return (" The others missed its heartbeats and elected \(change.newLeader) at \(change.fact.timeOfDay).", [change.fact])
+        return (
+            " The others missed its heartbeats and elected \(change.newLeader) at \(change.fact.timeOfDay).",
+            [change.fact]
+        )
     }
 
     // MARK: Disks
@@ -82,13 +85,15 @@ extension Diagnosis {
                     story: "Write-ahead log (WAL) fsyncs on \(member) took \(time)." + role,
                     innocent: "The network, the other members, and the slow requests, which only waited.",
                     clues: [
-                        syncs, measured ?? [], late, clue, evidence[.slowRequest].of(member).lasting(Self.slowRequestThreshold),
+                        syncs, measured ?? [], late, clue,
+                        evidence[.slowRequest].of(member).lasting(Self.slowRequestThreshold),
                     ],
                     .stated("The member times every fsync."), against: isEnough ? [] : late,
                     missing: syncs.count == 1 && !isMeasured ? ["a second slow fsync, or metrics"] : [],
                     steps: Self.diskAdvice
                         + (late.isEmpty || !clue.isEmpty
-                            ? [] : [.text("Until then:"), .command("etcdctl \(endpointsFlag(member)) move-leader ID")])))
+                            ? [] : [.text("Until then:"), .command("etcdctl \(endpointsFlag(member)) move-leader ID")]))
+            )
         }
     }
 
@@ -126,7 +131,8 @@ extension Diagnosis {
         return evidence[.output].of(member).filter { line in
             let words = line.message.split(separator: " ")
             column = words.firstIndex(of: "%CPU") ?? column
-            return !line.mentions(["etcd"]) && column.flatMap { words.dropFirst($0).first }.flatMap { Double($0) } ?? 0 > 50
+            return !line.mentions(["etcd"])
+                && column.flatMap { words.dropFirst($0).first }.flatMap { Double($0) } ?? 0 > 50
         }
     }
 
@@ -170,7 +176,8 @@ extension Diagnosis {
         report(
             Finding(
                 "The machine running \(member) was paused for \(seconds.asDuration)", about: [member],
-                story: "The leader \(member) did nothing at all until \(end.timeOfDay), then carried on as if no time had "
+                story:
+                    "The leader \(member) did nothing at all until \(end.timeOfDay), then carried on as if no time had "
                     + "passed. This happens when a virtual machine or container is paused, or during a VM migration."
                     + election,
                 innocent: "The disk and the network, since nothing was slow before or after.", clues: [clue, [end]],

@@ -77,7 +77,8 @@ struct Election {
         var elections = [Election]()
         var seen = Set<String>()
         for fact in evidence[.leaderSeen] where seen.insert("\(fact.peer) \(fact["term"] ?? "")").inserted {
-            elections.append(Election(fact: fact, oldLeader: elections.last?.newLeader, newLeader: evidence.name(of: fact.peer)))
+            elections.append(
+                Election(fact: fact, oldLeader: elections.last?.newLeader, newLeader: evidence.name(of: fact.peer)))
         }
         return elections
     }
@@ -168,13 +169,15 @@ extension Diagnosis {
         } else if changes.isEmpty {
             story += " The leader did not change, and the other members' clients were unaffected."
         }
-        let lost = (connectionFailures(toReach: member) + evidence[.peerFailed].of(member)).sortedByTime.between(start, end)
+        let lost = (connectionFailures(toReach: member) + evidence[.peerFailed].of(member)).sortedByTime.between(
+            start, end)
         report(
             Finding(
                 title + (raisesTerm ? ", forcing an election on reconnect" : ""), about: [member], story: story,
                 innocent: "The other members, the disks, and the requests that failed meanwhile.",
                 clues: [resigned, facts, lost, forced, changes.map(\.fact)],
-                .inferred("It kept running, and was the only member without a leader."), missing: clusterOverview.missingEvidence,
+                .inferred("It kept running, and was the only member without a leader."),
+                missing: clusterOverview.missingEvidence,
                 steps: networkAdvice(for: member)
                     + (raisesTerm
                         ? [.text("Start all members with --pre-vote=true, which is the default since 3.5.")] : [])))
@@ -223,7 +226,8 @@ extension Diagnosis {
         report(
             Finding(
                 "The leader changed because heartbeats from \(old) were missed", about: [old],
-                story: "At \(first.fact.timeOfDay), the followers had not heard from \(old) for an election timeout, and "
+                story:
+                    "At \(first.fact.timeOfDay), the followers had not heard from \(old) for an election timeout, and "
                     + "elected \(first.newLeader). "
                     + reason,
                 innocent: "The member that started the election.", clues: [unclear.map(\.fact), late, lost],

@@ -68,7 +68,8 @@ extension Diagnosis {
         var suspects = Set(pairs).filter { member in pairs.count { $0 == member } > 1 }
         // If no source connects its name with its ID, it appears under both.
         if suspects.count > 1 { suspects.formIntersection(facts.members) }
-        guard suspects.count == 1, let odd = suspects.first, evidence.members.contains(odd), clusterOverview.healthy[odd] == nil,
+        guard suspects.count == 1, let odd = suspects.first, evidence.members.contains(odd),
+            clusterOverview.healthy[odd] == nil,
             !isBlamed(odd)
         else { return }
         let starts = evidence.runs.filter { $0.member == odd }
@@ -125,7 +126,8 @@ extension Diagnosis {
                 innocent: "The refusal, which protects the quorum. Leave --strict-reconfig-check on.",
                 clues: [evidence[.addRefused], told] + down.map { connectionFailures(toReach: $0) },
                 .stated("etcd gave this reason for the refusal."),
-                missing: clusterOverview.missingEvidence, steps: [.text("Bring \(name) back first, and then add the new member.")],
+                missing: clusterOverview.missingEvidence,
+                steps: [.text("Bring \(name) back first, and then add the new member.")],
                 remedy: .remove(name)))
     }
 
@@ -139,7 +141,8 @@ extension Diagnosis {
         let name = evidence.name(of: id)
         let joined = evidence[.peerActive].first { $0.peer == id }?.time ?? .infinity
         let lost =
-            (connectionFailures(toReach: name) + evidence[.peerFailed].of(name) + evidence[.dropped].filter { $0.peer == id })
+            (connectionFailures(toReach: name) + evidence[.peerFailed].of(name)
+            + evidence[.dropped].filter { $0.peer == id })
             .sortedByTime.between(joined, .infinity)
         guard !isBlamed(name), !refusals.isEmpty || (lost.timeSpan >= 5 && !isPlanned(lost[0].time)) else { return }
         report(

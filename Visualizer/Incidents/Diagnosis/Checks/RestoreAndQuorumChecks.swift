@@ -99,9 +99,12 @@ extension Diagnosis {
         // A member that has no peers wins each election.
         guard waiting.count == 1 || 2 * waiting.count <= gone.count + left.count else { return }
         // Members that were not seen may have a leader among themselves, and newer data.
-        let isLost = clusterOverview.hasMemberList && 2 * clusterOverview.membersWithoutLogs.count <= clusterOverview.members.count
+        let isLost =
+            clusterOverview.hasMemberList
+            && 2 * clusterOverview.membersWithoutLogs.count <= clusterOverview.members.count
         let ends = lastLogPositions(of: left)
-        let newest = isLost && clusterOverview.membersWithoutLogs.isEmpty && ends.count == left.count ? ends[0].member : nil
+        let newest =
+            isLost && clusterOverview.membersWithoutLogs.isEmpty && ends.count == left.count ? ends[0].member : nil
         let errors = gone.map { connectionFailures(toReach: $0).between(since - 5, .infinity) }
         let reasons = errors.compactMap { facts in
             facts.last { $0.entry?.rank == .hint }.flatMap { fact in fact.entry.map { title($0, fact) } }
@@ -119,7 +122,9 @@ extension Diagnosis {
                 clues: stuck.map(\.facts) + [live] + errors + ends.map { [$0.fact] },
                 .inferred("No source shows any member with a leader since then."),
                 // That these members have no majority is true whatever the others do.
-                missing: (isLost ? clusterOverview.missingEvidence + (ends.count < left.count ? ["the end of each member's log"] : []) : [])
+                missing: (isLost
+                    ? clusterOverview.missingEvidence
+                        + (ends.count < left.count ? ["the end of each member's log"] : []) : [])
                     + (stuck.allSatisfy(\.isProlonged) ? [] : ["log lines showing that it persists"]),
                 steps: [
                     .text(

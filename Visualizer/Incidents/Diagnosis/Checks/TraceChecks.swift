@@ -22,7 +22,8 @@ extension Diagnosis {
             switch facts[0].kind {
             case .crashed where evidence[.injected].of(member).isEmpty && fatalErrors.of(member).isEmpty:
                 reportKill(of: member, clues: [facts, clue], reads: [], isProven: false, then: election)
-            case .vanished where facts[facts.count - 1]["is-open"] != nil: reportUnreachable(of: member, facts.suffix(1))
+            case .vanished where facts[facts.count - 1]["is-open"] != nil:
+                reportUnreachable(of: member, facts.suffix(1))
             case .stalled: reportStall(of: member, facts, then: election)
             case .diskWait: reportDiskWait(of: member, facts)
             case .silent: reportSilence(of: member, facts, then: election)

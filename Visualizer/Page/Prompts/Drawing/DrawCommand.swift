@@ -151,7 +151,8 @@ package struct DrawCommand {
     }
 
     /// What a prompt should draw from its cluster's history.
-    package func request(in history: CausalHistory) throws(PromptError) -> (kind: DiagramKind, request: DiagramRequest) {
+    package func request(in history: CausalHistory) throws(PromptError) -> (kind: DiagramKind, request: DiagramRequest)
+    {
         var request = DiagramRequest(history, filter: filter, title: title)
         request.isAtPrompt = true
         if filter.request == nil { request.filter.hiddenKeys = [LoadRequest.prefix] }

@@ -41,7 +41,9 @@ struct Backup {
 
 extension Sandbox {
     func snapshotSaveCall(to file: String) throws(PromptError) -> EtcdctlCall {
-        guard backups.count < 3 || backups[file] != nil else { throw PromptError("this page can only hold three files") }
+        guard backups.count < 3 || backups[file] != nil else {
+            throw PromptError("this page can only hold three files")
+        }
         return EtcdctlCall(path: EtcdctlCall.snapshotPath, request: ByteSlice()) { [unowned self] bytes in
             backups[file] = Backup(bytes)
             return backups[file] == nil ? "This member's database is corrupt." : "Snapshot saved at \(file)"
@@ -56,7 +58,8 @@ extension Sandbox {
         if command.words[0] == "status" { return print(backup.status.cells.joined(separator: ", ")) }
         try checkRaftMayBeBypassed()
         let bump = Int64(flags["--bump-revision"] ?? "") ?? 0
-        if let objection = RestoredData.validationError(toBump: bump, marksCompacted: flags["--mark-compacted"] != nil) {
+        if let objection = RestoredData.validationError(toBump: bump, marksCompacted: flags["--mark-compacted"] != nil)
+        {
             throw PromptError(objection)
         }
         // The trace has revisions as `Int`, which has 32 bits in the browser.

@@ -116,7 +116,8 @@ struct InventoryRecorder {
                 member?.isRunning == true && member?.syncTime != SimulatedMember.infiniteSyncTime
                 && member?.clusterID == known.clusterID
                 && !cluster.network.cutLinks.contains(Link(from: known.ownID, to: peer.id))
-            return Inventory.MemberHealth(name: Machine.name(at: peer.peerURLs) ?? "?", isLearner: peer.isLearner, works: works)
+            return Inventory.MemberHealth(
+                name: Machine.name(at: peer.peerURLs) ?? "?", isLearner: peer.isLearner, works: works)
         }
         var source = ""
         if let raft = cluster.member(known.ownID).raft, raft.role == .leader, raft.log.applied == raft.log.committed,
@@ -125,7 +126,8 @@ struct InventoryRecorder {
         {
             source = cluster.name(of: known.ownID)
         }
-        return Inventory.ClusterHealth(cluster: known.clusterID, seats: seats.sorted { $0.name < $1.name }, source: source)
+        return Inventory.ClusterHealth(
+            cluster: known.clusterID, seats: seats.sorted { $0.name < $1.name }, source: source)
     }
 
     func write(to json: inout JSONWriter) {

@@ -20,7 +20,9 @@ enum Machine {
     static func name(at urls: [String]) -> String? { names.first { [url(of: $0)] == urls } }
 
     /// The value of `--initial-cluster` for these machines.
-    static func initialCluster(_ names: [String]) -> String { names.map { "\($0)=\(url(of: $0))" }.joined(separator: ",") }
+    static func initialCluster(_ names: [String]) -> String {
+        names.map { "\($0)=\(url(of: $0))" }.joined(separator: ",")
+    }
 
     static func check(_ name: String, _ urls: [String]) throws(PromptError) {
         guard Self.name(at: urls) != name else { return }

@@ -82,8 +82,9 @@ private struct World {
     mutating func disturb() throws {
         let nodeIndex = dice.below(4)
         switch dice.below(100) {
-        case 0: nodes[nodeIndex] = try start(nodeIndex)
-states[nodeIndex] = []
+        case 0:
+            nodes[nodeIndex] = try start(nodeIndex)
+            states[nodeIndex] = []
         case 1...2: if work(nodeIndex) { nodes[nodeIndex].compact(snapshot: states[nodeIndex]) }
         case 3...7: try? propose(at: nodeIndex)
         case 8: try? nodes[nodeIndex].propose(.addVoter(4))
