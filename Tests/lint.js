@@ -1,9 +1,19 @@
 // lint.js: the one rule of ESLint that `deno lint` lacks and we want.
 
-const create = (context) => ({
-  "ConditionalExpression > ConditionalExpression"(node) {
-    context.report({ node, message: "Use `if` or a table instead of nested conditions." });
+/** @type {Deno.lint.Rule} */
+const noNestedTernary = {
+  create(context) {
+    return {
+      // The key works like a CSS selector on the syntax tree. It matches a ternary directly inside another.
+      /** @param {Deno.lint.ConditionalExpression} node */
+      "ConditionalExpression > ConditionalExpression"(node) {
+        context.report({ node, message: "Use `if` or a table instead of nested conditions." });
+      },
+    };
   },
-});
+};
 
-export default { name: "etcd", rules: { "no-nested-ternary": { create } } };
+/** @type {Deno.lint.Plugin} */
+const plugin = { name: "etcd", rules: { "no-nested-ternary": noNestedTernary } };
+
+export default plugin;

@@ -8,7 +8,50 @@
 // to use the same words. A search for a glossary term starts with the page that its entry links to (see `build`).
 "use strict";
 
+/** @typedef {{ title: string, body: string, breadcrumbs: string }} SectionText */
+
+/** @typedef {{ getDoc: (ref: number) => SectionText }} DocumentStore */
+
+/**
+ * The parts of mdBook's search library that we use.
+ * @typedef {object} Elasticlunr
+ * @property {(word: string) => string} stemmer Reduces a word to its stem, such as "watches" to "watch".
+ * @property {(word: string) => string | undefined} stopWordFilter Returns undefined for words like "the".
+ * @property {{ prototype: { documentStore: DocumentStore, search: (query: string) => Section[] } }} Index
+ */
+
+/** @typedef {{ unmark: () => Highlighter, mark: (words: string[]) => void }} Highlighter */
+
+/**
+ * @typedef {object} MdBookGlobals
+ * @property {Elasticlunr} elasticlunr
+ * @property {new (root: Element | null) => Highlighter} Mark
+ * @property {{ doc_urls: string[], terms: [term: string, url: string][] }} search Loaded before the first search.
+ */
+
+/**
+ * A heading and the text below it. It doubles as a search result, from which mdBook reads `ref` and `doc`.
+ * @typedef {object} Section
+ * @property {number} ref
+ * @property {SectionText} doc
+ * @property {string} url
+ * @property {number} weight Multiplies its score.
+ * @property {string[]} headingStems
+ * @property {string[]} bodyStems
+ * @property {string} text All the words in its body, with a space on both sides of each, for matching phrases.
+ */
+
+/**
+ * @typedef {object} SearchIndex
+ * @property {Section[]} sections
+ * @property {Map<string, Map<Section, number>>} occurrences For each stem or pair, its weighted count in each section.
+ * @property {string[]} vocabulary The known words, before stemming.
+ */
+
 (() => {
+  const mdBook = /** @type {typeof window & MdBookGlobals} */ (window);
+  const { elasticlunr } = mdBook;
+
   /** Words that readers use interchangeably. Each is indexed as the first of its group. */
   const SYNONYMS = `
     member node instance, kubernetes k8s, certificate cert, tls ssl, authentication auth, database db, memory ram,
@@ -18,143 +61,331 @@
     large big huge, slow slowly slower, multiple multi several, maximum max, two 2, three 3, gib gb, mib mb,
     lose lost loss, take took taken, write wrote written, send sent, hold held, keep kept, break broke broken,
     lock mutex locker, oidc oauth sso, forget forgot forgotten`;
-  /** Different spellings of the same thing, which we normalize in both the book and the query. */
-  const SPELLINGS = [
-    [/\b(roll.back|keep.alive|back.up|shut.down|fail.over|(user|host).name)\b/gi, (words) => words.replace(/\W/, "")],
-    [/\b(\d+)([kmg]i?b)\b/gi, "$1 $2"],
-    [/\b(data.?cent(er|re)|i?dc)s?\b/gi, "datacenter"],
-    [/\bCAS\b/g, "compare and swap"], // Otherwise it would match "CAs".
-    // "Cannot" and "not" are stop words, but "cannot connect" and "not working" tell us that the reader has a problem.
-    [/\b(can ?not|can.?t|won.t|could not|couldn.t|(not|doesn.t|don.t) work(ing)?)\b/gi, "fail"],
-    [/n['’]t\b/gi, " not"],
-  ];
+
   /** Common in questions but rare in the book, so BM25 would mistake these words for the topic. */
   const FILLER = `question issue problem possible way help wanted please doubt understand clarification confused correct
     correctly properly reason actually really anyone whether need support example best good seem try getting using
     give such urgent someone various recommended suggestion advice proper`;
-  /** Most readers want to use etcd, so pages about our code and about teaching need a better match to come first. */
-  const WEIGHTS = [
-    [/#(exercises|questions)$/, 0.6],
-    [/^how-to\/(troubleshooting|tuning)/, 1.2], // Each of their sections is a self-contained answer.
-    [/^(tutorials|how-to)\/|etcdctl/, 1],
-    [/^(concepts|visualizer|reference)\//, 0.85],
-    [/^(internals|teaching|project)\//, 0.7],
-    [/./, 0.5],
+
+  /**
+   * Most readers want to use etcd, so pages about our code and about teaching need a better match to come first. The
+   * first pattern that matches a section's URL applies.
+   */
+  const URL_WEIGHTS = [
+    { pattern: /#(exercises|questions)$/, weight: 0.6 },
+    { pattern: /^how-to\/(troubleshooting|tuning)/, weight: 1.2 }, // Each section is a self-contained answer.
+    { pattern: /^(tutorials|how-to)\/|etcdctl/, weight: 1 },
+    { pattern: /^(concepts|visualizer|reference)\//, weight: 0.85 },
+    { pattern: /^(internals|teaching|project)\//, weight: 0.7 },
   ];
-  const PAIR_WEIGHT = 0.3, FILLER_WEIGHT = 0.3, PAGE_START_WEIGHT = 1.1, HEADING_BONUS = 0.5;
-  /** No page may fill the results, but those that cover many unrelated topics get more room. */
-  const maxResultsFrom = (page) => /troubleshooting|error-messages/.test(page) ? 3 : 2;
+  const OTHER_URL_WEIGHT = 0.5;
 
-  const stems = new Map();
-  const synonyms = new Map(
-    SYNONYMS.split(",").flatMap((group) => {
-      const words = group.trim().split(" ").map(elasticlunr.stemmer);
-      return words.map((word) => [word, words[0]]);
-    }),
-  );
+  /** A page's introduction gets a slight edge over its other sections. */
+  const PAGE_START_WEIGHT = 1.1;
 
-  function stem(word) {
-    if (!stems.has(word)) stems.set(word, elasticlunr.stemmer(word));
-    return synonyms.get(stems.get(word)) ?? stems.get(word);
+  /** What a pair of words and a filler word are worth in a query, compared with an ordinary word. */
+  const PAIR_WEIGHT = 0.3;
+  const FILLER_WEIGHT = 0.3;
+
+  /** What a word is worth in a heading and in the page's title, compared with a body of average length. */
+  const HEADING_WEIGHT = 3;
+  const PAGE_TITLE_WEIGHT = 2;
+
+  /** BM25's k1: the count at which a word earns half its maximum score. Higher values reward repetition more. */
+  const SATURATION = 1.8;
+
+  /** BM25's b: how much a section's length dilutes its words, from 0 (not at all) to 1 (proportionally). */
+  const LENGTH_PENALTY = 0.6;
+
+  /** The bonuses that `rank` adds on top of BM25. */
+  const EXACT_PHRASE_WEIGHT = 2;
+  const MIN_PHRASE_WORDS = 3;
+  const HEADING_BONUS = 0.5;
+
+  /** @type {Map<string, string>} The stem of every word we've seen. */
+  const stemCache = new Map();
+
+  /** @type {Map<string, string>} Maps each stem in `SYNONYMS` to the first one in its group. */
+  const synonyms = new Map();
+  for (const group of SYNONYMS.split(",")) {
+    const stems = group.trim().split(" ").map(elasticlunr.stemmer);
+    for (const stem of stems) synonyms.set(stem, stems[0]);
   }
 
-  const pageOf = (url) => url.split("#")[0];
-  const split = (text) => text.toLowerCase().replace(/['’]\w\w?\b/g, "").match(/\d+(\.\d+)+|[a-z\d]+/g) ?? [];
-  const respell = (text) => SPELLINGS.reduce((result, rule) => result.replace(...rule), text);
-  const keywordsOf = (text) => split(respell(text)).filter(elasticlunr.stopWordFilter);
-  const wordsOf = (text) => keywordsOf(text).map(stem);
-  const withPairs = (words) => [...words, ...words.slice(1).map((word, index) => `${words[index]} ${word}`)];
-  const filler = new Set(wordsOf(FILLER));
+  const fillerStems = new Set(stemsOf(FILLER));
 
-  /** Returns the sections, and for each word or pair, how strongly it occurs in each section that has it. */
-  function buildIndex(store) {
-    const occurrences = new Map();
-    const sections = window.search.doc_urls.map((url, ref, urls) => {
-      const doc = store.getDoc(ref), startsPage = pageOf(url) !== pageOf(urls[ref - 1] ?? "");
-      const weight = WEIGHTS.find(([pages]) => pages.test(url))[1] * (startsPage ? PAGE_START_WEIGHT : 1);
-      const heading = wordsOf(doc.title), words = wordsOf(doc.body);
-      return { ref, doc, url, weight, heading, words, text: ` ${split(doc.body).join(" ")} ` };
-    });
-    const averageLength = sections.reduce((sum, { words }) => sum + words.length, 0) / sections.length;
-    for (const section of sections) {
-      const add = (words, strength) => {
-        for (const term of withPairs(words)) {
-          if (!occurrences.has(term)) occurrences.set(term, new Map());
-          occurrences.get(term).set(section, (occurrences.get(term).get(section) ?? 0) + strength);
-        }
-      };
-      // A word says more in a heading or a page's title than in the text, and more in a short text than in a long one.
-      add(section.heading, 3);
-      add(wordsOf(section.doc.breadcrumbs.split(" » ").at(-2) ?? ""), 2);
-      add(section.words, 1 / (0.4 + 0.6 * section.words.length / averageLength));
+  // MARK: - From text to search terms
+
+  /**
+   * Unifies different spellings of the same thing. It's applied to both the book and the query.
+   * @param {string} text
+   */
+  function normalizeSpelling(text) {
+    const compounds = /\b(roll.back|keep.alive|back.up|shut.down|fail.over|(user|host).name)\b/gi;
+    return text
+      .replace(compounds, (compound) => compound.replace(/\W/, ""))
+      .replace(/\b(\d+)([kmg]i?b)\b/gi, "$1 $2")
+      .replace(/\b(data.?cent(er|re)|i?dc)s?\b/gi, "datacenter")
+      .replace(/\bCAS\b/g, "compare and swap") // Otherwise it would match "CAs".
+      // "Cannot" and "not" are stop words, but "cannot connect" and "not working" tell us the reader has a problem.
+      .replace(/\b(can ?not|can.?t|won.t|could not|couldn.t|(not|doesn.t|don.t) work(ing)?)\b/gi, "fail")
+      .replace(/n['’]t\b/gi, " not");
+  }
+
+  /**
+   * Splits text into lowercase words. It drops endings like 's, and keeps numbers like 3.5.1 in one piece.
+   * @param {string} text
+   * @returns {string[]}
+   */
+  function splitWords(text) {
+    const withoutEndings = text.toLowerCase().replace(/['’]\w\w?\b/g, "");
+    return withoutEndings.match(/\d+(\.\d+)+|[a-z\d]+/g) ?? [];
+  }
+
+  /** @param {string} text */
+  function keywordsOf(text) {
+    return splitWords(normalizeSpelling(text)).filter(elasticlunr.stopWordFilter);
+  }
+
+  /**
+   * Returns the stem that a word is indexed under, which it shares with its synonyms.
+   * @param {string} word
+   */
+  function stemOf(word) {
+    let stem = stemCache.get(word);
+    if (stem === undefined) {
+      stem = elasticlunr.stemmer(word);
+      stemCache.set(word, stem);
     }
-    return { sections, occurrences, vocabulary: [...stems.keys()] };
+    return synonyms.get(stem) ?? stem;
   }
 
-  /** Whether adding, dropping or replacing one letter, or swapping two adjacent ones, turns one word into the other. */
-  function isOneTypoApart(a, b) {
-    let same = 0;
-    while (same < a.length && a[same] === b[same]) same++;
-    const [x, y] = [a.slice(same), b.slice(same)];
-    return x.slice(1) === y || x === y.slice(1) || x.slice(1) === y.slice(1) || x[1] + x[0] + x.slice(2) === y;
+  /** @param {string} text */
+  function stemsOf(text) {
+    return keywordsOf(text).map(stemOf);
   }
 
-  /** Replaces each word that the book doesn't have with the most common one that the reader may have meant. */
-  function corrected(query, { vocabulary, occurrences }) {
-    const frequency = (word) => occurrences.get(stem(word))?.size ?? 0;
-    const mostCommon = (matches) => vocabulary.filter(matches).sort((a, b) => frequency(b) - frequency(a))[0];
-    return keywordsOf(query).map((word, index, words) => {
-      if (frequency(word) > 0 || filler.has(stem(word))) return word;
-      // The reader may still be typing the last word. Short words and numbers resemble too many others to guess.
-      return index === words.length - 1 && mostCommon((known) => known.startsWith(word)) ||
-        /^[a-z]{5,}$/.test(word) && mostCommon((known) => known[0] === word[0] && isOneTypoApart(word, known)) || word;
+  /**
+   * Returns the stems, followed by each pair of adjacent ones.
+   * @param {string[]} stems
+   */
+  function withPairs(stems) {
+    const pairs = stems.slice(1).map((second, position) => `${stems[position]} ${second}`);
+    return [...stems, ...pairs];
+  }
+
+  // MARK: - Indexing
+
+  /** @param {string} url */
+  function pageOf(url) {
+    return url.split("#")[0];
+  }
+
+  /**
+   * @param {DocumentStore} store
+   * @returns {Section[]}
+   */
+  function readSections(store) {
+    const urls = mdBook.search.doc_urls;
+    return urls.map((url, ref) => {
+      const doc = store.getDoc(ref);
+      const startsPage = ref === 0 || pageOf(url) !== pageOf(urls[ref - 1]);
+      const urlWeight = URL_WEIGHTS.find(({ pattern }) => pattern.test(url))?.weight ?? OTHER_URL_WEIGHT;
+      return {
+        ref,
+        doc,
+        url,
+        weight: urlWeight * (startsPage ? PAGE_START_WEIGHT : 1),
+        headingStems: stemsOf(doc.title),
+        bodyStems: stemsOf(doc.body),
+        text: ` ${splitWords(doc.body).join(" ")} `,
+      };
     });
   }
 
-  function rank(query, index) {
-    const { sections, occurrences } = index;
-    const scores = new Map(), words = corrected(query, index).map(stem);
-    for (const term of new Set(withPairs(words))) {
-      const found = occurrences.get(term) ?? new Map();
-      const discount = term.split(" ").some((word) => filler.has(word)) ? FILLER_WEIGHT : 1;
-      const rarity = Math.log(sections.length / found.size) * discount * (term.includes(" ") ? PAIR_WEIGHT : 1);
-      for (const [section, strength] of found) {
-        scores.set(section, (scores.get(section) ?? 0) + section.weight * rarity * strength / (strength + 1.8));
+  /**
+   * @param {Section[]} sections
+   * @returns {SearchIndex}
+   */
+  function buildIndex(sections) {
+    /** @type {SearchIndex["occurrences"]} */
+    const occurrences = new Map();
+
+    /**
+     * @param {Section} section
+     * @param {string[]} stems
+     * @param {number} weight
+     */
+    function countTerms(section, stems, weight) {
+      for (const term of withPairs(stems)) {
+        let counts = occurrences.get(term);
+        if (!counts) {
+          counts = new Map();
+          occurrences.set(term, counts);
+        }
+        counts.set(section, (counts.get(section) ?? 0) + weight);
       }
     }
 
-    const phrase = split(query);
-    for (const [section, score] of scores) {
-      // Several words in exactly this order are probably an error message, which partial matches must not bury.
-      const isQuoted = phrase.length > 2 && section.text.includes(` ${phrase.join(" ")} `);
-      // The more of a heading the query covers, the less likely it is that the section is about something else.
-      const covered = section.heading.filter((word) => words.includes(word)).length / (section.heading.length + 1);
-      scores.set(section, score * (isQuoted ? 2 : 1) * (1 + HEADING_BONUS * covered));
+    // A word says more in a heading or a page's title than in the body, and more in a short body than in a long one.
+    const averageLength = sections.reduce((sum, { bodyStems }) => sum + bodyStems.length, 0) / sections.length;
+    for (const section of sections) {
+      const pageTitle = section.doc.breadcrumbs.split(" » ").at(-2) ?? "";
+      const dilution = 1 - LENGTH_PENALTY + LENGTH_PENALTY * section.bodyStems.length / averageLength;
+      countTerms(section, section.headingStems, HEADING_WEIGHT);
+      countTerms(section, stemsOf(pageTitle), PAGE_TITLE_WEIGHT);
+      countTerms(section, section.bodyStems, 1 / dilution);
     }
-    return [...scores.keys()].sort((a, b) => scores.get(b) - scores.get(a));
+    return { sections, occurrences, vocabulary: [...stemCache.keys()] };
   }
 
-  function explanationsOfTerm(query, { sections }) {
-    return window.search.terms.filter(([term]) => String(wordsOf(term)) === String(wordsOf(query)))
-      .map(([, address]) => sections.find(({ url }) => url === address || url.startsWith(`${address}#`)));
+  // MARK: - Typos
+
+  /**
+   * Whether adding, dropping or replacing one letter, or swapping two adjacent ones, turns one word into the other.
+   * @param {string} typed
+   * @param {string} known
+   */
+  function isOneTypoApart(typed, known) {
+    // Skip the common prefix, so that the typo is at the start of what's left.
+    let prefixLength = 0;
+    while (prefixLength < typed.length && typed[prefixLength] === known[prefixLength]) prefixLength++;
+    const typedRest = typed.slice(prefixLength);
+    const knownRest = known.slice(prefixLength);
+
+    const hasExtraLetter = typedRest.slice(1) === knownRest;
+    const hasMissingLetter = typedRest === knownRest.slice(1);
+    const hasWrongLetter = typedRest.slice(1) === knownRest.slice(1);
+    const hasSwappedLetters = typedRest[1] + typedRest[0] + typedRest.slice(2) === knownRest;
+    return hasExtraLetter || hasMissingLetter || hasWrongLetter || hasSwappedLetters;
   }
 
-  let index;
-  elasticlunr.Index.prototype.search = function (query) {
-    index ??= buildIndex(this.documentStore);
-    const shown = {};
-    return [...new Set([...explanationsOfTerm(query, index), ...rank(query, index)])].filter(({ url }) => {
-      const page = pageOf(url);
-      shown[page] = (shown[page] ?? 0) + 1;
-      return shown[page] <= maxResultsFrom(page);
+  /**
+   * Returns the query's keywords, replacing any that the book doesn't have with the most common similar word.
+   * @param {string} query
+   * @param {SearchIndex} index
+   */
+  function correctedKeywords(query, { vocabulary, occurrences }) {
+    /** @param {string} word */
+    const frequency = (word) => occurrences.get(stemOf(word))?.size ?? 0;
+    /** @param {string[]} words */
+    const mostCommon = (words) => words.sort((left, right) => frequency(right) - frequency(left))[0];
+
+    const keywords = keywordsOf(query);
+    return keywords.map((word, position) => {
+      if (frequency(word) > 0 || fillerStems.has(stemOf(word))) return word;
+
+      // The reader may still be typing the last word.
+      if (position === keywords.length - 1) {
+        const completions = vocabulary.filter((known) => known.startsWith(word));
+        if (completions.length > 0) return mostCommon(completions);
+      }
+
+      // Short words and numbers resemble too many others to guess.
+      if (!/^[a-z]{5,}$/.test(word)) return word;
+      const corrections = vocabulary.filter((known) => known[0] === word[0] && isOneTypoApart(word, known));
+      return corrections.length > 0 ? mostCommon(corrections) : word;
     });
+  }
+
+  // MARK: - Ranking
+
+  /**
+   * Returns the BM25 score of each section that contains any of the stems.
+   * @param {string[]} queryStems
+   * @param {SearchIndex} index
+   */
+  function scoreSections(queryStems, { sections, occurrences }) {
+    /** @type {Map<Section, number>} */
+    const scores = new Map();
+    for (const term of new Set(withPairs(queryStems))) {
+      const counts = occurrences.get(term);
+      if (!counts) continue;
+
+      // The fewer sections contain a term, the more it tells us about the ones that do.
+      const stems = term.split(" ");
+      let importance = Math.log(sections.length / counts.size);
+      if (stems.some((stem) => fillerStems.has(stem))) importance *= FILLER_WEIGHT;
+      if (stems.length > 1) importance *= PAIR_WEIGHT;
+
+      for (const [section, count] of counts) {
+        const termScore = section.weight * importance * count / (count + SATURATION);
+        scores.set(section, (scores.get(section) ?? 0) + termScore);
+      }
+    }
+    return scores;
+  }
+
+  /**
+   * Returns the sections that match a query, best first.
+   * @param {string} query
+   * @param {SearchIndex} index
+   */
+  function rank(query, index) {
+    const queryStems = correctedKeywords(query, index).map(stemOf);
+    const phrase = splitWords(query);
+
+    const results = [];
+    for (const [section, baseScore] of scoreSections(queryStems, index)) {
+      // Several words in exactly this order are probably an error message, which partial matches must not bury.
+      const hasPhrase = phrase.length >= MIN_PHRASE_WORDS && section.text.includes(` ${phrase.join(" ")} `);
+      const phraseWeight = hasPhrase ? EXACT_PHRASE_WEIGHT : 1;
+
+      // The more of a heading the query covers, the less likely it is that the section is about something else.
+      const { headingStems } = section;
+      const coverage = headingStems.filter((stem) => queryStems.includes(stem)).length / (headingStems.length + 1);
+      results.push({ section, score: baseScore * phraseWeight * (1 + HEADING_BONUS * coverage) });
+    }
+    return results.sort((left, right) => right.score - left.score).map(({ section }) => section);
+  }
+
+  /**
+   * If the query is a glossary term, returns the sections that the glossary links to for it.
+   * @param {string} query
+   * @param {SearchIndex} index
+   */
+  function glossaryMatches(query, { sections }) {
+    const stemmedQuery = stemsOf(query).join();
+    const matches = [];
+    for (const [term, target] of mdBook.search.terms) {
+      if (stemsOf(term).join() !== stemmedQuery) continue;
+      const section = sections.find(({ url }) => url === target || url.startsWith(`${target}#`));
+      if (section) matches.push(section);
+    }
+    return matches;
+  }
+
+  /**
+   * Keeps any one page from filling the results. Pages that cover many unrelated topics get more room.
+   * @param {Section[]} results
+   */
+  function limitPerPage(results) {
+    /** @type {Record<string, number>} */
+    const counts = {};
+    return results.filter(({ url }) => {
+      const page = pageOf(url);
+      const limit = /troubleshooting|error-messages/.test(page) ? 3 : 2;
+      counts[page] = (counts[page] ?? 0) + 1;
+      return counts[page] <= limit;
+    });
+  }
+
+  // MARK: - Hooking into mdBook
+
+  /** @type {SearchIndex | undefined} Built on the first search. */
+  let bookIndex;
+
+  elasticlunr.Index.prototype.search = function (query) {
+    bookIndex ??= buildIndex(readSections(this.documentStore));
+    const results = new Set([...glossaryMatches(query, bookIndex), ...rank(query, bookIndex)]);
+    return limitPerPage([...results]);
   };
 
   // mdBook highlights the query's words on the page that the reader opens. For a question, that would include every
   // "a" and "I", even inside other words.
   const highlighted = new URLSearchParams(location.search).get("highlight");
   if (highlighted) {
-    const words = highlighted.split(" ").filter((word) => word.length > 2 && wordsOf(word).length > 0);
-    new Mark(document.querySelector("main")).unmark().mark(words);
+    const words = highlighted.split(" ").filter((word) => word.length > 2 && stemsOf(word).length > 0);
+    new mdBook.Mark(document.querySelector("main")).unmark().mark(words);
   }
 })();

@@ -6,47 +6,81 @@
 "use strict";
 
 (() => {
-  const page = document.documentElement;
-  const theme = () => (page.matches(".light, .rust") ? "light" : "dark");
+  /** A replay has five views, so in a window narrower than this many pixels it stays a link. */
+  const MIN_REPLAY_WIDTH = 900;
 
-  function addPlayer(player) {
-    const link = player.querySelector("a");
+  /** mdBook sets the current theme as a class on this element. */
+  const root = document.documentElement;
+
+  /**
+   * Adds an iframe that shows the story or replay that `player` links to.
+   * @param {Element} player
+   */
+  function embedPlayer(player) {
+    const link = /** @type {HTMLAnchorElement} */ (player.querySelector("a"));
     // A replay has five views, which need a wide window.
     const isReplay = !link.pathname.endsWith("/cluster.html");
-    if (isReplay && innerWidth < 900) return;
-    const frame = Object.assign(document.createElement("iframe"), { title: link.textContent });
+    if (isReplay && innerWidth < MIN_REPLAY_WIDTH) return;
+
+    const frame = document.createElement("iframe");
+    frame.title = link.textContent;
     player.classList.toggle("replay", isReplay);
-    const load = () => {
-      const address = isReplay ? link.href : `${link.href}&embed&theme=${theme()}`;
-      if (frame.src !== address) frame.src = address;
-    };
-    // Each iframe compiles a whole server, so don't load it until the reader scrolls near it. `loading="lazy"` would
-    // start three screens earlier.
-    new IntersectionObserver((changes, observer) => {
-      if (!changes.some((change) => change.isIntersecting)) return;
-      observer.disconnect();
-      load();
-      new MutationObserver(load).observe(page, { attributeFilter: ["class"] });
-    }, { rootMargin: "200px" }).observe(frame);
+
+    function updateFrameURL() {
+      const theme = root.matches(".light, .rust") ? "light" : "dark";
+      const url = isReplay ? link.href : `${link.href}&embed&theme=${theme}`;
+      if (frame.src !== url) frame.src = url;
+    }
+
+    // A story's iframe compiles a whole server, so don't load it until the reader scrolls near it. `loading="lazy"`
+    // would start three screens earlier. From then on, keep its theme in sync with the book's.
+    whenNearViewport(frame, () => {
+      updateFrameURL();
+      new MutationObserver(updateFrameURL).observe(root, { attributeFilter: ["class"] });
+    });
     player.prepend(frame);
   }
 
-  function linkToFullSize(picture) {
-    const link = Object.assign(document.createElement("a"), { href: picture.src });
-    picture.replaceWith(link);
-    link.append(picture);
+  /**
+   * Calls `callback` once, when the element is about to scroll into view.
+   * @param {Element} element
+   * @param {() => void} callback
+   */
+  function whenNearViewport(element, callback) {
+    const observer = new IntersectionObserver((changes) => {
+      if (!changes.some((change) => change.isIntersecting)) return;
+      observer.disconnect();
+      callback();
+    }, { rootMargin: "200px" });
+    observer.observe(element);
   }
 
-  function nameNeighbours() {
-    const chapters = [...document.querySelectorAll("#mdbook-sidebar a")];
-    for (const arrow of document.querySelectorAll(".mobile-nav-chapters")) {
-      const name = chapters.find((chapter) => chapter.href === arrow.href)?.textContent ?? arrow.title;
-      arrow.textContent = arrow.matches(".next") ? `${name} →` : `← ${name}`;
-      arrow.setAttribute("aria-label", `${arrow.title}: ${name}`);
+  function linkDiagramsToFullSize() {
+    /** @type {NodeListOf<HTMLImageElement>} */
+    const diagrams = document.querySelectorAll("main p > img");
+    for (const diagram of diagrams) {
+      const link = document.createElement("a");
+      link.href = diagram.src;
+      diagram.replaceWith(link);
+      link.append(diagram);
     }
   }
 
-  if (!location.pathname.endsWith("/print.html")) document.querySelectorAll(".player").forEach(addPlayer);
-  document.querySelectorAll("main p > img").forEach(linkToFullSize);
-  addEventListener("DOMContentLoaded", nameNeighbours);
+  /** Labels the arrows to the previous and next page with those pages' titles from the sidebar. */
+  function labelChapterArrows() {
+    /** @type {NodeListOf<HTMLAnchorElement>} */
+    const chapters = document.querySelectorAll("#mdbook-sidebar a");
+    /** @type {NodeListOf<HTMLAnchorElement>} */
+    const arrows = document.querySelectorAll(".mobile-nav-chapters");
+    for (const arrow of arrows) {
+      const chapter = [...chapters].find(({ href }) => href === arrow.href);
+      const title = chapter?.textContent ?? arrow.title;
+      arrow.textContent = arrow.matches(".next") ? `${title} →` : `← ${title}`;
+      arrow.setAttribute("aria-label", `${arrow.title}: ${title}`);
+    }
+  }
+
+  if (!location.pathname.endsWith("/print.html")) document.querySelectorAll(".player").forEach(embedPlayer);
+  linkDiagramsToFullSize();
+  addEventListener("DOMContentLoaded", labelChapterArrows);
 })();

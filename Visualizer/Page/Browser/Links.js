@@ -1,3 +1,17 @@
+// Links.js: reads and writes the page's URL fragment, which can describe a whole simulated run.
+//
+//     #sandbox&members=3&seed=1&do=2500:put+x+1&do=4100:kill+n1&at=6000
+//
+// The first field names a part of the page, and the next ones configure the cluster. Each `do` is an action: a command
+// and the time at which it runs, in milliseconds. `at` is the moment to show. The simulator is deterministic, so that's
+// enough to reproduce the run on any machine.
+//
+// Anyone can edit a URL, so the functions that read one throw errors that are meant for the user.
+//
+// READ NEXT  Simulator.js
+
+/** @import { Action, Run, Setup } from "Types/Story.js" */
+
 // Links.js: a run as the end of the page's address.
 //
 //     #sandbox&members=3&seed=1&do=2500:put+x+1&do=4100:kill+n1&at=6000
@@ -8,7 +22,12 @@
 // READ NEXT  Simulator.js
 
 export const limits = { actions: 200, time: 6 * 3600 * 1000 };
-const usual = { members: "3", seed: "1", style: "etcd" };
+
+/** The fields that control the page's appearance. They carry over from one link to the next. */
+export const appearanceFields = ["embed", "theme"];
+
+/** @type {Record<string, string>} */
+const defaultSetup = { members: "3", seed: "1", style: "etcd" };
 
 export function currentFields() {
   return new URLSearchParams(location.hash.slice(1));
@@ -16,40 +35,72 @@ export function currentFields() {
 
 /** The address with these fields, which keeps `embed` and `theme`. */
 export function link(...fields) {
-  const kept = [...currentFields()].filter(([name]) => name === "embed" || name === "theme");
-  const spelled = (text) => encodeURIComponent(text).replaceAll("%20", "+").replaceAll("%3A", ":");
-  return `#${
-    [...fields, ...kept].map(([name, value]) => (value === "" ? name : `${name}=${spelled(value)}`)).join("&")
-  }`;
+  const appearance = [...currentFields()].filter(([name]) => appearanceFields.includes(name));
+  return "#" + [...fields, ...appearance].map(encodeField).join("&");
 }
 
-/** `head` has the fields that say which part of the page this is. */
-export function linkOfRun(head, { setup, actions }, time) {
-  const settings = head[0][0] === "sandbox"
-    ? Object.entries(setup).filter(([name, value]) => name === "seed" || `${value}` !== usual[name])
-    : [];
-  return link(...head, ...settings, ...actions.map((action) => ["do", action.join(":")]), ["at", Math.floor(time)]);
+/**
+ * Percent-encodes a field, but writes spaces as "+" and leaves colons alone so that actions stay readable.
+ * @param {URLField} field
+ */
+function encodeField([name, value]) {
+  if (value === "") return name;
+  const encoded = encodeURIComponent(value).replaceAll("%20", "+").replaceAll("%3A", ":");
+  return `${name}=${encoded}`;
+}
+
+/**
+ * Returns a fragment that reproduces a run and shows it at `time`.
+ * @param {URLField[]} pageFields Select the sandbox or a challenge.
+ * @param {Run} run
+ * @param {number} time
+ */
+export function linkOfRun(pageFields, { setup, actions }, time) {
+  const fields = [...pageFields];
+
+  // A challenge comes with its own setup, so only a link to the sandbox has to include one.
+  const [part] = pageFields[0];
+  if (part === "sandbox") {
+    for (const [name, value] of Object.entries(setup)) {
+      if (name === "seed" || `${value}` !== defaultSetup[name]) fields.push([name, value]);
+    }
+  }
+
+  for (const action of actions) fields.push(["do", action.join(":")]);
+  return link(...fields, ["at", Math.floor(time)]);
 }
 
 export function readSetup(fields, defaults) {
-  const names = [...Object.keys(usual), ...(fields.has("without") ? ["without"] : [])];
-  return Object.fromEntries(names.map((name) => {
-    const value = fields.get(name) ?? defaults[name] ?? usual[name];
+  /** @param {keyof Setup} name */
+  function read(name) {
+    const value = fields.get(name) ?? defaults[name] ?? defaultSetup[name];
     if (!/^[\w-]{1,30}$/.test(value)) throw new Error(`this URL has an invalid value for “${name}”`);
-    return [name, value];
-  }));
+    return value;
+  }
+
+  /** @type {Setup} */
+  const setup = { members: read("members"), seed: read("seed"), style: read("style") };
+  if (fields.has("without")) setup.without = read("without");
+  return setup;
 }
 
 export function readActions(fields) {
-  const actions = fields.getAll("do").map((text) => {
-    const [, time, line] = /^(\d+):(.+)$/.exec(text) ?? [];
-    if (!line) {
-      throw new Error(`this URL has the action “${text.slice(0, 40)}”, but an action looks like “2500:put x 1”`);
-    }
-    return [readTime(time), line];
-  });
+  const actions = fields.getAll("do").map(parseAction);
   if (actions.length > limits.actions) throw new Error(`this URL has more than ${limits.actions} actions`);
-  return actions.sort((one, other) => one[0] - other[0]);
+  return actions.sort(([leftTime], [rightTime]) => leftTime - rightTime);
+}
+
+/**
+ * @param {string} text
+ * @returns {Action}
+ */
+function parseAction(text) {
+  const match = /^(\d+):(.+)$/.exec(text);
+  if (!match) {
+    throw new Error(`this URL has the action “${text.slice(0, 40)}”, but an action looks like “2500:put x 1”`);
+  }
+  const [, time, command] = match;
+  return [readTime(time), command];
 }
 
 export function readTime(text) {

@@ -10,186 +10,179 @@
 //
 // READ NEXT  Links.js
 
+import { showChallengeList, showStoryList } from "Catalog.js";
 import { challenges, withSeed } from "Challenge.js";
-import { ruleChallenges } from "RuleChallenges.js";
-import { byID, element, fill } from "Elements.js";
-import { currentFields, link } from "Links.js";
-import { example, parseCustomStory } from "CustomStory.js";
-import { Player } from "Player.js";
+import { editorLink, exampleStory, parseCustomStory } from "CustomStory.js";
+import { asInstance, byID, fill } from "Elements.js";
 import { RingWithHighlights } from "Highlights.js";
-import { repairChallenges } from "RepairChallenges.js";
+import { appearanceFields, currentFields, link } from "Links.js";
+import { Player } from "Player.js";
 import { Sandbox } from "Sandbox.js";
 import { Simulator } from "Simulator.js";
 import { showSlides } from "Slides.js";
-import { course, stories } from "Stories.js";
+import { stories } from "Stories.js";
 import { StoryPlayer } from "StoryPlayer.js";
 
+/**
+ * The page's heading. The kicker is the label in front of the title.
+ * @typedef {{ kicker: string, title: string }} Heading
+ */
+
+/**
+ * @typedef {object} Part
+ * @property {string} name The URL field that selects it.
+ * @property {string[]} sections The IDs of the elements that it shows.
+ * @property {string} [tab] The navigation link that it belongs under.
+ */
+
+/**
+ * If a URL names several parts, the first one in this list wins.
+ * @type {Part[]}
+ */
+const parts = [
+  { name: "story", sections: ["ring", "story"], tab: "#stories" },
+  { name: "slides", sections: ["slides"] },
+  { name: "stories", sections: ["contents"], tab: "#stories" },
+  { name: "sandbox", sections: ["ring", "sandbox"], tab: "#sandbox" },
+  { name: "challenge", sections: ["ring", "sandbox"], tab: "#challenges" },
+  { name: "challenges", sections: ["contents"], tab: "#challenges" },
+  { name: "editor", sections: ["editor"] },
+  { name: "licenses", sections: ["licenses"] },
+];
+const allSections = ["problem", "contents", "ring", "story", "sandbox", "task", "editor", "slides", "licenses"];
+
 const player = new Player(new RingWithHighlights(byID("ring")), new Simulator(byID("program").textContent));
-const [storyPlayer, sandbox] = [new StoryPlayer(player), new Sandbox(player)];
-const root = document.documentElement;
-
-/** The cards of a list, in groups. The last card leads on. */
-const lists = {
-  stories: {
-    title: "From one server to a production cluster",
-    field: "story",
-    groups: course.map((part) => ({ ...part, items: part.stories })),
-    about: `${stories.length} short stories about Raft and etcd. They aren't canned animations: ` +
-      "real server code runs in this tab, and you can take over at any step.",
-    last: {
-      title: "The challenges",
-      about: "Practice what you've learned. The page checks your work.",
-      part: "challenges",
-    },
-  },
-  challenges: {
-    title: "Break a cluster, or repair one",
-    field: "challenge",
-    about: "First, with one Raft rule off, crash members and cut links until you lose an acknowledged write. " +
-      "Then, with every rule back on, you're the operator.",
-    groups: [{ title: "Break", about: "Lose an acknowledged write.", items: ruleChallenges }, {
-      title: "Repair",
-      about: "With etcdctl and etcdutl.",
-      items: repairChallenges,
-    }],
-    last: { title: "The sandbox", about: "Your own cluster to break and repair.", part: "sandbox" },
-  },
-};
-
-function showList(name) {
-  const { title, about, field, groups, last } = lists[name];
-  const all = groups.flatMap(({ items }) => items);
-  const card = (item, sign, href) =>
-    element(
-      "li",
-      {},
-      element(
-        "a",
-        { href },
-        element("i", { "aria-hidden": true }, sign),
-        element("b", {}, item.title),
-        element("span", {}, item.about),
-      ),
-    );
-  const row = (group, colour, cards) =>
-    element(
-      "section",
-      { class: colour },
-      group.title && element("h3", {}, group.title, " ", element("small", {}, group.about)),
-      element("ol", {}, cards),
-    );
-  fill(
-    byID("contents"),
-    element("h2", {}, title),
-    element("p", {}, about),
-    groups.map((group, number) =>
-      row(
-        group,
-        `hue${number % 4}`,
-        group.items.map((item) => card(item, all.indexOf(item) + 1, link([field, item.name]))),
-      )
-    ),
-    row({ title: "What's next" }, "hue-none", card(last, "→", link([last.part, ""]))),
-    name === "stories" &&
-      element(
-        "footer",
-        {},
-        "Teachers can ",
-        element("a", { href: link(["editor", ""]) }, "write their own stories"),
-        ". This page is open source, under ",
-        element("a", { href: link(["licenses", ""]) }, "these licenses"),
-        ".",
-      ),
-  );
-  player.state = "ready";
-  return ["", "A cluster in a tab"];
-}
-
-function find(items, name, what) {
-  const item = items.find((each) => each.name === name);
-  if (!item) {
-    throw new Error(`there is no ${what} “${name.slice(0, 40)}”, only ${items.map((each) => each.name).join(", ")}`);
-  }
-  return item;
-}
-
-/** Returns the two parts of the heading. */
-function open(part, fields) {
-  if (lists[part]) return showList(part);
-  if (part === "licenses") {
-    player.state = "ready";
-    return ["", "Licenses"];
-  }
-  if (part === "editor") {
-    [byID("script").value, player.state] = [fields.get("text") ?? example, "ready"];
-    return ["For teachers", "Write your own story"];
-  }
-  if (part === "story" || part === "slides") {
-    const story = fields.has("text")
-      ? parseCustomStory(fields.get("text"))
-      : find(stories, fields.get(part) ?? stories[0].name, "story");
-    if (part === "slides") showSlides(story, player);
-    else storyPlayer.open(story, fields.get("step") ?? "1");
-    return [stories.includes(story) ? `Story ${stories.indexOf(story) + 1} of ${stories.length}` : "", story.title];
-  }
-  const challenge = part === "challenge" && find(challenges, fields.get("challenge"), "challenge");
-  sandbox.open(fields, challenge && withSeed(challenge, fields));
-  return challenge
-    ? [`Challenge ${challenges.indexOf(challenge) + 1}`, challenge.title]
-    : ["Sandbox", "Click a member, a link or a message"];
-}
-
-/** The elements that each part of the page shows. */
-const sections = {
-  story: ["ring", "story"],
-  slides: ["slides"],
-  stories: ["contents"],
-  sandbox: ["ring", "sandbox"],
-  challenge: ["ring", "sandbox"],
-  challenges: ["contents"],
-  editor: ["editor"],
-  licenses: ["licenses"],
-};
+const storyPlayer = new StoryPlayer(player);
+const sandbox = new Sandbox(player);
+const storyEditor = asInstance(byID("script"), HTMLTextAreaElement);
 
 function route() {
   const fields = currentFields();
-  const names = [...fields.keys()].filter((name) => name !== "embed" && name !== "theme");
-  const part = names.length === 0 ? "story" : Object.keys(sections).find((name) => fields.has(name));
-  storyPlayer.close();
-  sandbox.close();
-  fill(byID("slides"));
-  [player.onFrame, player.state] = [null, "loading"];
-  if (["light", "dark"].includes(fields.get("theme"))) root.dataset.theme = fields.get("theme");
-  document.body.classList.toggle("is-embedded", fields.has("embed"));
-  const show = (...ids) =>
-    ["problem", "contents", "ring", "story", "sandbox", "task", "editor", "slides", "licenses"].forEach((id) => {
-      byID(id).hidden = !ids.includes(id);
-    });
-  show(...(sections[part] ?? []));
-  for (const item of document.querySelectorAll("nav a")) item.ariaCurrent = item.hash.slice(1, 5) === part?.slice(0, 4);
+  const names = [...fields.keys()].filter((name) => !appearanceFields.includes(name));
+  const part = names.length === 0 ? parts[0] : parts.find(({ name }) => fields.has(name));
+
+  closeCurrentPart();
+  applyAppearance(fields);
+  showOnly(part?.sections ?? []);
+  for (const tab of document.querySelectorAll("nav a")) {
+    tab.ariaCurrent = String(tab.getAttribute("href") === part?.tab);
+  }
+
   try {
     if (!part) throw new Error(`this page has no part “${names[0].slice(0, 40)}”`);
-    const [kicker, title] = open(part, fields);
-    [byID("kicker").textContent, byID("title").textContent] = [kicker, title];
-    document.title = part === "sandbox" ? "Sandbox: a cluster in a tab" : title;
+    const { kicker, title } = openPart(part.name, fields);
+    byID("kicker").textContent = kicker;
+    byID("title").textContent = title;
+    document.title = part.name === "sandbox" ? "Sandbox: a cluster in a tab" : title;
   } catch (error) {
-    show();
-    player.fail(
-      error,
-      null,
-      fields.has("text") ? [link(["editor", ""], ["text", fields.get("text")]), "Edit the story."] : undefined,
-    );
+    showOnly([]);
+    const storyText = fields.get("text");
+    player.fail(error, null, storyText === null ? undefined : [editorLink(storyText), "Edit the story."]);
   }
 }
 
-byID("play-own").addEventListener("click", () => {
-  const text = ["text", byID("script").value.toWellFormed()];
-  // The browser's Back button then returns to this text.
-  history.replaceState(null, "", link(["editor", ""], text));
-  location.hash = link(["story", "own"], text);
-});
+function closeCurrentPart() {
+  storyPlayer.close();
+  sandbox.close();
+  fill(byID("slides"));
+  player.onFrame = null;
+  player.state = "loading";
+}
+
+/** @param {URLSearchParams} fields */
+function applyAppearance(fields) {
+  const theme = fields.get("theme");
+  if (theme === "light" || theme === "dark") document.documentElement.dataset.theme = theme;
+  document.body.classList.toggle("is-embedded", fields.has("embed"));
+}
+
+/** @param {string[]} sections */
+function showOnly(sections) {
+  for (const id of allSections) byID(id).hidden = !sections.includes(id);
+}
+
+/**
+ * Opens a part and returns its heading. The parts that run a cluster become ready later, when the simulator replies.
+ * @param {string} name
+ * @param {URLSearchParams} fields
+ * @returns {Heading}
+ */
+function openPart(name, fields) {
+  switch (name) {
+    case "stories":
+    case "challenges":
+      if (name === "stories") showStoryList();
+      else showChallengeList();
+      player.state = "ready";
+      return { kicker: "", title: "A cluster in a tab" };
+    case "licenses":
+      player.state = "ready";
+      return { kicker: "", title: "Licenses" };
+    case "editor":
+      storyEditor.value = fields.get("text") ?? exampleStory;
+      player.state = "ready";
+      return { kicker: "For teachers", title: "Write your own story" };
+    case "story":
+    case "slides":
+      return openStory(name, fields);
+    case "challenge":
+      return openChallenge(fields);
+    default:
+      sandbox.open(fields, null);
+      return { kicker: "Sandbox", title: "Click a member, a link or a message" };
+  }
+}
+
+/**
+ * Opens a built-in story, or a teacher's own if the URL contains its text.
+ * @param {"story" | "slides"} partName
+ * @param {URLSearchParams} fields
+ */
+function openStory(partName, fields) {
+  const text = fields.get("text");
+  const isBuiltIn = text === null;
+  const name = fields.get(partName) ?? stories[0].name;
+  const story = isBuiltIn ? findByName(stories, name, "story") : parseCustomStory(text);
+
+  if (partName === "slides") showSlides(story, player);
+  else storyPlayer.open(story, fields.get("step") ?? "1");
+
+  const kicker = isBuiltIn ? `Story ${stories.indexOf(story) + 1} of ${stories.length}` : "";
+  return { kicker, title: story.title };
+}
+
+/** @param {URLSearchParams} fields */
+function openChallenge(fields) {
+  const challenge = findByName(challenges, fields.get("challenge") ?? "", "challenge");
+  sandbox.open(fields, withSeed(challenge, fields));
+  return { kicker: `Challenge ${challenges.indexOf(challenge) + 1}`, title: challenge.title };
+}
+
+/**
+ * Returns the item with this name, or throws an error that lists the valid names.
+ * @template {{ name: string }} Item
+ * @param {Item[]} items
+ * @param {string} name
+ * @param {string} noun What the error calls an item.
+ */
+function findByName(items, name, noun) {
+  const match = items.find((item) => item.name === name);
+  if (match) return match;
+  const validNames = items.map((item) => item.name).join(", ");
+  throw new Error(`there is no ${noun} “${name.slice(0, 40)}”, only ${validNames}`);
+}
+
+function playEditedStory() {
+  const text = storyEditor.value.toWellFormed();
+
+  // Save the text in the current history entry first, so that the browser's Back button restores it.
+  history.replaceState(null, "", editorLink(text));
+  location.hash = link(["story", "own"], ["text", text]);
+}
+
+byID("play-own").addEventListener("click", playEditedStory);
 addEventListener("hashchange", route);
 route();
 
-// For the browser's console, and for tests.
-window.site = { player, storyPlayer, sandbox, stories, challenges };
+// Expose the page's state to the browser's console, the tests and the lab grader.
+Object.assign(window, { site: { player, storyPlayer, sandbox, stories, challenges } });

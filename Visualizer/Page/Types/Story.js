@@ -1,5 +1,7 @@
 // Story.js: the types of simulated runs, stories and challenges. Times are in milliseconds.
 
+// Story.js: the types of simulated runs, stories and challenges. Times are in milliseconds.
+
 /** @import { DisplayOptions, Scene } from "Types/Scene.js" */
 
 /**

@@ -1,135 +1,192 @@
 // Steps.js: stepping through a story of Kubernetes.
 
-import { byID, element, fill, heading, note, svgElement } from "Elements.js";
+import { asInstance, byID, element, fill, heading, note, required, svgElement } from "Elements.js";
 
-const steps = JSON.parse(document.getElementById("steps").textContent);
 
-let current = 0, player = null;
+/** How long each step stays on screen during playback, in milliseconds. */
+const stepDuration = 1800;
 
-function go(number) {
-  current = Math.max(0, Math.min(steps.length - 1, number));
-  byID("position").value = current;
-  if (current === steps.length - 1) play(false);
-  showSentence(steps[current]);
-  showChange(steps[current]);
-  showObject(steps[current]);
-  showLanes();
+/** The height of the diagram's title and lane names, in SVG units. */
+const headerHeight = 108;
+
+/** How far down its pane the current row sits, as a fraction. Most of the space goes to the steps that led up to it. */
+const currentRowPosition = 0.7;
+
+/** @type {KubernetesStep[]} */
+const steps = JSON.parse(byID("steps").textContent);
+const lastIndex = steps.length - 1;
+const slider = asInstance(byID("position"), HTMLInputElement);
+const diagramPane = byID("lanes");
+
+let currentIndex = 0;
+
+/** @type {ReturnType<typeof setInterval> | undefined} Undefined while paused. */
+let playbackTimer;
+
+/**
+ * Shows a step, or the nearest one if the index is out of range. Playback stops at the last step.
+ * @param {number} index
+ */
+function goToStep(index) {
+  currentIndex = Math.max(0, Math.min(lastIndex, index));
+  slider.value = String(currentIndex);
+  if (currentIndex === lastIndex) setPlaying(false);
+
+  const step = steps[currentIndex];
+  showCaption(step);
+  showChangedFields(step);
+  showObject(step);
+  highlightCurrentRow();
 }
 
-function play(isPlaying) {
-  clearInterval(player);
-  player = isPlaying ? setInterval(() => go(current + 1), 1800) : null;
+/** @param {boolean} isPlaying */
+function setPlaying(isPlaying) {
+  clearInterval(playbackTimer);
+  playbackTimer = isPlaying ? setInterval(() => goToStep(currentIndex + 1), stepDuration) : undefined;
   byID("play").textContent = isPlaying ? "Pause" : "Play";
 }
 
-function showSentence(step) {
-  const event = `the watch event for revision ${step.trigger}`;
-  const trigger = step.triggerStep === null
-    ? event
-    : element("button", { class: "link", onclick: () => go(step.triggerStep) }, event);
+/**
+ * Says what was written, how we know who wrote it, and what prompted the write.
+ * @param {KubernetesStep} step
+ */
+function showCaption(step) {
+  // A non-breaking space keeps an empty line from collapsing.
+  const remark = step.remark ?? "\u00a0";
+  const paragraphs = [
+    element("p", { class: `what ${step.revision ? "" : "failure"}` }, step.sentence),
+    element("p", { class: "why" }, `The writer is ${step.certainty}. ${step.reason.replaceAll("`", "")}`),
+    element("p", { class: "why" }, describeTrigger(step), remark),
+  ];
   fill(
-    document.querySelector(".sentence"),
-    element(
-      "div",
-      { class: "said" },
-      element("p", { class: `what ${step.revision ? "" : "failure"}` }, step.sentence),
-      element("p", { class: "why" }, `The writer is ${step.certainty}. ${step.reason.replaceAll("`", "")}`),
-      element(
-        "p",
-        { class: "why" },
-        step.trigger ? ["Inferred: it reacts to ", trigger, ". "] : "",
-        step.remark ?? "\u00a0",
-      ),
-    ),
+    required(document.querySelector(".sentence")),
+    element("div", { class: "said" }, paragraphs),
     element("div", { class: "when" }, "revision", element("b", {}, step.revision ?? "none")),
   );
 }
 
-function showChange(step) {
-  const outcome = step.isDeletion ? "deleted" : step.revision;
-  const version = step.revision
-    ? `mod_revision, and so resourceVersion: ${step.previous ?? "none"} → ${outcome}`
+/**
+ * Names the watch event that the writer reacted to, if any, and links to its step if the story includes it.
+ * @param {KubernetesStep} step
+ */
+function describeTrigger({ trigger, triggerStep }) {
+  if (!trigger) return [];
+  const label = `the watch event for revision ${trigger}`;
+  const reference = triggerStep === null
+    ? label
+    : element("button", { class: "link", onclick: () => goToStep(triggerStep) }, label);
+  return ["Inferred: it reacts to ", reference, ". "];
+}
+
+/** @param {KubernetesStep} step */
+function showChangedFields(step) {
+  const newVersion = step.isDeletion ? "deleted" : step.revision;
+  const versionChange = step.revision
+    ? `mod_revision, and so resourceVersion: ${step.previous ?? "none"} → ${newVersion}`
     : "Nothing changes.";
-  const row = ([path, before, after]) =>
-    element(
-      "tr",
-      {},
-      element("td", {}, path),
-      element(
-        "td",
-        {},
-        element("span", { class: "quiet" }, before ?? "none", " → "),
-        element("b", {}, after ?? "none"),
-      ),
-    );
+  const rows = step.fields.map(([path, before, after]) => {
+    const oldValue = element("span", { class: "quiet" }, before ?? "none", " → ");
+    const newValue = element("b", {}, after ?? "none");
+    return element("tr", {}, element("td", {}, path), element("td", {}, oldValue, newValue));
+  });
   fill(
     byID("change"),
     heading("What changed"),
     note(step.key),
-    note(version),
-    element("div", { class: "rows" }, element("table", {}, step.fields.map(row))),
+    note(versionChange),
+    element("div", { class: "rows" }, element("table", {}, rows)),
   );
 }
 
 function showObject(step) {
-  const lines = (step.yaml ?? "This value cannot be read.").split("\n");
-  const line = (text) => [text.startsWith("  resourceVersion:") ? element("mark", {}, text) : text, "\n"];
-  fill(
-    byID("object"),
-    heading(step.isDeletion ? "The object before its deletion" : "The object in etcd"),
-    element("pre", {}, lines.map(line)),
-  );
+  const yaml = step.yaml ?? "This value cannot be read.";
+  const lines = yaml.split("\n").map((line) => {
+    const isVersion = line.startsWith("  resourceVersion:");
+    return [isVersion ? element("mark", {}, line) : line, "\n"];
+  });
+  const title = step.isDeletion ? "The object before its deletion" : "The object in etcd";
+  fill(byID("object"), heading(title), element("pre", {}, lines));
 }
 
-/** An element of the picture has the class `step-N` of its step, or `to-N` for each step that it leads to. */
-function showLanes() {
-  for (const node of byID("lanes").querySelectorAll("g.node, g.edge")) {
-    const numbers = stepsOf(node);
-    node.classList.toggle("later", numbers.length > 0 && Math.min(...numbers) > current);
-    node.classList.toggle("current", numbers.includes(current));
+/** Marks the current step in the diagram, dims the later ones, and scrolls to it. */
+function highlightCurrentRow() {
+  for (const shape of diagramPane.querySelectorAll("g.node, g.edge")) {
+    const indexes = stepIndexesOf(shape);
+    shape.classList.toggle("later", indexes.length > 0 && Math.min(...indexes) > currentIndex);
+    shape.classList.toggle("current", indexes.includes(currentIndex));
   }
-  const row = byID("lanes").querySelector(".row.current").getBoundingClientRect(),
-    frame = byID("lanes").getBoundingClientRect();
-  byID("lanes").scrollTop += row.top - frame.top - frame.height * 0.7;
+
+  const row = required(diagramPane.querySelector(".row.current")).getBoundingClientRect();
+  const pane = diagramPane.getBoundingClientRect();
+  diagramPane.scrollTop += row.top - pane.top - pane.height * currentRowPosition;
 }
 
-/** Cuts the picture below the names of the lanes. The upper part stays in place while the lower one scrolls. */
-function keepHeadsVisible(picture) {
-  const { width, height } = picture.viewBox.baseVal, graph = picture.querySelector("g.graph"), cut = 108;
-  const heads = svgElement(
-    "g",
-    { transform: graph.getAttribute("transform") },
-    [...graph.querySelectorAll(".lane, .title, .subtitle")].map((node) => node.cloneNode(true)),
+/**
+ * Returns the steps that a shape belongs to. It has the class `step-N` if it's part of step N, or `to-N` for each step
+ * that it leads to.
+ * @param {Element} shape
+ */
+function stepIndexesOf(shape) {
+  const indexes = [];
+  for (const className of shape.classList) {
+    const match = /^(?:step|to)-(\d+)$/.exec(className);
+    if (match) indexes.push(Number(match[1]));
+  }
+  return indexes;
+}
+
+function setUpDiagram() {
+  diagramPane.append(asInstance(byID("picture"), HTMLTemplateElement).content);
+
+  // The page's style sheet would override the `fill` attributes, so turn them into inline styles.
+  for (const text of diagramPane.querySelectorAll("text")) text.style.fill = text.getAttribute("fill") ?? "black";
+  pinHeader(required(diagramPane.querySelector("svg")));
+
+  for (const shape of diagramPane.querySelectorAll("g.node")) {
+    const indexes = stepIndexesOf(shape);
+    if (indexes.length > 0) shape.addEventListener("click", () => goToStep(indexes[0]));
+  }
+}
+
+/**
+ * Keeps the title and lane names visible while the rows scroll, by copying them into a sticky SVG of their own and
+ * cropping them off the original.
+ * @param {SVGSVGElement} diagram
+ */
+function pinHeader(diagram) {
+  const { width, height } = diagram.viewBox.baseVal;
+  const graph = required(diagram.querySelector("g.graph"));
+  const labels = [...graph.querySelectorAll(".lane, .title, .subtitle")].map((label) => label.cloneNode(true));
+  const header = svgElement(
+    "svg",
+    { id: "heads", viewBox: `0 0 ${width} ${headerHeight}`, "aria-hidden": true },
+    svgElement("g", { transform: graph.getAttribute("transform") ?? "" }, labels),
   );
-  picture.before(svgElement("svg", { id: "heads", viewBox: `0 0 ${width} ${cut}`, "aria-hidden": true }, heads));
-  picture.setAttribute("viewBox", `0 ${cut} ${width} ${height - cut}`);
-  picture.removeAttribute("height");
+  diagram.before(header);
+
+  diagram.setAttribute("viewBox", `0 ${headerHeight} ${width} ${height - headerHeight}`);
+  diagram.removeAttribute("height");
 }
 
-function stepsOf(node) {
-  return [...node.classList].flatMap((name) => name.match(/^(?:step|to)-(\d+)$/)?.[1] ?? []).map(Number);
+function setUpControls() {
+  byID("first").addEventListener("click", () => goToStep(0));
+  byID("back").addEventListener("click", () => goToStep(currentIndex - 1));
+  byID("step").addEventListener("click", () => goToStep(currentIndex + 1));
+  byID("last").addEventListener("click", () => goToStep(lastIndex));
+  byID("play").addEventListener("click", () => setPlaying(playbackTimer === undefined));
+
+  slider.max = String(lastIndex);
+  slider.addEventListener("input", () => goToStep(Number(slider.value)));
+
+  // Each button declares its keyboard shortcut in Steps.html.
+  addEventListener("keydown", (event) => {
+    const button = [...document.querySelectorAll("button")].find(({ dataset }) => dataset.key === event.key);
+    if (!button || event.altKey || event.ctrlKey || event.metaKey) return;
+    event.preventDefault();
+    button.click();
+  });
 }
 
-byID("lanes").append(byID("picture").content);
-for (const text of byID("lanes").querySelectorAll("text")) text.style.fill = text.getAttribute("fill") ?? "black";
-keepHeadsVisible(byID("lanes").querySelector("svg"));
-for (const node of byID("lanes").querySelectorAll("g.node")) {
-  if (stepsOf(node).length) node.addEventListener("click", () => go(stepsOf(node)[0]));
-}
-const moves = {
-  first: () => go(0),
-  back: () => go(current - 1),
-  step: () => go(current + 1),
-  last: () => go(steps.length),
-  play: () => play(!player),
-};
-for (const [id, move] of Object.entries(moves)) byID(id).addEventListener("click", move);
-byID("position").max = steps.length - 1;
-byID("position").addEventListener("input", ({ target }) => go(Number(target.value)));
-addEventListener("keydown", (event) => {
-  const button = [...document.querySelectorAll("[data-key]")].find((each) => each.dataset.key === event.key);
-  if (!button || event.altKey || event.ctrlKey || event.metaKey) return;
-  event.preventDefault();
-  button.click();
-});
-go(0);
+setUpDiagram();
+setUpControls();
+goToStep(0);

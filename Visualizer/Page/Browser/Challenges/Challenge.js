@@ -3,46 +3,74 @@
 //
 // READ NEXT  RuleChallenges.js
 
-import { ruleChallenges } from "RuleChallenges.js";
-import { byID, element, fill, set } from "Elements.js";
-import { gradeRepair } from "RepairGrader.js";
-import { concealMembers } from "MachineAnimation.js";
+import { asInstance, byID, element, fill, required, set } from "Elements.js";
 import { renderCaption } from "Highlights.js";
+import { concealMembers } from "MachineAnimation.js";
 import { repairChallenges } from "RepairChallenges.js";
+import { gradeRepair } from "RepairGrader.js";
+import { ruleChallenges } from "RuleChallenges.js";
+
 
 export const challenges = [...ruleChallenges, ...repairChallenges];
 
-/** Commands that change nothing, and therefore do not lead away from the hints. */
-const looking = /\b(help|status|health|list|get|watch)\b/;
+/** Commands that change nothing, so the hints still apply after them. */
+const readOnlyCommand = /\b(help|status|health|list|get|watch)\b/;
+
+/** Seeds have at most nine digits. */
+const seedCount = 1e9;
+
+/** Grading a repair scans the whole run, so during playback a verdict is reused for this many simulated ms. */
+const gradingInterval = 100;
+
+/** How many milliseconds a command gets to take effect, unless the next hint says otherwise. */
+const defaultHintDelay = 100;
 
 /** A challenge with the fault that the address chooses. */
 export function withSeed(challenge, fields) {
-  const seed = fields.get("seed") ?? "1";
-  if (!/^\d{1,9}$/.test(seed)) throw new Error("a challenge's seed must be a number with at most nine digits");
-  return { ...challenge, seed: Number(seed), ...challenge.vary?.(Number(seed)) };
+  const digits = fields.get("seed") ?? "1";
+  if (!/^\d{1,9}$/.test(digits)) throw new Error("a challenge's seed must be a number with at most nine digits");
+  const seed = Number(digits);
+  return "vary" in challenge ? { ...challenge, seed, ...challenge.vary(seed) } : { ...challenge, seed };
 }
 
 export class Challenge {
+  /** @type {Sandbox} */
+  sandbox;
+
+  /** @type {SeededChallenge | null} The open challenge, or null in the plain sandbox. */
+  task = null;
+
+  /** @type {Verdict | null} The verdict at the moment on screen, or null until `grade` is called. */
+  verdict = null;
+
+  /** @type {{ animation: MachineAnimation, time: number } | null} What the last repair verdict was based on. */
+  lastGraded = null;
+
+  /** Whether the user has asked for hints. */
+  showsHints = false;
+
+  /** Whether the members' state is hidden (`visiblePart`). */
+  isConcealed = false;
+
+  /** The text in the panel, which is only redrawn when it changes. */
+  drawnText = "";
+
+  followButton = asInstance(byID("follow-hint"), HTMLButtonElement);
+
   constructor(sandbox) {
     this.sandbox = sandbox;
-    const actions = {
+    const clickHandlers = {
       hint: () => this.showHint(),
       "follow-hint": () => this.followHint(),
       "with-rule": () => (this.isRepair ? sandbox.restart() : sandbox.switchRule()),
-      "other-fault": () => this.go(this.task, (this.task.seed + 1) % 1e9),
-      "next-challenge": () => (this.nextUp ? this.go(this.nextUp, this.task.seed) : sandbox.go(["challenges", ""])),
+      "other-fault": () => this.goToNextSeed(),
+      "next-challenge": () => this.goToNextChallenge(),
     };
-    for (const [id, action] of Object.entries(actions)) {
-      byID(id).addEventListener("click", () => sandbox.animation && action());
+    for (const [id, handler] of Object.entries(clickHandlers)) {
+      byID(id).addEventListener("click", () => {
+        if (sandbox.animation) handler();
+      });
     }
-  }
-
-  go({ name }, seed) {
-    this.sandbox.go(["challenge", name], ["seed", seed]);
-  }
-
-  get nextUp() {
-    return challenges[challenges.findIndex(({ name }) => name === this.task.name) + 1];
   }
 
   get isRepair() {
@@ -50,17 +78,16 @@ export class Challenge {
   }
 
   get isRuleOn() {
-    return !this.isRepair && !this.sandbox.run.setup.without;
+    return !this.isRepair && !required(this.sandbox.run).setup.without;
   }
 
   /** Where a rule is off, timers run out only by hand, so the challenge needs thought and no haste. */
   setup(task, fields) {
-    return {
-      members: 3,
-      seed: 1,
-      style: task.setup?.style ?? "manual",
-      ...(task.setup || fields.get("rule") === "on" ? {} : { without: task.name }),
-    };
+    if (task.setup) return { members: 3, seed: 1, style: task.setup.style };
+
+    // In a rule challenge, election timers only expire on command, so the user has time to think.
+    const setup = { members: 3, seed: 1, style: "manual" };
+    return fields.get("rule") === "on" ? setup : { ...setup, without: task.name };
   }
 
   open(task) {
@@ -69,13 +96,7 @@ export class Challenge {
     byID("task").hidden = !task;
     document.body.classList.toggle("is-challenge", Boolean(task));
     document.body.classList.toggle("is-repair", this.isRepair);
-    const begin = (line) => () => Object.assign(byID("line"), { value: line }).focus();
-    fill(
-      byID("commands"),
-      (task?.commands ?? []).map((line) =>
-        element("button", { onclick: begin(line) }, line.replace(/^etcdutl (\S+ \S+).*/, "$1").trim())
-      ),
-    );
+    fill(byID("commands"), task?.commands?.map(commandButton));
     this.restart();
   }
 
@@ -83,102 +104,213 @@ export class Challenge {
     this.showsHints = false;
   }
 
+  goToNextSeed() {
+    const { name, seed } = required(this.task);
+    this.sandbox.go(["challenge", name], ["seed", (seed + 1) % seedCount]);
+  }
+
+  /** Opens the next challenge, or the list of challenges after the last one. */
+  goToNextChallenge() {
+    const { name, seed } = required(this.task);
+    const next = challenges[challenges.findIndex((challenge) => challenge.name === name) + 1];
+    if (next) this.sandbox.go(["challenge", next.name], ["seed", seed]);
+    else this.sandbox.go(["challenges", ""]);
+  }
+
+  // MARK: - Hints
+
   /** How many hints the reader has followed, by hand or with the button. Null if the reader has gone another way. */
   get progress() {
     const { run, opening, time } = this.sandbox;
+    const { hints } = required(this.task);
+    const userActions = required(run).actions.slice(opening.length).filter(([actionTime]) => actionTime <= time);
+
     let followed = 0;
-    for (const [, line] of run.actions.slice(opening.length).filter(([when]) => when <= time)) {
-      const next = this.task.hints[followed]?.enter;
-      if (line === next || line === next?.replace(/ --endpoints=\w+/, "")) followed += 1;
-      else if (!looking.test(line)) return null;
+    for (const [, command] of userActions) {
+      const expected = hints[followed]?.enter;
+      const withoutEndpoint = expected?.replace(/ --endpoints=\w+/, "");
+      if (command === expected || command === withoutEndpoint) followed += 1;
+      else if (!readOnlyCommand.test(command)) return null;
     }
     return followed;
   }
 
   showHint() {
     this.showsHints = true;
+
     this.sandbox.shown = null;
   }
 
   followHint() {
     const { sandbox, progress } = this;
     if (progress === null) sandbox.restart();
-    else sandbox.act(this.task.hints[progress].enter);
+    else sandbox.act(required(this.task).hints[progress].enter);
     this.showsHints = true;
     sandbox.play(true);
-    byID("follow-hint").disabled = true;
+    this.followButton.disabled = true;
   }
 
-  /** Sets the `verdict` for the moment that is shown. Its state is "open", "solved" or "failed". */
+  /**
+   * Whether the last command has had time to take effect, and only routine messages like heartbeats are in flight.
+   * @param {number | null} progress
+   */
+  isReadyForNextHint(progress) {
+    const { scene, run, time } = this.sandbox;
+    const nextHint = progress === null ? undefined : required(this.task).hints[progress];
+    const [lastActionTime] = required(run).actions.findLast(([actionTime]) => actionTime <= time) ?? [0];
+    const hasWaited = time - lastActionTime >= (nextHint?.after ?? defaultHintDelay);
+    return hasWaited && required(scene).packets.every((packet) => packet.isRoutine);
+  }
+
+  // MARK: - Grading
+
+  /**
+   * Updates `verdict` for the moment `now`.
+   * @param {MachineAnimation} animation
+   * @param {number} now
+   */
   grade(animation, now) {
-    const before = this.verdict?.state;
-    const loss = animation.sandbox.losses.find(({ time }) => time <= now);
-    if (!this.isRepair) this.verdict = { state: loss ? "solved" : "open", words: loss?.text };
-    else if (animation !== this.graded?.animation || !this.sandbox.isPlaying || Math.abs(now - this.graded.now) > 100) {
-      this.verdict = gradeRepair(this.task.goal, animation.inventories, this.sandbox.begin, now);
-      this.graded = { animation, now };
+    const previousState = this.verdict?.state;
+    const goal = this.task?.goal;
+    if (!goal) {
+      const loss = animation.sandbox.losses.find(({ time }) => time <= now);
+      this.verdict = { state: loss ? "solved" : "open", words: loss?.text };
+    } else if (!this.canReuseVerdict(animation, now)) {
+      this.verdict = gradeRepair(goal, animation.inventories, this.sandbox.begin, now);
+      this.lastGraded = { animation, time: now };
     }
-    // The address must reach as far as the verdict, because a student hands it in.
-    if (before && before !== this.verdict.state) this.sandbox.updateURL();
+
+    // Students hand in the URL, so the time in it has to be late enough to reproduce the new verdict.
+    if (previousState && previousState !== this.verdict?.state) this.sandbox.updateURL();
   }
 
-  /** What the ring shows of a repair. It must not give the fault away. */
+  /**
+   * @param {MachineAnimation} animation
+   * @param {number} now
+   */
+  canReuseVerdict(animation, now) {
+    if (animation !== this.lastGraded?.animation) return false;
+    return this.sandbox.isPlaying && Math.abs(now - this.lastGraded.time) <= gradingInterval;
+  }
+
+  // MARK: - Drawing
+
+  /**
+   * Returns the scene without anything that would give away a repair challenge's fault. Like a real operator, the user
+   * has to ask for the members' status before seeing it.
+   * @param {Scene} scene
+   * @param {SandboxData} data
+   * @returns {Scene}
+   */
   visiblePart(scene, { lines }) {
-    const asks = ({ text, isAutomatic, outputs: [first] }) =>
-      !isAutomatic && /^status|endpoint (status|health)/.test(text) && first?.time <= scene.time;
-    this.isConcealed = this.verdict.state === "open" && !lines.some(asks);
-    const isShown = ({ time, text, outputs }) =>
-      time >= this.sandbox.begin && !(text.startsWith("endpoint") && outputs.length > 0);
-    const own = { ...scene, calls: scene.calls.filter(isShown) };
-    return this.isConcealed ? concealMembers(own) : own;
-  }
+    this.isConcealed = this.verdict?.state === "open" && !lines.some((line) => revealsStatus(line, scene.time));
 
-  words(progress) {
-    const { rule, hints, lesson, task } = this.task;
-    const { state, words } = this.verdict;
-    if (state === "failed") return `*That went wrong.* ${words}`;
-    if (state === "solved") {
-      return `*Solved.${this.isRepair ? "" : " You've shown why Raft needs this rule."}* ${words} ${lesson}`;
-    }
-    if (this.isRuleOn) return `*The rule is on:* “${rule}” Whatever you do now, you can't lose an acknowledged write.`;
-    if (!this.showsHints) {
-      return task ??
-        `*This rule is off:* “${rule}” Your task is to lose an acknowledged write. ` +
-          "Members only time out when you click them and say so.";
-    }
-    if (progress === null) return "*The hints assume a fresh cluster.* Keep going on your own, or start again.";
-    return progress < hints.length
-      ? `*Hint ${progress + 1} of ${hints.length}.* ${hints[progress].say}`
-      : "*Now watch.*";
+    // Leave out the requests that set up the challenge, and status reports, which the user reads at the prompt.
+    const calls = scene.calls.filter(({ time, text, outputs }) => {
+      const isStatusReport = text.startsWith("endpoint") && outputs.length > 0;
+      return time >= this.sandbox.begin && !isStatusReport;
+    });
+    const visible = { ...scene, calls };
+    return this.isConcealed ? concealMembers(visible) : visible;
   }
 
   draw() {
-    const hasEnded = Boolean(this.task) && this.verdict.state !== "open";
-    const isRepaired = this.isRepair && this.verdict.state === "solved";
     document.body.classList.toggle("is-won", this.verdict?.state === "solved");
     document.body.classList.toggle("is-failed", this.verdict?.state === "failed");
     if (!this.task) return;
-    const { progress, sandbox: { scene, run, time } } = this;
-    const words = this.words(progress);
-    // What a cluster lacks can name the faulty member, but never the missing key.
-    const isNoSecret = !this.isConcealed || (this.task.goal?.values && progress === null);
-    const tellsLack = this.isRepair && !hasEnded && !this.showsHints && isNoSecret;
-    const lack = tellsLack ? `Not yet: ${this.verdict.words}` : "";
-    if (this.said !== words + lack) fill(byID("goal"), renderCaption(words), lack && [" ", element("small", {}, lack)]);
-    this.said = words + lack;
-    const isOpen = !hasEnded && !this.isRuleOn;
-    // The next hint makes sense only when the last one has had its effect.
-    const waited = time - (run.actions.findLast(([when]) => when <= time)?.[0] ?? 0);
-    const isSettled = waited >= (this.task.hints[progress]?.after ?? 100) &&
-      scene.packets.every((packet) => packet.isRoutine);
-    byID("hint").hidden = !isOpen || this.showsHints;
-    byID("follow-hint").hidden = !isOpen || !this.showsHints || progress === this.task.hints.length;
-    byID("follow-hint").disabled = !isSettled;
-    set(byID("follow-hint"), {}, progress === null ? "Start again" : "Do it");
-    const switching = hasEnded ? "Replay with the rule" : "Switch it off";
-    set(byID("with-rule"), {}, this.isRepair ? "Try again" : switching);
-    byID("with-rule").hidden = isOpen || isRepaired;
-    byID("other-fault").hidden = !isRepaired;
-    byID("next-challenge").hidden = isOpen;
+
+    const { progress } = this;
+    const message = this.message(progress);
+    const reminder = this.remainingWork(progress);
+    if (this.drawnText !== message + reminder) {
+      fill(byID("goal"), renderCaption(message), reminder && [" ", element("small", {}, reminder)]);
+      this.drawnText = message + reminder;
+    }
+    this.drawButtons(progress);
   }
+
+  /**
+   * Returns the panel's main text: the result, the task or the current hint.
+   * @param {number | null} progress
+   */
+  message(progress) {
+    const { rule, hints, lesson, task: repairTask } = required(this.task);
+    const { state, words } = required(this.verdict);
+    if (state === "failed") return `*That went wrong.* ${words}`;
+    if (state === "solved") {
+      const headline = this.isRepair ? "Solved." : "Solved. You've shown why Raft needs this rule.";
+      return `*${headline}* ${words} ${lesson}`;
+    }
+
+    if (this.isRuleOn) return `*The rule is on:* “${rule}” Whatever you do now, you can't lose an acknowledged write.`;
+    if (!this.showsHints) {
+      if (repairTask) return repairTask;
+      return `*This rule is off:* “${rule}” Your task is to lose an acknowledged write. ` +
+        "Members only time out when you click them and say so.";
+    }
+
+    if (progress === null) return "*The hints assume a fresh cluster.* Keep going on your own, or start again.";
+    if (progress < hints.length) return `*Hint ${progress + 1} of ${hints.length}.* ${hints[progress].say}`;
+    return "*Now watch.*";
+  }
+
+  /**
+   * Returns why a repair isn't finished yet, or an empty string if that shouldn't be shown.
+   * @param {number | null} progress
+   */
+  remainingWork(progress) {
+    const goal = this.task?.goal;
+    if (!goal || this.verdict?.state !== "open" || this.showsHints) return "";
+
+    // The reason can name the faulty member, so it's concealed along with the members. It never names a missing key,
+    // though, so if the goal is to recover values, we show it once the user makes an attempt of their own.
+    const isRecoveringValues = goal.values !== undefined && progress === null;
+    if (this.isConcealed && !isRecoveringValues) return "";
+    return `Not yet: ${this.verdict.words}`;
+  }
+
+  /** @param {number | null} progress */
+  drawButtons(progress) {
+    const { state } = required(this.verdict);
+    const isSolvable = state === "open" && !this.isRuleOn;
+    const isRepaired = this.isRepair && state === "solved";
+
+    // Offer hints for as long as there's something to solve.
+    byID("hint").hidden = !isSolvable || this.showsHints;
+    this.followButton.hidden = !isSolvable || !this.showsHints || progress === required(this.task).hints.length;
+    this.followButton.disabled = !this.isReadyForNextHint(progress);
+    set(this.followButton, {}, progress === null ? "Start again" : "Do it");
+
+    // After that, offer to retry or move on.
+    const ruleLabel = state === "open" ? "Switch it off" : "Replay with the rule";
+    set(byID("with-rule"), {}, this.isRepair ? "Try again" : ruleLabel);
+    byID("with-rule").hidden = isSolvable || isRepaired;
+    byID("other-fault").hidden = !isRepaired;
+    byID("next-challenge").hidden = isSolvable;
+  }
+}
+
+/**
+ * Creates a button that types a command at the prompt without running it. For `etcdutl`, whose commands are long, the
+ * label is only the subcommand.
+ * @param {string} command
+ */
+function commandButton(command) {
+  function typeCommand() {
+    const input = asInstance(byID("line"), HTMLInputElement);
+    input.value = command;
+    input.focus();
+  }
+  const label = command.replace(/^etcdutl (\S+ \S+).*/, "$1").trim();
+  return element("button", { onclick: typeCommand }, label);
+}
+
+/**
+ * Whether this is a status or health check that the user typed, and that has printed something by `now`.
+ * @param {CommandLine} line
+ * @param {number} now
+ */
+function revealsStatus({ text, isAutomatic, outputs }, now) {
+  if (isAutomatic || !/^status|endpoint (status|health)/.test(text)) return false;
+  return outputs.length > 0 && outputs[0].time <= now;
 }

@@ -17,140 +17,283 @@
 // This is the last file of the page.
 
 import { formatList } from "DiskChanges.js";
+import { required } from "Elements.js";
 
-/** A leader needs a moment to apply an entry. No client would call that an outage. */
-const unnoticed = 100;
 
-const seconds = (time) => `${(time / 1000).toFixed(1)} s`;
-const valueOf = (store, key) => store.keys.find((write) => write.key === key)?.value;
-const contentOf = ({ keys }) => JSON.stringify(keys.map(({ key, value }) => [key, value]));
-const machineOf = ({ machines }, name) => machines.find((machine) => machine.name === name);
 
-/** The leaders of the clusters that serve. */
-function sourcesOf(inventory) {
-  return inventory.clusters.filter(({ source, hasMajority }) => source && hasMajority).map(({ source }) =>
-    machineOf(inventory, source)
-  );
-}
+/** A leader is briefly out of date until it applies a new entry, so gaps up to this long don't count as outages. */
+const longestIgnoredGap = 100;
 
-/** Judges the time from `start` to `now`. The `state` is "solved", "failed" or "open", and `words` say why. */
+/**
+ * Grades the period from `start`, when the user took over, to `now`.
+ * @param {Goal} goal
+ * @param {Inventory[]} allInventories Must show a serving cluster at some point before `start`.
+ * @param {number} start
+ * @param {number} now
+ * @returns {Verdict}
+ */
 export function gradeRepair(goal, allInventories, start, now) {
-  const past = allInventories.filter(({ time }) => time < start);
-  const inventories = [
-    { ...past.at(-1), time: start },
-    ...allInventories.filter(({ time }) => start <= time && time <= now),
-  ];
-  const served = [past.flatMap(sourcesOf).at(-1), ...inventories.flatMap(sourcesOf)];
-  const outages = outagesOf(inventories, now);
-  const failure = lostWrite(served) ?? longOutage(goal, outages) ?? revival(goal, inventories) ??
-    lastCopy(goal, served, inventories.at(-1));
+  // An inventory is only taken when something changes, so the last one before `start` is the initial state.
+  const earlier = allInventories.filter(({ time }) => time < start);
+  const initial = { ...required(earlier.at(-1)), time: start };
+  const inventories = [initial, ...allInventories.filter(({ time }) => start <= time && time <= now)];
+  const current = required(inventories.at(-1));
+
+  // List each version of the data that clients could read, beginning with the last one before the user took over.
+  const lastServedEarlier = required(earlier.flatMap(servingLeaders).at(-1));
+  const served = [lastServedEarlier, ...inventories.flatMap(servingLeaders)];
+  const outages = findOutages(inventories, now);
+
+  // Each check returns an explanation, or null if it finds nothing wrong.
+  const failure = checkForLostWrite(served) ??
+    checkForLongOutage(goal, outages) ??
+    checkForRevivedMember(goal, inventories) ??
+    checkForDestroyedValue(goal, served, current);
   if (failure) return { state: "failed", words: failure };
-  const lack = outages.at(-1)?.isOpen ? "Clients cannot write." : lackOf(goal, served, inventories.at(-1));
-  if (lack) return { state: "open", words: lack };
-  const total = outages.reduce((sum, { length }) => sum + length, 0);
-  const more = outages[0]?.since === inventories[0] ? "another " : "";
-  const service = total > 0
-    ? `Clients could not write for ${more}${seconds(total)}`
-    : "Writes stayed available throughout";
-  return { state: "solved", words: `${account(goal, inventories)}. ${service}, and no acknowledged write was lost.` };
+
+  if (outages.at(-1)?.isOngoing) return { state: "open", words: "Clients cannot write." };
+  const remainingWork = checkMembership(goal, current) ?? checkData(goal, served, current);
+  if (remainingWork) return { state: "open", words: remainingWork };
+
+  const repair = describeRepair(goal, inventories);
+  const downtime = describeDowntime(outages, initial);
+  return { state: "solved", words: `${repair}. ${downtime}, and no acknowledged write was lost.` };
 }
 
-function outagesOf(inventories, now) {
+/**
+ * Returns the leader of each serving cluster. A split brain has more than one.
+ * @param {Inventory} inventory
+ */
+function servingLeaders(inventory) {
+  const serving = inventory.clusters.filter(({ source, hasMajority }) => source && hasMajority);
+  return serving.map(({ source }) => required(findMachine(inventory, source)));
+}
+
+/**
+ * Returns the outages in order. One that was already under way when the user took over counts however short it is.
+ * @param {Inventory[]} inventories
+ * @param {number} now
+ * @returns {Outage[]}
+ */
+function findOutages(inventories, now) {
   const outages = [];
-  let since = null;
+  let onset = null;
   for (const inventory of inventories) {
-    if (sourcesOf(inventory).length === 0) since ??= inventory;
-    else if (since) {
-      outages.push({ since, length: inventory.time - since.time });
-      since = null;
+    if (servingLeaders(inventory).length === 0) {
+      onset ??= inventory;
+    } else if (onset) {
+      outages.push({ onset, duration: inventory.time - onset.time, isOngoing: false });
+      onset = null;
     }
   }
-  if (since) outages.push({ since, length: now - since.time, isOpen: true });
-  return outages.filter(({ since, length }) => length > unnoticed || since === inventories[0]);
+  if (onset) outages.push({ onset, duration: now - onset.time, isOngoing: true });
+  return outages.filter((outage) => outage.duration > longestIgnoredGap || outage.onset === inventories[0]);
 }
 
-function lostWrite(served) {
-  for (const [number, store] of served.slice(1).entries()) {
-    const before = served[number];
-    const isOverwritten = (key) => store.writes.some((write) => write.key === key && write.revision > before.revision);
-    const lost = [...before.keys, ...store.keys].find(({ key }) =>
-      valueOf(store, key) !== valueOf(before, key) && !isOverwritten(key)
-    );
-    if (!lost) continue;
-    const write = before.keys.includes(lost) ? `\`${lost.key}=${lost.value}\`` : `The deletion of \`${lost.key}\``;
-    return `${write} was acknowledged, but ${store.name} later served data that didn't include it.`;
+// MARK: - Failures
+
+/**
+ * Compares each version of the served data with the one before it. A key may only change through a write with a newer
+ * revision. Any other change means that the data was rolled back.
+ * @param {Store[]} served
+ */
+function checkForLostWrite(served) {
+  for (let index = 1; index < served.length; index++) {
+    const before = served[index - 1];
+    const after = served[index];
+    for (const { key, value } of [...before.keys, ...after.keys]) {
+      if (valueOf(after, key) === valueOf(before, key)) continue;
+      if (after.writes.some((write) => write.key === key && write.revision > before.revision)) continue;
+
+      // If a key has reappeared, the write that was lost is its deletion.
+      const hasReappeared = valueOf(before, key) === undefined;
+      const lostWrite = hasReappeared ? `The deletion of \`${key}\`` : `\`${key}=${value}\``;
+      return `${lostWrite} was acknowledged, but ${after.name} later served data that didn't include it.`;
+    }
   }
   return null;
 }
 
-function longOutage({ longestOutage = Infinity }, outages) {
-  const outage = outages.find(({ length }) => length > longestOutage);
+/**
+ * @param {Goal} goal
+ * @param {Outage[]} outages
+ */
+function checkForLongOutage({ longestOutage = Infinity }, outages) {
+  const outage = outages.find(({ duration }) => duration > longestOutage);
   if (!outage) return null;
-  const { time, clusters: [clusterHealth] } = outage.since;
-  let why = clusterHealth ? "the cluster had no leader" : "no member was running";
-  if (clusterHealth && !clusterHealth.hasMajority) {
-    why =
-      `${clusterHealth.working} of ${clusterHealth.voters} voters were working, but ${clusterHealth.needed} were needed`;
+  const start = inSeconds(outage.onset.time);
+  return `From ${start}, clients could not write for more than ${inSeconds(longestOutage)}: ${describeCause(outage)}.`;
+}
+
+/**
+ * Checks that the goal's dead machine never works again under its old member ID. It may join as a new member.
+ * @param {Goal} goal
+ * @param {Inventory[]} inventories
+ */
+function checkForRevivedMember({ dead }, inventories) {
+  if (!dead) return null;
+  const originalID = findMachine(inventories[0], dead)?.id;
+  for (const inventory of inventories) {
+    const members = inventory.clusters.flatMap((cluster) => cluster.members);
+    const isWorking = members.some(({ name, works }) => name === dead && works);
+    if (isWorking && findMachine(inventory, dead)?.id === originalID) {
+      return `${dead} came back as the same member. Its old disk cannot be trusted, so replace the member.`;
+    }
   }
-  return `From ${seconds(time)}, clients could not write for more than ${seconds(longestOutage)}: ${why}.`;
+  return null;
 }
 
-function revival({ dead }, inventories) {
-  const works = ({ clusters }) =>
-    clusters.some(({ members }) => members.some(({ name, works }) => name === dead && works));
-  const isBack = (inventory) =>
-    works(inventory) && machineOf(inventory, dead)?.id === machineOf(inventories[0], dead).id;
-  return inventories.some(isBack)
-    ? `${dead} came back as the same member. Its old disk cannot be trusted, so replace the member.`
-    : null;
+/**
+ * Checks that every value we still need is in some member's history or in a backup. Unlike the other failures, this
+ * one can be undone, if the user remembers the value and writes it again.
+ * @param {Goal} goal
+ * @param {Store[]} served
+ * @param {Inventory} current
+ */
+function checkForDestroyedValue({ values = {} }, served, { machines, files }) {
+  // We need the goal's values, and the original ones that clients haven't changed since.
+  const latest = required(served.at(-1));
+  const goalValues = Object.entries(values).map(([key, value]) => ({ key, value }));
+  const unchangedValues = served[0].keys.filter(({ key, value }) => valueOf(latest, key) === value);
+
+  const survivingWrites = [...machines, ...files].flatMap(({ writes }) => writes);
+  for (const { key, value } of [...goalValues, ...unchangedValues]) {
+    if (!survivingWrites.some((write) => write.key === key && write.value === value)) {
+      return `The last value of \`${key}\` is gone: no member has it in its history, and no backup has it.`;
+    }
+  }
+  return null;
 }
 
-/** Unlike the other failures, this one ends if the reader still knows the value, and writes it. */
-function lastCopy({ values = {} }, served, { machines, files }) {
-  const kept = [...machines, ...files].flatMap(({ writes }) => writes);
-  const unchanged = served[0].keys.filter(({ key, value }) => valueOf(served.at(-1), key) === value);
-  const needed = [...Object.entries(values), ...unchanged.map(({ key, value }) => [key, value])];
-  const gone = needed.find(([key, value]) => !kept.some((write) => write.key === key && write.value === value));
-  return gone && `The last value of \`${gone[0]}\` is gone: no member has it in its history, and no backup has it.`;
-}
+// MARK: - Remaining work
 
-function lackOf({ voters, values = {} }, served, inventory) {
-  if (inventory.clusters.length !== 1) return `There are ${inventory.clusters.length} clusters.`;
-  const [{ members, working }] = inventory.clusters;
-  const absent = members.find(({ works, isLearner }) => !works || isLearner);
-  if (absent) return `${absent.name} is a member, but isn't ${absent.works ? "a voter" : "working"}.`;
+/**
+ * Checks that there's one cluster of the right size, and that all its members are working voters.
+ * @param {Goal} goal
+ * @param {Inventory} current
+ */
+function checkMembership({ voters }, { clusters }) {
+  if (clusters.length !== 1) return `There are ${clusters.length} clusters.`;
+  const { members, working } = clusters[0];
+  for (const { name, works, isLearner } of members) {
+    if (!works) return `${name} is a member, but isn't working.`;
+    if (isLearner) return `${name} is a member, but isn't a voter.`;
+  }
   if (working !== voters) return `The cluster should have ${voters} voters, but has ${working}.`;
-  const hasValues = (store) => Object.entries(values).every(([key, value]) => valueOf(store, key) === value);
-  if (!hasValues(served.at(-1))) return "A key is missing, or has the wrong value.";
-  // A follower may be a few writes behind its leader.
-  const contents = new Set(served.filter(hasValues).map(contentOf));
-  const stranger = members.find(({ name }) => !contents.has(contentOf(machineOf(inventory, name))));
-  return stranger && `${stranger.name} doesn't have the same data as its leader.`;
+  return null;
 }
 
-/** Where the data of each member have come from, and which values are back. */
-function account({ values = {} }, inventories) {
-  const [first] = inventories;
-  const namesIn = ({ clusters }) => clusters[0].members.map(({ name }) => name);
-  const originOf = (name) => {
-    const { id } = machineOf(inventories.at(-1), name);
-    const isRestored = ({ machines }) =>
-      machines.some((machine) => machine.id === id && machine.condition === "restored");
-    if (inventories.some(isRestored)) return "restored";
-    return machineOf(first, name)?.id === id ? "kept" : "joined";
-  };
-  const names = namesIn(inventories.at(-1));
-  const verbs = { kept: "kept the data", restored: "started from a snapshot file", joined: "joined and got a copy" };
-  const clauses = Object.entries(verbs).map((
-    [origin, verb],
-  ) => [names.filter((name) => originOf(name) === origin), verb]);
-  clauses.push([namesIn(first).filter((name) => !names.includes(name)), "left"]);
-  const back = Object.keys(values).filter((key) =>
-    first.machines.every((machine) => valueOf(machine, key) !== values[key])
-  );
-  clauses.push([back.map((key) => `\`${key}=${values[key]}\``), "came back"]);
-  return clauses.filter(([subjects]) => subjects.length > 0).map(([subjects, verb]) =>
-    `${formatList(subjects)} ${verb}`
-  )
-    .join("; ");
+/**
+ * Checks that the cluster serves the goal's values, and that every member agrees with the leader.
+ * @param {Goal} goal
+ * @param {Store[]} served
+ * @param {Inventory} current
+ */
+function checkData({ values = {} }, served, current) {
+  /** @param {Store} store */
+  const hasGoalValues = (store) => Object.entries(values).every(([key, value]) => valueOf(store, key) === value);
+  if (!hasGoalValues(required(served.at(-1)))) return "A key is missing, or has the wrong value.";
+
+  // A follower may be a few writes behind its leader, so accept any version that was served and meets the goal.
+  const acceptable = new Set(served.filter(hasGoalValues).map(fingerprint));
+  for (const name of memberNames(current)) {
+    const machine = required(findMachine(current, name));
+    if (!acceptable.has(fingerprint(machine))) return `${name} doesn't have the same data as its leader.`;
+  }
+  return null;
+}
+
+// MARK: - Explanations
+
+/**
+ * Summarizes where each member's data came from, which members left, and which values were recovered.
+ * @param {Goal} goal
+ * @param {Inventory[]} inventories
+ */
+function describeRepair({ values = {} }, inventories) {
+  const initial = inventories[0];
+  const members = memberNames(required(inventories.at(-1)));
+  const { kept = [], restored = [], joined = [] } = Object.groupBy(members, (name) => dataOrigin(name, inventories));
+  const removed = memberNames(initial).filter((name) => !members.includes(name));
+  const recovered = Object.entries(values)
+    .filter(([key, value]) => initial.machines.every((machine) => valueOf(machine, key) !== value))
+    .map(([key, value]) => `\`${key}=${value}\``);
+
+  const clauses = [];
+  if (kept.length > 0) clauses.push(`${formatList(kept)} kept the data`);
+  if (restored.length > 0) clauses.push(`${formatList(restored)} started from a snapshot file`);
+  if (joined.length > 0) clauses.push(`${formatList(joined)} joined and got a copy`);
+  if (removed.length > 0) clauses.push(`${formatList(removed)} left`);
+  if (recovered.length > 0) clauses.push(`${formatList(recovered)} came back`);
+  return clauses.join("; ");
+}
+
+/**
+ * Works out how a current member got its data, by tracing its member ID through the inventories.
+ * @param {string} name
+ * @param {Inventory[]} inventories
+ */
+function dataOrigin(name, inventories) {
+  const current = required(inventories.at(-1));
+  const { id } = required(findMachine(current, name));
+  for (const { machines } of inventories) {
+    if (machines.some((machine) => machine.id === id && machine.condition === "restored")) return "restored";
+  }
+  return findMachine(inventories[0], name)?.id === id ? "kept" : "joined";
+}
+
+/**
+ * @param {Outage[]} outages
+ * @param {Inventory} initial
+ */
+function describeDowntime(outages, initial) {
+  const total = outages.reduce((sum, { duration }) => sum + duration, 0);
+  if (total === 0) return "Writes stayed available throughout";
+  const wasAlreadyDown = outages[0].onset === initial;
+  return `Clients could not write for ${wasAlreadyDown ? "another " : ""}${inSeconds(total)}`;
+}
+
+/** @param {Outage} outage */
+function describeCause({ onset }) {
+  if (onset.clusters.length === 0) return "no member was running";
+  const { hasMajority, working, voters, needed } = onset.clusters[0];
+  if (hasMajority) return "the cluster had no leader";
+  return `${working} of ${voters} voters were working, but ${needed} were needed`;
+}
+
+/** @param {number} milliseconds */
+function inSeconds(milliseconds) {
+  return `${(milliseconds / 1000).toFixed(1)} s`;
+}
+
+// MARK: - Lookups
+
+/**
+ * @param {Inventory} inventory
+ * @param {string} name
+ */
+function findMachine({ machines }, name) {
+  return machines.find((machine) => machine.name === name);
+}
+
+/** @param {Inventory} inventory Must have exactly one cluster. */
+function memberNames({ clusters }) {
+  return clusters[0].members.map(({ name }) => name);
+}
+
+/**
+ * Returns a key's current value, or undefined if it doesn't exist.
+ * @param {Store} store
+ * @param {string} key
+ */
+function valueOf(store, key) {
+  return store.keys.find((write) => write.key === key)?.value;
+}
+
+/**
+ * Returns a string that's the same for all stores with the same keys and values, whatever their revisions.
+ * @param {Store} store
+ */
+function fingerprint({ keys }) {
+  return JSON.stringify(keys.map(({ key, value }) => [key, value]));
 }

@@ -1,3 +1,15 @@
+// RuleChallenges.js: the challenges that turn off one of Raft's safety rules, to show why it's needed.
+//
+// The task is always to make the cluster lose a write that it has acknowledged. A challenge's `name` selects the rule
+// in SafetyRule.swift, its `hints` add up to one solution, and its `lesson` appears once it's solved.
+//
+// The solutions follow the failures that `visualizer demo --without-rule` finds. That search can drop any message it
+// likes, whereas the user has to stop one by cutting a link or crashing a member.
+//
+// handout.py removes the hints from the students' copy with regular expressions, so keep their layout.
+//
+// READ NEXT  RepairChallenges.js
+
 // RuleChallenges.js: the rules that a reader can switch off, each with hints that lead to a lost write.
 //
 // The names are those of SafetyRule.swift. The hints follow the disasters that `visualizer demo --without-rule` finds.

@@ -24,13 +24,25 @@ import {
 } from "Claims.js";
 import { withLeader } from "Setups.js";
 
-const simple = { hides: ["terms", "timers", "logs"], mutes: ["", "commit", "still leader?", "yes", "vote?"] };
-const votes = { hides: ["logs", "client"], mutes: ["", "commit", "got it"] };
+/** @import { DisplayOptions } from "Types/Scene.js" */
+/** @import { Story, StoryStep } from "Types/Story.js" */
+
+/**
+ * Hides the Raft details that the first story hasn't introduced yet.
+ * @type {DisplayOptions}
+ */
+const overviewDisplay = { hides: ["terms", "timers", "logs"], mutes: ["", "commit", "still leader?", "yes", "vote?"] };
+
+/**
+ * Hides log replication, so that terms, timers and votes stand out.
+ * @type {DisplayOptions}
+ */
+const electionDisplay = { hides: ["logs", "client"], mutes: ["", "commit", "got it"] };
 
 const oneServer = [
   {
     setup: { ...withLeader(1), actions: [] },
-    display: { hides: [...simple.hides, "roles"] },
+    display: { hides: [...overviewDisplay.hides, "roles"] },
     claim: stores("n1", ""),
     say: "This is [a server|n1] that stores keys and values. It isn't just an animation: real database code is " +
       "running in your browser.",
@@ -54,7 +66,7 @@ const oneServer = [
   },
   {
     setup: withLeader(3),
-    display: simple,
+    display: overviewDisplay,
     after: 600,
     claim: both(is("n1", "leader"), count("follower", 2)),
     say: "Let's use a *cluster* of three servers instead, called *members*. One is [the *leader*|n1], and the others " +
@@ -91,7 +103,7 @@ const oneServer = [
   },
   {
     setup: withLeader(3, "put x 1"),
-    display: simple,
+    display: overviewDisplay,
     enter: ["isolate n1"],
     until: both(count("leader", 2), quiet),
     say: "It can't tell a crash from a network failure. Here n1 hears nothing either, but only because " +
@@ -106,7 +118,7 @@ const oneServer = [
   },
   {
     setup: withLeader(4),
-    display: simple,
+    display: overviewDisplay,
     enter: ["kill n3", "kill n4", "put x 1"],
     until: noAnswer(),
     say: "Would four members be better? No: the quorum becomes three, so we can still only lose one. Here " +
@@ -114,7 +126,7 @@ const oneServer = [
   },
   {
     setup: withLeader(5),
-    display: simple,
+    display: overviewDisplay,
     enter: ["kill n3", "kill n4", "put x 1"],
     until: both(printed("OK"), quiet),
     say: "Five members can [survive two failures|reply], which is why clusters usually have three or five. The " +
@@ -125,7 +137,7 @@ const oneServer = [
 const election = [
   {
     setup: { members: 3, seed: 20, style: "paper" },
-    display: votes,
+    display: electionDisplay,
     after: 150,
     claim: count("follower", 3),
     say: "Three members have just started. They're all [*followers*|role], waiting to hear from a leader, but there " +
@@ -190,7 +202,7 @@ const election = [
   },
   {
     setup: withLeader(3),
-    display: votes,
+    display: electionDisplay,
     enter: ["kill n1", "timeout n2", "timeout n3"],
     until: flies("no"),
     claim: both(flies("no"), count("candidate", 2)),
@@ -203,7 +215,11 @@ const election = [
   },
 ];
 
-const write = [
+/**
+ * Follows a write from request to reply, and then shows that one that times out may or may not have happened.
+ * @type {StoryStep[]}
+ */
+const lifeOfAWrite = [
   {
     setup: { ...withLeader(3), actions: [[0, "timeout n1"], [700, "slow-disk n3 700"]] },
     display: { hides: ["timers"] },
@@ -455,7 +471,7 @@ export const basicStories = [
     steps: oneServer,
   },
   { name: "election", title: "Leader election", about: "Timeouts, terms and votes.", steps: election },
-  { name: "write", title: "The life of a write", about: "Commits, and what a timeout means.", steps: write },
+  { name: "write", title: "The life of a write", about: "Commits, and what a timeout means.", steps: lifeOfAWrite },
   { name: "partition", title: "Network partitions", about: "Two leaders, and logs that diverge.", steps: partition },
   {
     name: "stale-read",

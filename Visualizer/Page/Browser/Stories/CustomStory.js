@@ -6,9 +6,14 @@
 // READ NEXT  ClusterView.js
 
 import * as claims from "Claims.js";
+import { link } from "Links.js";
 import { withLeader } from "Setups.js";
 
-export const example = `title: One slow disk, and then two
+/** @import { Call, Packet, Scene, SceneMember } from "Types/Scene.js" */
+/** @import { Claim, Story, StoryStep } from "Types/Story.js" */
+
+/** The editor's initial text. */
+export const exampleStory = `title: One slow disk, and then two
 members: 3
 
 do: slow-disk n3 2000
@@ -32,106 +37,195 @@ until: printed OK
 say: A write is only as fast as the second-fastest disk.
 `;
 
+const headerFields = ["title", "members", "style", "seed"];
+const stepFields = ["do", "after", "until", "claim", "inside", "say", "ask", "choice"];
+const maxSteps = 30;
+
+/** The limit for "after:", in milliseconds. It has to fit in the time that StoryRunner.js simulates for a step. */
+const maxDelay = 8000;
+
+/**
+ * Returns a link that opens this text in the story editor.
+ * @param {string} text
+ */
+export function editorLink(text) {
+  return link(["editor", ""], ["text", text]);
+}
+
 /** The first paragraph describes the cluster, and each further one is a step. */
 export function parseCustomStory(text) {
-  const [head = "", ...paragraphs] = text.trim().split(/\n\s*\n/);
-  const { title = ["Your story"], members = [3], style = ["paper"], seed = [13] } = fields(head, [
-    "title",
-    "members",
-    "style",
-    "seed",
-  ]);
-  const steps = paragraphs.map((paragraph) =>
-    step(fields(paragraph, ["do", "after", "until", "claim", "inside", "say", "ask", "choice"]))
-  );
-  if (steps.length === 0 || steps.length > 30) throw new Error("a story needs 1 to 30 steps, separated by blank lines");
+  const [header, ...paragraphs] = text.trim().split(/\n\s*\n/);
+  const { title = ["Your story"], members = [3], style = ["paper"], seed = [13] } = parseFields(header, headerFields);
+
+  const steps = paragraphs.map(parseStep);
+  if (steps.length === 0 || steps.length > maxSteps) {
+    throw new Error(`a story needs 1 to ${maxSteps} steps, separated by blank lines`);
+  }
   if (steps[0].ask) throw new Error("the first step can't have a question, because there's nothing to show yet");
+
   steps[0].setup = withLeader({ members: members[0], style: style[0], seed: seed[0] });
   return { name: "own", title: title[0], text, steps };
 }
 
-/** The values of all lines such as “say: Hello”, by name. */
-function fields(paragraph, names) {
+/**
+ * Groups the values of a paragraph's "name: value" lines by name.
+ * @param {string} paragraph
+ * @param {string[]} allowedNames
+ */
+function parseFields(paragraph, allowedNames) {
   const values = {};
   for (const line of paragraph.split("\n")) {
     const [, name, value] = /^\s*(\w+):\s*(.*?)\s*$/.exec(line) ?? [];
-    if (!names.includes(name)) {
-      throw new Error(`the line “${line.slice(0, 40)}” must begin with one of “${names.join(":”, “")}:”`);
+    if (!allowedNames.includes(name)) {
+      throw new Error(`the line “${line.slice(0, 40)}” must begin with one of “${allowedNames.join(":”, “")}:”`);
     }
-    (values[name] ??= []).push(value);
+    values[name] ??= [];
+    values[name].push(value);
   }
   return values;
 }
 
-function step({ do: enter, after = [0], until = [], claim = [], inside = [], say, ask, choice = [] }) {
+/**
+ * @param {string} paragraph
+ * @returns {StoryStep}
+ */
+function parseStep(paragraph) {
+  const fields = parseFields(paragraph, stepFields);
+  const { say, ask, until = [], claim = [], choice: choices = [] } = fields;
   if (!say) throw new Error("each step needs a line that begins with “say:”");
-  if (!(after[0] >= 0 && after[0] <= 8000)) throw new Error("“after:” needs a number of milliseconds from 0 to 8000");
-  if (Boolean(ask) !== choice.length > 1) {
-    throw new Error("a question needs “ask:”, and two or more lines with “choice:”");
+
+  const delay = Number(fields.after?.[0] ?? 0);
+  if (Number.isNaN(delay) || delay < 0 || delay > maxDelay) {
+    throw new Error(`“after:” needs a number of milliseconds from 0 to ${maxDelay}`);
   }
+
+  const hasChoices = choices.length > 1;
+  if (Boolean(ask) !== hasChoices) throw new Error("a question needs “ask:”, and two or more lines with “choice:”");
+
+  const claimLines = [...until, ...claim];
   return {
-    enter,
-    after: Number(after[0]),
-    until: all(until),
-    claim: all([...until, ...claim]),
-    inside: inside[0],
+    enter: fields.do,
+    after: delay,
+    until: claims.both(...until.map(parseClaim)),
+    claim: claims.both(...claimLines.map(parseClaim)),
+    inside: fields.inside?.[0],
     say: say.join(" "),
-    ask: ask && { say: ask.join(" "), choices: Object.fromEntries(choice.map(answer)) },
-    explain: (scene, isEndless) => {
-      const line = [...until, ...claim].find((each) => !all([each])(scene));
-      if (!line) return "it takes more than eight seconds";
-      return `“${line}” is ${isEndless ? "still false after eight seconds" : "false"}. Found: ${found(line, scene)}`;
-    },
+    ask: ask && { say: ask.join(" "), choices: Object.fromEntries(choices.map(parseChoice)) },
+    explain: (scene, hasTimedOut) => explainFailure(claimLines, scene, hasTimedOut),
   };
 }
 
-const all = (lines) => claims.both(...lines.map((line) => test(line.match(/"[^"]*"|\S+/g) ?? [])));
-
-function answer(line) {
-  const [, words, claim] = /^(.+), if (.+)$/.exec(line) ?? [];
-  if (!claim) throw new Error("a choice looks like “choice: Yes, if printed OK”");
-  return [words, all([claim])];
+/**
+ * @param {string} line
+ * @returns {[label: string, isCorrect: Claim]}
+ */
+function parseChoice(line) {
+  const match = /^(.+), if (.+)$/.exec(line);
+  if (!match) throw new Error("a choice looks like “choice: Yes, if printed OK”");
+  const [, label, claim] = match;
+  return [label, parseClaim(claim)];
 }
 
-const roles = ({ role, term }) => `is ${role} in term ${term}`;
-const log = ({ entries }) =>
-  `has ${entries.map(({ term, index, label, state }) => `${term}/${index} ${label || "empty"} ${state}`).join(", ")}`;
-/** For each claim about members, what to say about one. */
-const facts = {
-  logs: log,
-  holds: log,
-  logLength: log,
-  sameLogs: log,
-  stores: ({ keys }) => `stores “${keys.map(({ key, value }) => `${key}=${value}`).join(" ")}”`,
-  voted: ({ vote }) => `has voted for ${vote ?? "no member"}`,
-  revision: ({ revision }) => `has revision ${revision}`,
-};
-
-/** The part of a scene that a claim is about. */
-function found(line, { members, packets, calls }) {
-  const [name, who] = line.split(/\s+/).filter((word) => word !== "not");
-  if (["printed", "waits", "noAnswer"].includes(name)) {
-    const output = calls.at(-1)?.outputs.at(-1);
-    const reply = output ? `printed “${output.text}”` : "is waiting";
-    return calls.length > 0 ? `“${calls.at(-1).text}” ${reply}` : "no request";
-  }
-  if (["flies", "carries", "isLost", "quiet"].includes(name)) {
-    return packets.filter(({ word }) => word).map(({ word, from }) => `“${word}” from ${from || "the client"}`).join(
-      ", ",
-    ) || "no labeled message";
-  }
-  const named = members.filter((member) => member.name === who);
-  return (named.length > 0 ? named : members).map((member) => `${member.name} ${(facts[name] ?? roles)(member)}`).join(
-    "; ",
-  );
+/**
+ * Parses a claim's name and arguments, as in `not flies "got it" n2`. Quotes keep several words together.
+ * @param {string} line
+ */
+function parseClaim(line) {
+  return buildClaim(line.match(/"[^"]*"|\S+/g) ?? []);
 }
 
-/** The claim that these words name. */
-function test([name, ...words]) {
-  if (name === "not") return claims.not(test(words));
+/**
+ * @param {string[]} tokens
+ * @returns {Claim}
+ */
+function buildClaim([name = "", ...argumentTokens]) {
+  if (name === "not") return claims.not(buildClaim(argumentTokens));
+
   if (name === "quiet" || name === "sameLogs") return claims[name];
-  if (name === "both" || !claims[name]) throw new Error(`there is no claim “${name?.slice(0, 40) ?? ""}”`);
-  return claims[name](
-    ...words.map((word) => (/^[\d.]+$/.test(word) ? Number(word) : word.replaceAll('"', "").replaceAll("\\n", "\n"))),
-  );
+
+  // `both` takes claims as its arguments, which the text can't express. Teachers write several lines instead.
+  if (name === "both" || !(name in claims)) throw new Error(`there is no claim “${name.slice(0, 40)}”`);
+
+  /** @type {(...values: (string | number)[]) => Claim} */
+  const makeClaim = Reflect.get(claims, name);
+  return makeClaim(...argumentTokens.map(parseArgument));
+}
+
+/** @param {string} token */
+function parseArgument(token) {
+  if (/^[\d.]+$/.test(token)) return Number(token);
+  return token.replaceAll('"', "").replaceAll("\\n", "\n");
+}
+
+// MARK: - Explaining a false claim
+
+/**
+ * Names the first claim that's false in the step's final scene, and says what's true instead.
+ * @param {string[]} claimLines
+ * @param {Scene} scene
+ * @param {boolean} hasTimedOut
+ */
+function explainFailure(claimLines, scene, hasTimedOut) {
+  const falseLine = claimLines.find((line) => !parseClaim(line)(scene));
+  if (!falseLine) return "it takes more than eight seconds";
+  const result = hasTimedOut ? "still false after eight seconds" : "false";
+  return `“${falseLine}” is ${result}. Found: ${describeRelevantState(falseLine, scene)}`;
+}
+
+/**
+ * Describes the part of the scene that a claim tests.
+ * @param {string} claimLine
+ * @param {Scene} scene
+ */
+function describeRelevantState(claimLine, { members, packets, calls }) {
+  const [claimName, subject] = claimLine.split(/\s+/).filter((word) => word !== "not");
+  if (["printed", "waits", "noAnswer"].includes(claimName)) return describeLatestRequest(calls);
+  if (["flies", "carries", "isLost", "quiet"].includes(claimName)) return describePackets(packets);
+
+  const namedMembers = members.filter((member) => member.name === subject);
+  const relevantMembers = namedMembers.length > 0 ? namedMembers : members;
+  return relevantMembers.map((member) => `${member.name} ${describeMember(member, claimName)}`).join("; ");
+}
+
+/** @param {Call[]} calls */
+function describeLatestRequest(calls) {
+  const call = calls.at(-1);
+  if (!call) return "no request";
+  const output = call.outputs.at(-1);
+  return output ? `“${call.text}” printed “${output.text}”` : `“${call.text}” is waiting`;
+}
+
+/** @param {Packet[]} packets */
+function describePackets(packets) {
+  const labeled = packets.filter(({ word }) => word);
+  if (labeled.length === 0) return "no labeled message";
+  return labeled.map(({ word, from }) => `“${word}” from ${from || "the client"}`).join(", ");
+}
+
+/**
+ * @param {SceneMember} member
+ * @param {string} claimName
+ */
+function describeMember(member, claimName) {
+  switch (claimName) {
+    case "logs":
+    case "holds":
+    case "logLength":
+    case "sameLogs": {
+      const log = member.entries.map(({ term, index, label, state }) =>
+        `${term}/${index} ${label || "empty"} ${state}`
+      );
+      return `has ${log.join(", ")}`;
+    }
+    case "stores": {
+      const pairs = member.keys.map(({ key, value }) => `${key}=${value}`);
+      return `stores “${pairs.join(" ")}”`;
+    }
+    case "voted":
+      return `has voted for ${member.vote ?? "no member"}`;
+    case "revision":
+      return `has revision ${member.revision}`;
+    default:
+      return `is ${member.role} in term ${member.term}`;
+  }
 }

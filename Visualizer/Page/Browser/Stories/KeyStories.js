@@ -18,8 +18,21 @@ import {
 } from "Claims.js";
 import { withLeader } from "Setups.js";
 
-const written = (number) => both(printed("OK", "put"), revision("all", number), quiet);
-const watch = [
+/** @import { Story, StoryStep } from "Types/Story.js" */
+
+/**
+ * Claims that the latest put has finished, and that every running member is at this revision.
+ * @param {number} expected
+ */
+function putReachedRevision(expected) {
+  return both(printed("OK", "put"), revision("all", expected), quiet);
+}
+
+/**
+ * Builds up a history, uses it to read old values and resume a watch, and finally compacts it.
+ * @type {StoryStep[]}
+ */
+const revisionsAndWatches = [
   {
     setup: withLeader(3),
     display: { hides: ["timers", "terms"], mutes: ["commit", "got it", "still leader?", "yes"], showsRevisions: true },
@@ -30,19 +43,19 @@ const watch = [
   },
   {
     enter: ["put x a"],
-    until: written(2),
+    until: putReachedRevision(2),
     say: "`put x a` creates [revision 2|entry 2] on every member, since they all apply the same log. In this story, " +
       "each box is a revision.",
   },
   {
     enter: ["put y b"],
-    until: written(3),
+    until: putReachedRevision(3),
     say: "All keys share the same counter, so `put y b` creates [revision 3|entry 3].",
   },
   {
     enter: ["put x c"],
-    until: written(4),
-    claim: both(written(4), remembers("all", "2 3 4")),
+    until: putReachedRevision(4),
+    claim: both(putReachedRevision(4), remembers("all", "2 3 4")),
     say: "`put x c` creates revision 4. It doesn't overwrite [the old value|entry 2] of `x`, which stays " +
       "in the history.",
   },
@@ -60,13 +73,13 @@ const watch = [
   },
   {
     enter: ["put x d"],
-    until: both(written(5), printed("PUT\nx\nd", "watch")),
+    until: both(putReachedRevision(5), printed("PUT\nx\nd", "watch")),
     say: "Now `x` changes. As soon as n2 applies [revision 5|n2 entry 5], it [sends an event|reply] to the watcher.",
   },
   {
     enter: ["kill n2", "put x e"],
-    until: written(6),
-    claim: both(written(6), printed("PUT\nx\nd", "watch")),
+    until: putReachedRevision(6),
+    claim: both(putReachedRevision(6), printed("PUT\nx\nd", "watch")),
     say: "n2 crashes and takes the watch down with it, so the client misses [`x=e` at revision 6|entry 6].",
   },
   {
@@ -92,13 +105,17 @@ const watch = [
   },
 ];
 
-const leaseChecks = ["still leader?", "yes"];
-const holding = { ...withLeader(3, "lease grant 5"), start: 1900 };
-holding.actions.push([1300, "put boss A --lease=last"]);
+/** The messages with which a leader confirms that it's still in charge. The lease story draws them as plain dots. */
+const leadershipCheckLabels = ["still leader?", "yes"];
+
+/** A cluster in which the key "boss" is already attached to a five-second lease. */
+const withLeasedKey = { ...withLeader(3, "lease grant 5"), start: 1900 };
+withLeasedKey.actions.push([1300, "put boss A --lease=last"]);
+
 const leases = [
   {
     setup: withLeader(3),
-    display: { hides: ["timers"], mutes: leaseChecks },
+    display: { hides: ["timers"], mutes: leadershipCheckLabels },
     after: 100,
     claim: stores("all", ""),
     say: "An application wants to announce that it's the boss. But if it crashes, who takes the announcement down?",
@@ -151,8 +168,8 @@ const leases = [
     say: "[The key is gone|reply], so another application can take over. This is how locks work in etcd.",
   },
   {
-    setup: holding,
-    display: { mutes: leaseChecks },
+    setup: withLeasedKey,
+    display: { mutes: leadershipCheckLabels },
     until: lease(0, 1500),
     say: "Let's try that again. This time, the lease is down to its last [second and a half|n1 note].",
   },
@@ -178,7 +195,7 @@ export const keyStories = [
     name: "watch",
     title: "Revisions and watches",
     about: "Read old values, and never miss a change.",
-    steps: watch,
+    steps: revisionsAndWatches,
   },
   { name: "lease", title: "Leases", about: "Keys that expire when their owner dies.", steps: leases },
 ];

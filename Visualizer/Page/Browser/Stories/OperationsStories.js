@@ -4,38 +4,49 @@
 
 import { both, count, is, noAnswer, not, printed, quiet, revision, stores, waits } from "Claims.js";
 import {
-  clusters,
-  hangs,
+  clusterIDCount,
+  diskHangs,
+  hasBackupAt,
   hasCondition,
   hasMembership,
   operatorDisplay as display,
   operatorSetup,
-  saved,
-  settled,
-  votes,
+  waitForStablePeers,
+  workingVoters,
 } from "OperationsClaims.js";
 
-const done = (words) => both(printed(words), quiet);
 
-const members = [
+/**
+ * Claims that the latest command has printed this text, and that only routine messages are still in flight.
+ * @param {string} text
+ */
+function finishedWith(text) {
+  return both(printed(text), quiet);
+}
+
+/**
+ * Causes an outage by adding a voter to a degraded cluster, and then shows two safe ways to replace a member.
+ * @type {StoryStep[]}
+ */
+const replacingAMember = [
   {
-    setup: operatorSetup("put x 1", settled),
+    setup: operatorSetup("put x 1", waitForStablePeers),
     display,
-    claim: both(votes(3, 3), stores("all", "x=1")),
+    claim: both(workingVoters(3, 3), stores("all", "x=1")),
     say: "Sooner or later, hardware fails and you have to replace a member. Keep an eye on [the tally|count]: there " +
       "are three *voters*, and a write needs two.",
   },
   {
     enter: ["hang-disk n3", "put x 2"],
-    until: done("OK"),
-    claim: both(printed("OK"), hangs("n3"), votes(2, 3)),
+    until: finishedWith("OK"),
+    claim: both(printed("OK"), diskHangs("n3"), workingVoters(2, 3)),
     say: "[n3's disk hangs|n3 role]. n3 still responds, but it can't persist new writes, so it doesn't count. The " +
       "cluster is degraded: it works, but has [no member to spare|count].",
   },
   {
     enter: ["member add n4"],
-    until: done("added"),
-    claim: both(hasCondition("n4", "notStarted"), votes(2, 4)),
+    until: finishedWith("added"),
+    claim: both(hasCondition("n4", "notStarted"), workingVoters(2, 4)),
     say: "The operator adds a fourth member. It isn't running yet, but it counts right away, " +
       "[raising the quorum to *three*|count].",
   },
@@ -46,103 +57,113 @@ const members = [
     },
     enter: ["put x 3"],
     until: noAnswer(),
-    claim: both(noAnswer(), votes(2, 4), not(stores("any", "x=3"))),
+    claim: both(noAnswer(), workingVoters(2, 4), not(stores("any", "x=3"))),
     say: "Two members are working, but [we need three|count]. The command that was supposed to help has " +
       "[taken the cluster down|reply].",
   },
   {
     enter: ["member remove n4"],
     until: noAnswer(),
-    claim: both(noAnswer(), votes(2, 4)),
+    claim: both(noAnswer(), workingVoters(2, 4)),
     say: "We [can't even undo it|reply], because a membership change is also a write and needs the same quorum. " +
       "Writes are blocked until n4 starts.",
   },
   {
-    setup: operatorSetup("put x 1", settled, "hang-disk n3"),
+    setup: operatorSetup("put x 1", waitForStablePeers, "hang-disk n3"),
     display,
     enter: ["member add n4 --learner"],
-    until: done("added"),
-    claim: both(hasMembership("n1 n2 n3 (n4)"), votes(2, 3), hangs("n3")),
+    until: finishedWith("added"),
+    claim: both(hasMembership("n1 n2 n3 (n4)"), workingVoters(2, 3), diskHangs("n3")),
     say: "Let's start over, this time with `--learner`. [A *learner*|n4] receives the data but doesn't vote, so the " +
       "quorum is [still two|count].",
   },
   {
     enter: ["put x 2"],
-    until: done("OK"),
-    claim: both(printed("OK"), hasCondition("n4", "notStarted"), votes(2, 3)),
+    until: finishedWith("OK"),
+    claim: both(printed("OK"), hasCondition("n4", "notStarted"), workingVoters(2, 3)),
     say: "[Writes keep working|reply], no matter how long the new machine takes to set up.",
   },
   {
     enter: ["start n4"],
     until: both(stores("n4", "x=2"), quiet),
-    claim: both(stores("n4", "x=2"), is("n4", "learner"), votes(2, 3)),
+    claim: both(stores("n4", "x=2"), is("n4", "learner"), workingVoters(2, 3)),
     say: "n4 starts with an empty disk, and the leader [brings it up to date|n4 keys].",
   },
   {
     enter: ["member promote n4"],
-    until: done("promoted"),
-    claim: votes(3, 4),
+    until: finishedWith("promoted"),
+    claim: workingVoters(3, 4),
     say: "Only then do we *promote* it to a voter. The quorum rises to three, and we have " +
       "[three working members|count].",
   },
   {
     enter: ["member remove n3"],
-    until: done("removed"),
-    claim: both(hasMembership("n1 n2 n4"), votes(3, 3)),
+    until: finishedWith("removed"),
+    claim: both(hasMembership("n1 n2 n4"), workingVoters(3, 3)),
     say: "Finally, we remove the faulty member. The cluster [is healthy again|count], and it never lost quorum.",
   },
   {
-    setup: operatorSetup("put x 1", settled, "wipe n3"),
+    setup: operatorSetup("put x 1", waitForStablePeers, "wipe n3"),
     display,
     enter: ["member add n4 --learner"],
     until: printed("unhealthy cluster"),
-    claim: both(printed("unhealthy cluster"), hasCondition("n3", "diskLost"), votes(2, 3)),
+    claim: both(printed("unhealthy cluster"), hasCondition("n3", "diskLost"), workingVoters(2, 3)),
     say: "What if n3 is completely dead? The leader can detect that kind of failure, and [it refuses|reply] " +
       "to add a member.",
   },
   {
     enter: ["member remove n3"],
-    until: done("removed"),
-    claim: votes(2, 2),
+    until: finishedWith("removed"),
+    claim: workingVoters(2, 2),
     say: "In that case, remove the dead member first. It costs you nothing: the quorum was two before, and " +
       "[it's still two|count].",
   },
   {
     enter: ["member add n4 --learner", 700, "start n4", 2000, "member promote n4"],
-    until: done("promoted"),
-    claim: both(votes(3, 3), stores("n4", "x=1")),
+    until: finishedWith("promoted"),
+    claim: both(workingVoters(3, 3), stores("n4", "x=1")),
     say: "Then follow the same steps: add a learner, start it and promote it. We're [back to three voters|count].",
   },
 ];
 
-const restore = (flags, ...names) =>
-  names.map((name) => `etcdutl snapshot restore backup.db --name=${name} --initial-cluster=$CLUSTER${flags}`);
-const all = ["n1", "n2", "n3"];
-const newToken = " --initial-cluster-token=second";
-const past = ["put x 1", "snapshot save backup.db", 1000, "put x 2", "put x 3"];
-/** n3 is switched off while the other two are restored. */
-const withoutN3 = (flags) =>
-  operatorSetup(
-    ...past,
-    "stop n3",
-    ["wipe n1", "wipe n2", ...restore(flags, "n1", "n2"), "start n1", "start n2"],
-    -400,
-    "timeout n1",
-    1000,
-  );
-const [withRevisions, withClusters] = [true, false].map((showsRevisions) => ({
-  ...display,
-  showsRevisions,
-  showsClusters: !showsRevisions,
-}));
+const allMembers = ["n1", "n2", "n3"];
+const newTokenFlag = " --initial-cluster-token=second";
+const backupThenTwoWrites = ["put x 1", "snapshot save backup.db", 1000, "put x 2", "put x 3"];
+const withRevisions = { ...display, showsRevisions: true, showsClusters: false };
+const withClusters = { ...display, showsRevisions: false, showsClusters: true };
 
-const backup = [
+/** Makes n1 campaign 100 ms after a restart, rather than after the usual 500 ms pause, and waits for it to win. */
+const electN1 = [-400, "timeout n1", 1000];
+
+/**
+ * Returns the commands that restore these members from the backup.
+ * @param {string} flags Extra flags, each with a leading space.
+ * @param {string[]} names
+ */
+function restoreCommands(flags, ...names) {
+  return names.map((name) => `etcdutl snapshot restore backup.db --name=${name} --initial-cluster=$CLUSTER${flags}`);
+}
+
+/**
+ * Returns a cluster in which n1 and n2 were restored while n3 was powered off, so n3 still has its old data.
+ * @param {string} flags
+ */
+function restoredWithoutN3(flags) {
+  const restore = ["wipe n1", "wipe n2", ...restoreCommands(flags, "n1", "n2"), "start n1", "start n2"];
+  return operatorSetup(...backupThenTwoWrites, "stop n3", restore, ...electN1);
+}
+
+/**
+ * Restores a backup, and shows what goes wrong without a revision bump or a new cluster token.
+ * @type {StoryStep[]}
+ */
+const backupAndRestore = [
   {
     setup: operatorSetup("put x 1"),
     display: withRevisions,
     enter: ["snapshot save backup.db"],
     until: printed("Snapshot saved"),
-    claim: both(saved(2), revision("all", 2)),
+    claim: both(hasBackupAt(2), revision("all", 2)),
     say: "Replication won't help if you lose all three copies. [A *backup*|backup] is a snapshot of one member's " +
       "database, stored elsewhere. This one is at revision 2.",
   },
@@ -154,24 +175,24 @@ const backup = [
       "[revision 4|note].",
   },
   {
-    enter: all.map((name) => `wipe ${name}`),
+    enter: allMembers.map((name) => `wipe ${name}`),
     after: 300,
-    claim: both(saved(2), ...all.map((name) => hasCondition(name, "diskLost"))),
+    claim: both(hasBackupAt(2), ...allMembers.map((name) => hasCondition(name, "diskLost"))),
     say: "Then we lose all three disks, leaving only [the backup|backup].",
   },
   {
-    enter: restore(newToken, ...all),
+    enter: restoreCommands(newTokenFlag, ...allMembers),
     display: withClusters,
     after: 100,
-    claim: both(...all.map((name) => both(hasCondition(name, "restored"), stores(name, "x=1")))),
+    claim: both(...allMembers.map((name) => both(hasCondition(name, "restored"), stores(name, "x=1")))),
     say: "We use `etcdutl` to *restore* each member from that file. They form a new cluster, [whose ID|note] is " +
       "derived from their peer URLs and [a *token*|flags] that you choose.",
   },
   {
     enter: ["start", 100, "timeout n1", 1500, "get x"],
     display: withRevisions,
-    until: done("x\n1"),
-    claim: both(votes(3, 3), stores("all", "x=1"), revision("all", 2)),
+    until: finishedWith("x\n1"),
+    claim: both(workingVoters(3, 3), stores("all", "x=1"), revision("all", 2)),
     say: "The members start, and clients are back in the past: [`x` is 1|reply, keys]. Every write since the backup " +
       "is gone, even though it was acknowledged.",
   },
@@ -185,11 +206,9 @@ const backup = [
   },
   {
     setup: operatorSetup(
-      ...past,
-      ["stop", ...restore(`${newToken} --bump-revision=1000 --mark-compacted`, ...all), "start"],
-      -400,
-      "timeout n1",
-      1000,
+      ...backupThenTwoWrites,
+      ["stop", ...restoreCommands(`${newTokenFlag} --bump-revision=1000 --mark-compacted`, ...allMembers), "start"],
+      ...electN1,
     ),
     display: withRevisions,
     after: 100,
@@ -204,9 +223,9 @@ const backup = [
       "keep stale data in its caches.",
   },
   {
-    setup: withoutN3(""),
+    setup: restoredWithoutN3(""),
     display: withClusters,
-    claim: both(clusters(1), is("n3", "down"), stores("n3", "x=3"), stores("all", "x=1")),
+    claim: both(clusterIDCount(1), is("n3", "down"), stores("n3", "x=3"), stores("all", "x=1")),
     say: "Why use a new token? Here we left it out, so the restored cluster has [the old ID|note]. We only restored " +
       "n1 and n2, because n3 was powered off.",
   },
@@ -214,7 +233,7 @@ const backup = [
     enter: ["start n3"],
     after: 2000,
     until: quiet,
-    claim: both(votes(3, 3), is("n3", "follower"), stores("n3", "x=3"), stores("leader", "x=1")),
+    claim: both(workingVoters(3, 3), is("n3", "follower"), stores("n3", "x=3"), stores("leader", "x=1")),
     say: "n3 comes back with its old disk. [The IDs match|note], so the new cluster accepts it. Everything looks " +
       "healthy, but n3 has different data.",
   },
@@ -229,22 +248,26 @@ const backup = [
       "only compares terms and indexes, never the data itself.",
   },
   {
-    setup: withoutN3(newToken),
+    setup: restoredWithoutN3(newTokenFlag),
     display: withClusters,
     enter: ["start n3", 2000, "get x --endpoints=n3", "get x --endpoints=n1"],
     until: noAnswer("get x --endpoints=n3"),
-    claim: both(clusters(2), printed("x\n1", "get x --endpoints=n1"), is("n1", "leader")),
+    claim: both(clusterIDCount(2), printed("x\n1", "get x --endpoints=n1"), is("n1", "leader")),
     say: "With a new token, n1 and n2 get [a new cluster ID|n1 n2 note]. n3 still has [the old one|n3 note], so they " +
       "ignore it. Without a quorum, n3 times out instead of returning the wrong value.",
   },
 ];
 
-const forced = [
+/**
+ * Forces a new cluster from one survivor, and shows the two risks: lost writes and split brain.
+ * @type {StoryStep[]}
+ */
+const losingQuorum = [
   {
     setup: operatorSetup("put a 1", "isolate n3"),
     display,
     enter: ["put b 2"],
-    until: done("OK"),
+    until: finishedWith("OK"),
     claim: both(printed("OK"), stores("n2", "a=1 b=2"), stores("n3", "a=1")),
     say: "n3 is briefly isolated and [misses `b=2`|n3 keys]. That's fine: the write is on two disks, so " +
       "it's acknowledged.",
@@ -252,14 +275,14 @@ const forced = [
   {
     enter: ["wipe n1", "wipe n2", "heal", "put c 3"],
     until: noAnswer(),
-    claim: both(noAnswer(), votes(1, 3)),
+    claim: both(noAnswer(), workingVoters(1, 3)),
     say: "But then we lose both of those disks. [One out of three|count] isn't a quorum, so n3 can't acknowledge " +
       "writes, and waiting won't help.",
   },
   {
     enter: ["member remove n1"],
     until: printed("Error"),
-    claim: both(printed("Error"), votes(1, 3)),
+    claim: both(printed("Error"), workingVoters(1, 3)),
     say: "Can we remove the dead members? [No.|reply] That's also a write, so it needs the quorum we just lost.",
   },
   {
@@ -288,8 +311,8 @@ const forced = [
   },
   {
     enter: ["member add n1 --learner", 500, "start n1", 2000, "member promote n1"],
-    until: done("promoted"),
-    claim: both(votes(2, 2), stores("n1", "a=1 c=3")),
+    until: finishedWith("promoted"),
+    claim: both(workingVoters(2, 2), stores("n1", "a=1 c=3")),
     say: "We [rebuild the cluster|count] one member at a time: add a learner, start it and promote it. n2 " +
       "would be next.",
   },
@@ -298,7 +321,7 @@ const forced = [
     display,
     enter: ["isolate n3", "put x 2 --endpoints=n3"],
     until: noAnswer(),
-    claim: both(noAnswer(), votes(2, 3), is("n1", "leader")),
+    claim: both(noAnswer(), workingVoters(2, 3), is("n1", "leader")),
     say: "Let's start over. This time the other two are still running [behind a partition|cut]. From n3's side, it " +
       "looks exactly the same.",
   },
@@ -324,18 +347,18 @@ export const operationsStories = [
     name: "members",
     title: "Replacing a member",
     about: "How a fourth member can cause an outage, and what learners are for.",
-    steps: members,
+    steps: replacingAMember,
   },
   {
     name: "backup",
     title: "Backup and restore",
     about: "What clients and watchers see, and why you need a new token.",
-    steps: backup,
+    steps: backupAndRestore,
   },
   {
     name: "lost-majority",
     title: "Losing quorum",
     about: "Forcing a new cluster, and the risks.",
-    steps: forced,
+    steps: losingQuorum,
   },
 ];

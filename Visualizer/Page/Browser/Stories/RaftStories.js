@@ -25,8 +25,19 @@ import {
 } from "Claims.js";
 import { withLeader } from "Setups.js";
 
-const all = (names, claim) => both(...names.split(" ").map(claim));
-const routine = ["commit", "got it"];
+/** @import { Claim, PreparedSetup, Story, StoryStep } from "Types/Story.js" */
+
+/**
+ * Makes the same claim about each of these members.
+ * @param {string[]} names
+ * @param {(name: string) => Claim} claimForMember
+ */
+function eachOf(names, claimForMember) {
+  return both(...names.map(claimForMember));
+}
+
+/** Commit notices and acknowledgments, which are drawn as plain dots where they'd be a distraction. */
+const replicationLabels = ["commit", "got it"];
 
 const whoMayLead = [
   {
@@ -34,7 +45,7 @@ const whoMayLead = [
     display: { hides: ["timers"], mutes: ["commit"] },
     enter: ["isolate n3", "put x 1"],
     until: both(printed("OK"), quiet),
-    claim: both(printed("OK"), all("n1 n2", (name) => logs(name, "x=1", "committed")), not(logs("n3", "x=1"))),
+    claim: both(printed("OK"), eachOf(["n1", "n2"], (name) => logs(name, "x=1", "committed")), not(logs("n3", "x=1"))),
     say: "n3 is isolated and misses `x=1`. The write has been acknowledged, so every future leader must have " +
       "[this entry|entry x=1].",
   },
@@ -81,11 +92,13 @@ const whoMayLead = [
   },
 ];
 
-const lagging = withLeader({ style: "manual" }, "isolate n3", "put x 1");
-lagging.actions.push([1400, "kill n1"], [1400, "heal"], [1600, "timeout n3"], [2000, "timeout n2"]);
+/** Repeats the previous story: n3 misses a write, n1 crashes, n3 loses an election, and n2 starts the next one. */
+const withLaggingFollower = withLeader({ style: "manual" }, "isolate n3", "put x 1");
+withLaggingFollower.actions.push([1400, "kill n1"], [1400, "heal"], [1600, "timeout n3"], [2000, "timeout n2"]);
+
 const logRepair = [
   {
-    setup: { ...lagging, start: 2000 },
+    setup: { ...withLaggingFollower, start: 2000 },
     display: { hides: ["timers", "client"], mutes: ["commit"] },
     until: is("n2", "leader", 4),
     linger: 15,
@@ -129,10 +142,13 @@ const logRepair = [
 const figure8 = [
   {
     setup: withLeader({ members: 5, style: "stepwise" }),
-    display: { indexes: [6, 7, 8], hides: ["timers"], mutes: [...routine, "vote?", "yes", "no"] },
+    display: { indexes: [6, 7, 8], hides: ["timers"], mutes: [...replicationLabels, "vote?", "yes", "no"] },
     enter: ["partition n1 n2", "put x 1"],
     until: both(logs("n2", "x=1", "stored"), quiet),
-    claim: both(all("n1 n2", (name) => logs(name, "x=1", "stored")), all("n3 n4 n5", (name) => logLength(name, 1))),
+    claim: both(
+      eachOf(["n1", "n2"], (name) => logs(name, "x=1", "stored")),
+      eachOf(["n3", "n4", "n5"], (name) => logLength(name, 1)),
+    ),
     say: "Is an entry safe once a majority has it? Let's walk through Figure 8 of the Raft paper. Of these five " +
       "members, [only n1 and n2|entry x=1] get `x=1`.",
   },
@@ -143,7 +159,7 @@ const figure8 = [
       is("n5", "leader", 3),
       holds("n5", 3, 7),
       holds("n2", 2, 7),
-      all("n3 n4", (name) => both(voted(name, "n5"), logLength(name, 1))),
+      eachOf(["n3", "n4"], (name) => both(voted(name, "n5"), logLength(name, 1))),
     ),
     say: "n1 crashes, and n3 and n4 elect n5. It appends [a term 3 entry|n5 entry 7], also at index 7, but its " +
       "messages are lost.",
@@ -151,7 +167,7 @@ const figure8 = [
   {
     enter: ["kill n4", "kill n5", "start n1", 300, "timeout n1", 350, "timeout n1"],
     until: logs("n3", "x=1", "stored"),
-    claim: both(is("n1", "leader", 4), all("n1 n2 n3", (name) => logs(name, "x=1", "stored"))),
+    claim: both(is("n1", "leader", 4), eachOf(["n1", "n2", "n3"], (name) => logs(name, "x=1", "stored"))),
     say: "n4 and n5 crash. n1 restarts, wins term 4 and replicates `x=1` to n3. It's now on " +
       "[three of the five disks|entry x=1].",
   },
@@ -186,7 +202,7 @@ const figure8 = [
   {
     back: 3,
     until: both(logs("n1", "x=1", "committed"), quiet),
-    claim: all("n1 n2 n3", (name) => both(holds(name, 4, 8), logs(name, "x=1", "committed"))),
+    claim: eachOf(["n1", "n2", "n3"], (name) => both(holds(name, 4, 8), logs(name, "x=1", "committed"))),
     say: "Rewind to just before that crash. This time [the term 4 entry|entry 8] also reaches a majority, which " +
       "commits it and everything before it.",
   },
@@ -198,7 +214,7 @@ const figure8 = [
     enter: ["kill n1", "start n4", "start n5", 300, "timeout n5", 300, "timeout n5"],
     display: { mutes: ["vote?"], matches: null },
     until: flies("no", "n2"),
-    claim: both(is("n5", "candidate", 5), all("n2 n3", (name) => both(flies("no", name), stores(name, "x=1")))),
+    claim: both(is("n5", "candidate", 5), eachOf(["n2", "n3"], (name) => both(flies("no", name), stores(name, "x=1")))),
     say: "Now n2 and n3 [reject n5|message no], so `x=1` is safe. Hence the rule: a leader only counts replicas for " +
       "entries from its *own term*.",
   },
@@ -207,7 +223,7 @@ const figure8 = [
 const preVote = [
   {
     setup: withLeader(3),
-    display: { hides: ["logs", "client"], mutes: ["", ...routine] },
+    display: { hides: ["logs", "client"], mutes: ["", ...replicationLabels] },
     enter: ["isolate n3"],
     until: flies("vote?", "n3"),
     claim: both(is("n3", "candidate", 3), isLost("vote?"), is("n1", "leader", 2)),
@@ -238,7 +254,7 @@ const preVote = [
   },
   {
     setup: withLeader({ style: "etcd" }),
-    display: { hides: ["logs", "client"], mutes: ["", ...routine] },
+    display: { hides: ["logs", "client"], mutes: ["", ...replicationLabels] },
     enter: ["isolate n3"],
     until: flies("would you?", "n3"),
     claim: both(is("n3", "pre-candidate", 2), carries("would you?", "term", 3)),
@@ -286,14 +302,21 @@ const preVote = [
   },
 ];
 
-// The facts are from Cloudflare's postmortem, whose nodes 1 to 3 are n1 to n3. The settings, the requests, and
-// the moments at which packets get through are our reconstruction.
-const ledByN3 = (style) => ({ members: 3, seed: 13, style, actions: [[0, "timeout n3"]], start: 1000 });
+/**
+ * Returns a three-member cluster in which n3 has been elected.
+ * @param {string} style
+ * @returns {PreparedSetup}
+ */
+function ledByN3(style) {
+  return { members: 3, seed: 13, style, actions: [[0, "timeout n3"]], start: 1000 };
+}
+
 const onlyN1Lags = both(holds("n2", 2, 6), holds("n3", 2, 6), not(holds("n1", 2, 6)));
+
 const cloudflare = [
   {
     setup: ledByN3("legacy"),
-    display: { mutes: ["", ...routine] },
+    display: { mutes: ["", ...replicationLabels] },
     enter: ["put db alive"],
     until: both(printed("OK"), quiet),
     claim: both(printed("OK"), is("n3", "leader", 2)),
@@ -361,7 +384,7 @@ const cloudflare = [
   },
   {
     setup: ledByN3("etcd"),
-    display: { mutes: ["", ...routine] },
+    display: { mutes: ["", ...replicationLabels] },
     enter: ["cut n1 n3"],
     after: 3500,
     until: quiet,
@@ -388,7 +411,12 @@ const cloudflare = [
   },
 ];
 
-const farBehind = [
+/**
+ * Catches up a follower after the leader has discarded the entries it needs. The "forgetful" style takes a snapshot
+ * every seven entries.
+ * @type {StoryStep[]}
+ */
+const snapshotCatchUp = [
   {
     setup: withLeader({ style: "forgetful" }),
     display: { hides: ["timers"], mutes: ["commit"] },
@@ -478,5 +506,5 @@ export const raftStories = [
     source: "https://blog.cloudflare.com/a-byzantine-failure-in-the-real-world/",
     steps: cloudflare,
   },
-  { name: "snapshot", title: "Snapshots", about: "Catching up a member that's far behind.", steps: farBehind },
+  { name: "snapshot", title: "Snapshots", about: "Catching up a member that's far behind.", steps: snapshotCatchUp },
 ];

@@ -2,22 +2,33 @@
 //
 // READ NEXT  BasicStories.js
 
+/** @import { Action, PreparedSetup, Setup } from "Types/Story.js" */
+
+const defaultSetup = { members: 3, seed: 13, style: "paper" };
+
+/** How long to allow for the first election. A pre-vote adds a round trip. */
+const electionTime = 700;
+const electionTimeWithPreVote = 1000;
+
+/** How long to allow for the commands to finish. */
+const commandTime = 700;
+
 /**
- * A cluster that n1 leads, and in which these lines were entered earlier. `settings` is the number of members, or part
- * of a setup.
+ * Returns a setup in which n1 has been elected and `commands` have run.
+ * @param {number | Partial<Setup>} settings The number of members, or the settings that differ from the defaults.
+ * @param {string[]} commands
+ * @returns {PreparedSetup}
  */
-export function withLeader(settings, ...lines) {
-  const setup = {
-    members: 3,
-    seed: 13,
-    style: "paper",
-    ...(typeof settings === "number" ? { members: settings } : settings),
-  };
-  // A pre-vote needs one more round trip.
-  const elected = setup.style === "etcd" ? 1000 : 700;
-  return {
-    ...setup,
-    actions: [[0, "timeout n1"], ...lines.map((line) => [elected, line])],
-    start: elected + (lines.length > 0 ? 700 : 0),
-  };
+export function withLeader(settings, ...commands) {
+  const overrides = typeof settings === "number" ? { members: settings } : settings;
+  const setup = { ...defaultSetup, ...overrides };
+  const electedAt = setup.style === "etcd" ? electionTimeWithPreVote : electionTime;
+
+  // Expiring n1's election timer right away makes it the first candidate, so it wins.
+  /** @type {Action[]} */
+  const actions = [[0, "timeout n1"]];
+  for (const command of commands) actions.push([electedAt, command]);
+
+  const start = commands.length > 0 ? electedAt + commandTime : electedAt;
+  return { ...setup, actions, start };
 }

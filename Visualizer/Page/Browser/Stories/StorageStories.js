@@ -5,42 +5,67 @@
 import { both, is, noAnswer, not, printed, stores, waits } from "Claims.js";
 import {
   failedToStart,
-  field,
   fileSize,
-  has,
-  indexed,
+  hasField,
+  hasPages,
+  hasPiece,
+  hasRevisions,
   leafHas,
-  meta,
-  pages,
+  metaPageIs,
   pagesSynced,
   repairedWAL,
-  spans,
+  spansSectors,
   synced,
   treeSize,
   unsynced,
 } from "DiskClaims.js";
 
-/** One member with its disk open. Each list of lines has become one commit before. */
-function opened(...commits) {
-  const actions = commits.flatMap((lines, number) => lines.map((line) => [700 + 600 * number, line]));
-  return {
-    members: 1,
-    seed: 13,
-    style: "paper",
-    actions: [[0, "timeout n1"], ...actions, [2000, "disk n1"]],
-    start: 2000,
-  };
+/** @import { DiskPart } from "Types/Scene.js" */
+/** @import { Action, Claim, PreparedSetup, Story, StoryStep } from "Types/Story.js" */
+
+/**
+ * Returns a one-member cluster with its disk on display.
+ * @param {string[][]} batches Commands to run first. The batches are far enough apart to get a database commit each.
+ * @returns {PreparedSetup}
+ */
+function withOpenDisk(...batches) {
+  const electedAt = 700;
+  const batchInterval = 600;
+  const start = 2000;
+
+  /** @type {Action[]} */
+  const actions = [[0, "timeout n1"]];
+  for (const [index, commands] of batches.entries()) {
+    for (const command of commands) actions.push([electedAt + batchInterval * index, command]);
+  }
+  actions.push([start, "disk n1"]);
+  return { members: 1, seed: 13, style: "paper", actions, start };
 }
 
-const filled = (keys) => [...keys].map((key) => `fill ${key} 1200`);
+/**
+ * Returns commands that write 1,200-byte values. Only three fit in a leaf, so a few keys are enough to grow a tree.
+ * @param {string} keys One letter for each key.
+ */
+function largePuts(keys) {
+  return [...keys].map((key) => `fill ${key} 1200`);
+}
+
 const isDown = is("n1", "down");
 
 const memoryAndDisk = ["memory", "log", "values"];
-const wasConfirmed = printed("OK", "put");
-const survives = printed("z\n3", "get");
-const log = [
+
+// What became of `put z 3`, during which the user cuts the power.
+const putWasAcknowledged = printed("OK", "put");
+const putSurvived = printed("z\n3", "get");
+
+/**
+ * Shows how the WAL copes with a crash, a torn write and a flipped bit. The numbers in `power-cut` and `flip` are byte
+ * positions that depend on the records' sizes, so the claims check that they still hit the right spot.
+ * @type {StoryStep[]}
+ */
+const walAndPowerLoss = [
   {
-    setup: opened(),
+    setup: withOpenDisk(),
     display: { parts: memoryAndDisk },
     claim: synced("empty"),
     say: "A member keeps data in memory and in two files. The *write-ahead log* (WAL) is a list of " +
@@ -63,7 +88,7 @@ const log = [
   {
     display: { opens: "put x" },
     after: 600,
-    claim: both(field("put x", "key", "x"), field("put x", "value", "1"), field("put x", "checksum")),
+    claim: both(hasField("put x", "key", "x"), hasField("put x", "value", "1"), hasField("put x", "checksum")),
     say: "These are the record's actual bytes. [The key `x` and value `1`|field key, field value] follow a length " +
       "and [a *checksum*|field checksum] computed from the data. You can click any other record to inspect it.",
   },
@@ -71,45 +96,45 @@ const log = [
     display: { opens: null },
     enter: ["put y 2"],
     until: printed("OK"),
-    claim: both(printed("OK"), synced("put y"), stores("n1", "x=1 y=2"), indexed("y", "")),
+    claim: both(printed("OK"), synced("put y"), stores("n1", "x=1 y=2"), hasRevisions("y", "")),
     say: "`put y 2` is acknowledged too, and clients can read `y` [from memory|memory]. The second file, the " +
       "*backend database*, isn't updated until later.",
   },
   {
     enter: ["kill n1"],
     after: 50,
-    claim: both(isDown, synced("put y"), indexed("y", "")),
+    claim: both(isDown, synced("put y"), hasRevisions("y", "")),
     say: "Now the power fails, and everything in memory [is lost|memory]. The client was told `y` was saved, but " +
       "[it isn't in the database|database].",
   },
   {
     ask: {
       say: "Will the member have `y` after it restarts?",
-      choices: { Yes: indexed("y", "3"), No: indexed("y", "") },
+      choices: { Yes: hasRevisions("y", "3"), No: hasRevisions("y", "") },
     },
     enter: ["start n1", "timeout n1"],
-    until: both(indexed("y", "3"), pagesSynced),
+    until: both(hasRevisions("y", "3"), pagesSynced),
     say: "On startup, the member reads its WAL and replays [the entry|piece put y], so " +
       "[`y` is back|memory, database]. That's why the log is written *ahead* of the database.",
   },
   {
     enter: ["fill photo 900"],
     until: unsynced("put photo"),
-    claim: both(unsynced("put photo"), spans("put photo", 3), waits()),
+    claim: both(unsynced("put photo"), spansSectors("put photo", 3), waits()),
     say: "Next we write a 900-byte value. Its record spans [three sectors|piece put photo], which the disk writes " +
       "one at a time.",
   },
   {
     enter: ["power-cut n1 log 1024"],
     after: 50,
-    claim: both(isDown, has("torn"), waits()),
+    claim: both(isDown, hasPiece("torn"), waits()),
     say: "The power fails partway through. Only part of the record made it to disk, and the rest is zeros. This is " +
       "[a *torn write*|piece torn].",
   },
   {
     enter: ["start n1", "timeout n1"],
     until: noAnswer(),
-    claim: both(repairedWAL, not(has("torn")), indexed("photo", "")),
+    claim: both(repairedWAL, not(hasPiece("torn")), hasRevisions("photo", "")),
     say: "Whole sectors are still zero, so the write can't have finished. The member [drops the record|complaint] " +
       "and starts up. That's safe, because the write was [never acknowledged|reply].",
   },
@@ -117,7 +142,7 @@ const log = [
     display: { opens: "damaged" },
     enter: ["flip n1 log 457"],
     after: 50,
-    claim: both(isDown, field("damaged", "key", "x"), field("damaged", "value", "0")),
+    claim: both(isDown, hasField("damaged", "key", "x"), hasField("damaged", "value", "0")),
     say: "Disks can also corrupt old data. Let's stop the member and [flip one bit|field value], so the record for " +
       "`put x 1` says `x=0`.",
   },
@@ -133,7 +158,7 @@ const log = [
     display: { opens: null, parts: ["memory", "log"] },
     enter: ["start n1"],
     after: 50,
-    claim: both(isDown, failedToStart, has("damaged")),
+    claim: both(isDown, failedToStart, hasPiece("damaged")),
     say: "This time it [refuses to start|complaint]. No sector is missing, so this isn't a torn write, and it may " +
       "have been acknowledged. In a cluster, you'd replace the member.",
   },
@@ -146,19 +171,22 @@ const log = [
       usual: 230,
       enter: ["kill n1", 200, "start n1", "timeout n1", 600, "get z"],
     },
-    setup: opened(),
+    setup: withOpenDisk(),
     display: { parts: memoryAndDisk },
     enter: ["put z 3"],
     until: not(waits("get")),
-    claim: not(both(wasConfirmed, not(survives))),
+    claim: not(both(putWasAcknowledged, not(putSurvived))),
     outcomes: [
-      { claim: wasConfirmed, say: "The client got an OK, and [`z` is still there|reply, memory] after the restart." },
       {
-        claim: survives,
+        claim: putWasAcknowledged,
+        say: "The client got an OK, and [`z` is still there|reply, memory] after the restart.",
+      },
+      {
+        claim: putSurvived,
         say: "The client never got an OK, but the record reached the disk, so [`z` survived|reply, memory].",
       },
       {
-        claim: not(survives),
+        claim: not(putSurvived),
         say: "The power failed before the fsync, so [`z` is lost|reply, memory], but the client never got an OK.",
       },
     ],
@@ -166,12 +194,18 @@ const log = [
   },
 ];
 
-const path = "branch buckets leaf";
-const tree = [
+/** The types of the pages from the root ("buckets") down to one leaf, in alphabetical order. */
+const pathToLeaf = "branch buckets leaf";
+
+/**
+ * Follows a lookup, a leaf split and a commit, and then cuts the power while a meta page is being written.
+ * @type {StoryStep[]}
+ */
+const copyOnWriteTree = [
   {
-    setup: opened(filled("abcdefghi")),
+    setup: withOpenDisk(largePuts("abcdefghi")),
     display: { parts: ["database", "lookup"] },
-    claim: pages("current", `${path} leaf leaf`),
+    claim: hasPages("current", `${pathToLeaf} leaf leaf`),
     say: "The backend database is a single file of 4\u00a0KiB *pages* that form a *B+tree*. Its " +
       "[*leaves*|pages leaf] hold the key-value pairs, sorted by revision.",
   },
@@ -179,7 +213,7 @@ const tree = [
     display: { parts: ["database", "lookup", "index"] },
     enter: ["get e"],
     until: printed("e\nzzz"),
-    claim: both(indexed("e", "6"), leafHas(1, "e")),
+    claim: both(hasRevisions("e", "6"), leafHas(1, "e")),
     say: "To find `e`, the member looks it up in its index: [revision 6|index e]. The *branch* page says revisions " +
       "[from 5|from 5] through 7 are in the [second leaf|revision 6], so that's the only leaf it reads.",
   },
@@ -190,45 +224,45 @@ const tree = [
     },
     display: { parts: ["database", "lookup"] },
     enter: ["fill j 1200"],
-    until: both(indexed("j", "11"), pagesSynced),
+    until: both(hasRevisions("j", "11"), pagesSynced),
     claim: leafHas(3, "j"),
     say: "The last leaf overflows and *splits*: `j` goes in [a new leaf|revision 11], and the branch gains " +
       "[another key|from 11]. A branch can hold over a hundred keys, so even a large tree is shallow.",
   },
   {
     display: { parts: ["database", "copies"] },
-    claim: both(meta(0, "current"), meta(1, "older"), not(pages("replaced", ""))),
+    claim: both(metaPageIs(0, "current"), metaPageIs(1, "older"), not(hasPages("replaced", ""))),
     say: "Two [*meta pages*|piece page 0, piece page 1] each point to a root. Every update to the file is a numbered " +
       "*transaction*, and the higher number is current. The other page points to the tree before the split.",
   },
   {
     enter: ["put x 1"],
     until: printed("OK"),
-    claim: both(synced("put x"), pages("new", ""), indexed("x", "")),
+    claim: both(synced("put x"), hasPages("new", ""), hasRevisions("x", "")),
     say: "`put x 1` goes to the WAL and is acknowledged. As the newest write, it belongs in " +
       "[the last leaf|revision 11]. But losing power while overwriting that page could destroy `j` too.",
   },
   {
-    until: pages("new", path),
-    claim: both(pages("new", path), not(pagesSynced)),
+    until: hasPages("new", pathToLeaf),
+    claim: both(hasPages("new", pathToLeaf), not(pagesSynced)),
     say: "So the member never updates a tree page in place. It writes [a copy of the leaf|pages new], and of every " +
       "page above it, to free pages. This is called *copy-on-write*.",
   },
   {
     until: pagesSynced,
-    claim: both(pages("new", path), meta(0, "current"), indexed("x", "")),
+    claim: both(hasPages("new", pathToLeaf), metaPageIs(0, "current"), hasRevisions("x", "")),
     say: "[The copies|pages new] are fsynced, but no meta page points to them yet. If the power failed now, the " +
       "member would find the old tree intact.",
   },
   {
     until: unsynced("page 1"),
-    claim: both(unsynced("page 1"), meta(1, "current"), meta(0, "older")),
+    claim: both(unsynced("page 1"), metaPageIs(1, "current"), metaPageIs(0, "older")),
     say: "[One small write|piece page 1] switches to the new tree. It replaces the older meta page, so the other one " +
       "still points to the old tree.",
   },
   {
     until: pagesSynced,
-    claim: both(meta(1, "current"), pages("replaced", path), indexed("x", "12")),
+    claim: both(metaPageIs(1, "current"), hasPages("replaced", pathToLeaf), hasRevisions("x", "12")),
     say: "A second fsync commits the transaction. [The old root, branch and leaf|pages replaced] are no longer " +
       "needed, so the next transaction can reuse their pages.",
   },
@@ -242,7 +276,13 @@ const tree = [
   {
     enter: ["power-cut n1 db 72"],
     after: 50,
-    claim: both(isDown, meta(0, "damaged"), meta(1, "current"), indexed("x", "12"), indexed("y", "")),
+    claim: both(
+      isDown,
+      metaPageIs(0, "damaged"),
+      metaPageIs(1, "current"),
+      hasRevisions("x", "12"),
+      hasRevisions("y", ""),
+    ),
     say: "The power fails, and this unreliable disk stops mid-sector, leaving [page 0|piece page 0] with a bad " +
       "checksum. If that were the only meta page, we couldn't find the root.",
   },
@@ -253,31 +293,42 @@ const tree = [
     },
     enter: ["start n1"],
     after: 20,
-    claim: both(not(isDown), meta(1, "current"), meta(0, "damaged")),
+    claim: both(not(isDown), metaPageIs(1, "current"), metaPageIs(0, "damaged")),
     say: "This is why there are two. The member falls back to [meta page 1|piece page 1], whose tree is untouched. " +
       "Only the last transaction is missing.",
   },
   {
     enter: ["timeout n1"],
-    until: both(indexed("y", "13"), pagesSynced),
-    claim: both(indexed("y", "13"), meta(0, "current")),
+    until: both(hasRevisions("y", "13"), pagesSynced),
+    claim: both(hasRevisions("y", "13"), metaPageIs(0, "current")),
     say: "`put y 2` is still in the WAL, so the member [replays it|revision 13]. Because the meta pages alternate, " +
       "one always points to a complete tree, whichever write is torn.",
   },
 ];
 
-const settled = (...claims) => both(pagesSynced, pages("new", ""), ...claims);
-const space = [
+/**
+ * Claims that no database commit is in progress, and that `claims` hold.
+ * @param {Claim[]} claims
+ */
+function afterCommit(...claims) {
+  return both(pagesSynced, hasPages("new", ""), ...claims);
+}
+
+/**
+ * Deletes, compacts and defragments, to show that only the last of these shrinks the file.
+ * @type {StoryStep[]}
+ */
+const reclaimingSpace = [
   {
-    setup: opened(filled("abcdef"), filled("ghi")),
+    setup: withOpenDisk(largePuts("abcdef"), largePuts("ghi")),
     display: { parts: ["database", "index"] },
-    claim: both(fileSize(64), indexed("a", "2"), indexed("i", "10")),
+    claim: both(fileSize(64), hasRevisions("a", "2"), hasRevisions("i", "10")),
     say: "This database holds nine large values in a [64\u00a0KiB|size] file. The leaves are sorted by revision, and " +
       "the *index* maps each key to its revisions.",
   },
   {
     enter: ["fill a 1200"],
-    until: settled(indexed("a", "2 11")),
+    until: afterCommit(hasRevisions("a", "2 11")),
     say: "Updating `a` doesn't replace its old value. The new one is appended as [revision 11|revision 11], while " +
       "[revision 2|revision 2] stays where it is.",
   },
@@ -287,8 +338,8 @@ const space = [
       choices: { "They're removed": not(leafHas(0, "b")), "They stay": leafHas(0, "b") },
     },
     enter: ["del b z"],
-    until: settled(indexed("b", "3 12†"), indexed("i", "10 12†")),
-    claim: settled(indexed("b", "3 12†"), fileSize(64)),
+    until: afterCommit(hasRevisions("b", "3 12†"), hasRevisions("i", "10 12†")),
+    claim: afterCommit(hasRevisions("b", "3 12†"), fileSize(64)),
     say: "We delete the other eight keys, but nothing is removed! A delete writes [a *tombstone* (†)|revision 12] at " +
       "a new revision, so it actually adds data.",
   },
@@ -300,27 +351,27 @@ const space = [
   },
   {
     enter: ["put x 1"],
-    until: settled(indexed("x", "13")),
-    claim: settled(indexed("b", "3 12†"), fileSize(64)),
+    until: afterCommit(hasRevisions("x", "13")),
+    claim: afterCommit(hasRevisions("b", "3 12†"), fileSize(64)),
     say: "Another write creates [revision 13|index x]. The history keeps growing until a client says it's no " +
       "longer needed.",
   },
   {
     enter: ["compact 13"],
-    until: settled(indexed("b", ""), indexed("a", "11")),
+    until: afterCommit(hasRevisions("b", ""), hasRevisions("a", "11")),
     say: "That's what `compact 13` does. [*Compaction*|reply] removes the old values and tombstones that reads at " +
       "revision 13 or later don't need.",
   },
   {
     after: 400,
-    claim: settled(fileSize(64), treeSize(2)),
+    claim: afterCommit(fileSize(64), treeSize(2)),
     say: "The tree is down to two pages, but the file is [still 64\u00a0KiB|size]. The other pages are " +
       "[*free*|free]: new writes can reuse them, but the file system doesn't get them back.",
   },
   {
     enter: ["defrag"],
     until: printed("Finished"),
-    claim: both(printed("Finished"), fileSize(16), indexed("a", "11")),
+    claim: both(printed("Finished"), fileSize(16), hasRevisions("a", "11")),
     say: "A file can only be truncated at the end, so `defrag` moves the live pages to the front and " +
       "[shrinks it to 16\u00a0KiB|size]. (Go etcd copies them to a new file instead.)",
   },
@@ -337,18 +388,18 @@ export const storageStories = [
     name: "log",
     title: "The WAL and power loss",
     about: "Records, fsync, a torn write and a flipped bit.",
-    steps: log,
+    steps: walAndPowerLoss,
   },
   {
     name: "b-tree",
     title: "The copy-on-write B+tree",
     about: "Lookups, splits, page copies and the two meta pages.",
-    steps: tree,
+    steps: copyOnWriteTree,
   },
   {
     name: "space",
     title: "Why the file doesn't shrink",
     about: "Tombstones, compaction and defragmentation.",
-    steps: space,
+    steps: reclaimingSpace,
   },
 ];

@@ -3,38 +3,102 @@
 //
 // READ NEXT  OperationsStories.js
 
-const machine = (name, test) => ({ members }) => members.some((member) => member.name === name && test(member));
-
-/** The one cluster has this many voters, and this many of them work. */
-export const votes = (working, voters) => ({ clusters }) =>
-  clusters.length === 1 && clusters[0].working === working && clusters[0].voters === voters;
-/** The voters and learners of each cluster, as in "n1 n2 (n3) | n3". */
-export const hasMembership = (text) => ({ clusters }) =>
-  clusters.map(({ members }) => members.map(({ name, isLearner }) => (isLearner ? `(${name})` : name)).join(" ")).join(
-    " | ",
-  ) === text;
-/** The condition is "notStarted", "restored", "diskLost" or "removed". */
-export const hasCondition = (name, condition) => machine(name, (member) => member.condition === condition);
-export const hangs = (name) => machine(name, ({ diskFault }) => diskFault === "hungDisk");
-export const clusters = (number) => ({ members }) => new Set(members.map(({ cluster }) => cluster)).size === number;
-export const saved = (number) => ({ files }) => files[0]?.revision === number;
 
 /**
- * Three members with the IDs of etcd. n1 leads, and these lines were entered, half a second apart. A number changes
- * that pause by so many milliseconds, and the lines of a list are entered together.
+ * There's one cluster, and `working` of its `total` voters are working.
+ * @param {number} working
+ * @param {number} total
+ * @returns {Claim}
  */
-export function operatorSetup(...lines) {
-  let time = 1500;
+export function workingVoters(working, total) {
+  return ({ clusters = [] }) =>
+    clusters.length === 1 && clusters[0].working === working && clusters[0].voters === total;
+}
+
+/**
+ * The clusters have exactly these members.
+ * @param {string} expected As in "n1 n2 (n3) | n4". Parentheses mark a learner, and a bar separates clusters.
+ * @returns {Claim}
+ */
+export function hasMembership(expected) {
+  return ({ clusters = [] }) => clusters.map(formatMembers).join(" | ") === expected;
+}
+
+/** @param {ClusterHealth} cluster */
+function formatMembers({ members }) {
+  return members.map(({ name, isLearner }) => (isLearner ? `(${name})` : name)).join(" ");
+}
+
+/**
+ * The member is down for this reason.
+ * @param {string} name
+ * @param {Condition} condition
+ * @returns {Claim}
+ */
+export function hasCondition(name, condition) {
+  return ({ members }) => members.some((member) => member.name === name && member.condition === condition);
+}
+
+/**
+ * @param {string} name
+ * @returns {Claim}
+ */
+export function diskHangs(name) {
+  return ({ members }) => members.some((member) => member.name === name && member.diskFault === "hungDisk");
+}
+
+/**
+ * The machines have this many different cluster IDs.
+ * @param {number} expected
+ * @returns {Claim}
+ */
+export function clusterIDCount(expected) {
+  return ({ members }) => new Set(members.map(({ cluster }) => cluster)).size === expected;
+}
+
+/**
+ * The first snapshot file is at this revision.
+ * @param {number} revision
+ * @returns {Claim}
+ */
+export function hasBackupAt(revision) {
+  return ({ files = [] }) => files[0]?.revision === revision;
+}
+
+// MARK: - The initial cluster
+
+/**
+ * A command, a list of commands to run at the same time, or a number of milliseconds to add to the pause between two
+ * commands. A negative number shortens the pause.
+ * @typedef {string | string[] | number} ScriptItem
+ */
+
+/** When a script starts, and the default pause after each command, in milliseconds. */
+const scriptStart = 1500;
+const commandPause = 500;
+
+/** A pause that lets `member add` succeed. The leader must first have been connected to its peers for five seconds. */
+export const waitForStablePeers = 3500;
+
+/**
+ * Returns a three-member cluster with etcd's own member IDs, in which n1 has been elected and `script` has run.
+ * @param {ScriptItem[]} script
+ * @returns {PreparedSetup}
+ */
+export function operatorSetup(...script) {
   const actions = [[0, "timeout n1"]];
-  for (const line of lines) {
-    if (typeof line !== "number") actions.push(...[line].flat().map((each) => [time, each]));
-    time += typeof line === "number" ? line : 500;
+  let time = scriptStart;
+  for (const item of script) {
+    if (typeof item === "number") {
+      time += item;
+    } else {
+      const commands = Array.isArray(item) ? item : [item];
+      for (const command of commands) actions.push([time, command]);
+      time += commandPause;
+    }
   }
   return { members: 3, seed: 1, style: "operated", actions, start: time };
 }
-
-/** The leader adds a member only when it has been connected to the others for five seconds. */
-export const settled = 3500;
 
 /** An operator looks at keys and roles. Terms, timers and logs would distract. */
 export const operatorDisplay = {

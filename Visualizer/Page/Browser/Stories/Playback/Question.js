@@ -11,26 +11,62 @@
 
 import { element } from "Elements.js";
 
-export function choicesOf({ choices = {}, member }, { members }) {
-  return member ? Object.fromEntries(members.map(({ name }) => [name, member(name)])) : choices;
+/** @import { Scene } from "Types/Scene.js" */
+/** @import { ActionQuestion, ChoiceQuestion, Claim } from "Types/Story.js" */
+
+/** The slider's resolution, in milliseconds. */
+const sliderStep = 5;
+
+/**
+ * Returns each answer's label, with the claim that makes it correct.
+ * @param {ChoiceQuestion} question
+ * @param {Scene} scene
+ * @returns {Record<string, Claim>}
+ */
+export function choicesOf({ choices = {}, member: claimForMember }, { members }) {
+  if (!claimForMember) return choices;
+  return Object.fromEntries(members.map(({ name }) => [name, claimForMember(name)]));
 }
 
-export function rightAnswers(ask, scene) {
-  return Object.entries(choicesOf(ask, scene)).filter(([, claim]) => claim(scene)).map(([words]) => words);
+/**
+ * Returns the labels of the answers that came true.
+ * @param {ChoiceQuestion} question
+ * @param {Scene} finalScene
+ */
+export function findCorrectAnswers(question, finalScene) {
+  const choices = Object.entries(choicesOf(question, finalScene));
+  return choices.filter(([, claim]) => claim(finalScene)).map(([label]) => label);
 }
 
-export function choiceButtons(ask, scene, answer) {
-  return Object.keys(choicesOf(ask, scene)).map((words) => element("button", { onclick: () => answer(words) }, words));
+/**
+ * @param {ChoiceQuestion} question
+ * @param {Scene} scene
+ * @param {(label: string) => void} onAnswer
+ */
+export function choiceButtons(question, scene, onAnswer) {
+  const labels = Object.keys(choicesOf(question, scene));
+  return labels.map((label) => element("button", { onclick: () => onAnswer(label) }, label));
 }
 
-/** `preview` and `act` receive the milliseconds since the beginning of the step. */
-export function actionControls({ action, within }, preview, act) {
-  const slider = element("input", { type: "range", max: within, step: 5, value: 0, "aria-label": "Time" });
-  slider.addEventListener("input", () => preview(slider.valueAsNumber));
-  return [slider, element("button", { onclick: () => act(slider.valueAsNumber) }, action)];
+/**
+ * Creates an action's slider and button. Both callbacks get the chosen moment, in milliseconds from the step's start.
+ * @param {ActionQuestion} question
+ * @param {(delay: number) => void} onSlide
+ * @param {(delay: number) => void} onConfirm
+ */
+export function actionControls({ action, within }, onSlide, onConfirm) {
+  const slider = element("input", { type: "range", max: within, step: sliderStep, value: 0, "aria-label": "Time" });
+  slider.addEventListener("input", () => onSlide(slider.valueAsNumber));
+  const button = element("button", { onclick: () => onConfirm(slider.valueAsNumber) }, action);
+  return [slider, button];
 }
 
-export function feedback(answer, right) {
-  if (right.includes(answer)) return element("span", { class: "feedback is-right" }, `✓ “${answer}” is right`);
-  return element("span", { class: "feedback" }, `The answer is “${right.join("” or “")}”`);
+/**
+ * Creates the line that confirms or corrects the user's answer.
+ * @param {string} answer
+ * @param {string[]} correctAnswers
+ */
+export function feedback(answer, correctAnswers) {
+  if (correctAnswers.includes(answer)) return element("span", { class: "feedback is-right" }, `✓ “${answer}” is right`);
+  return element("span", { class: "feedback" }, `The answer is “${correctAnswers.join("” or “")}”`);
 }

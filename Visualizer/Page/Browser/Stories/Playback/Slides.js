@@ -3,47 +3,72 @@
 //
 // READ NEXT  Stories.js
 
-import { byID, element, fill } from "Elements.js";
+import { byID, element, fill, required } from "Elements.js";
 import { renderCaption, RingWithHighlights } from "Highlights.js";
 import { choicesOf } from "Question.js";
 import { citation } from "StoryPlayer.js";
 import { StoryRunner } from "StoryRunner.js";
 
+/** @import { Player } from "Player.js" */
+/** @import { StepResult } from "StoryRunner.js" */
+/** @import { Scene } from "Types/Scene.js" */
+/** @import { Question, Story } from "Types/Story.js" */
+
 export async function showSlides(story, player) {
-  const runner = new StoryRunner(story, player.simulator);
+  const runner = new StoryRunner(story, required(player.simulator));
   const button = element("button", { class: "strong", disabled: "", onclick: () => print() }, "Print, or save as PDF");
   fill(byID("slides"), element("div", { class: "transport" }, button));
   document.body.dataset.story = story.name;
+
+  // The user may navigate away while we wait for the simulator. Site.js then clears the slides, including the button.
+  const hasUserLeft = () => !button.isConnected;
   try {
-    for (const number of story.steps.keys()) {
-      const stepResult = await runner.of(number);
-      // The reader has left.
-      if (!button.isConnected) return;
-      addSlide(story, number, stepResult);
+    for (const index of story.steps.keys()) {
+      const result = await runner.result(index);
+      if (hasUserLeft()) return;
+      addSlide(story, index, result);
     }
     button.disabled = false;
     player.state = "ready";
   } catch (error) {
-    if (button.isConnected) player.fail(error, location.hash);
+    if (!hasUserLeft()) player.fail(error, location.hash);
   }
 }
 
-/** A slide repeats the IDs of the stage, so that the same styles apply. The stage comes first in the document. */
-function addSlide({ title, steps, source }, number, { scene, finalDisplay, inspector, caption }) {
+/**
+ * @param {Story} story
+ * @param {number} index
+ * @param {StepResult} result
+ */
+function addSlide({ title, steps, source }, index, { scene, finalDisplay, inspector, caption }) {
   const container = element("div", { id: "ring", class: "ring", inert: "" });
-  const cite = element("cite", {}, citation(source));
-  const ask = steps[number + 1]?.ask;
-  const choices = Object.keys(choicesOf(ask ?? {}, scene)).map((words) => element("i", {}, words));
-  byID("slides").append(element(
+  const slideNumber = element("small", {}, `${index + 1} / ${steps.length}`);
+  const slide = element(
     "article",
     { class: "slide" },
-    element("h2", {}, title, cite, element("small", {}, `${number + 1} / ${steps.length}`)),
+    element("h2", {}, title, element("cite", {}, citation(source)), slideNumber),
     container,
     element("div", { id: "quorum-bar", hidden: "" }),
     element("p", { class: "caption" }, element("span", {}, renderCaption(caption))),
-    choices.length > 0 && element("footer", {}, element("span", {}, renderCaption(ask.say)), choices),
-  ));
-  const ring = Object.assign(new RingWithHighlights(container), { display: finalDisplay, isReadOnly: true });
+    questionFooter(steps[index + 1]?.ask, scene),
+  );
+  byID("slides").append(slide);
+
+  // Drawing measures elements, so the slide has to be in the document first.
+  const ring = new RingWithHighlights(container);
+  ring.display = finalDisplay;
+  ring.isReadOnly = true;
   fill(ring.inset, inspector);
   ring.draw(scene);
+}
+
+/**
+ * Creates a footer with a multiple-choice question, or returns null if there's no such question.
+ * @param {Question | undefined} question
+ * @param {Scene} scene
+ */
+function questionFooter(question, scene) {
+  if (!question || question.action !== undefined) return null;
+  const choices = Object.keys(choicesOf(question, scene)).map((label) => element("i", {}, label));
+  return element("footer", {}, element("span", {}, renderCaption(question.say)), choices);
 }

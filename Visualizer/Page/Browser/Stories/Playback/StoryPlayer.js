@@ -5,84 +5,168 @@
 //
 // READ NEXT  StoryRunner.js
 
-import { byID, element, fill } from "Elements.js";
+import { editorLink } from "CustomStory.js";
+import { asInstance, byID, element, fill, required } from "Elements.js";
+import { renderCaption } from "Highlights.js";
 import { link, linkOfRun } from "Links.js";
 import { showMenu } from "Menu.js";
-import { renderCaption } from "Highlights.js";
 import { actionControls, choiceButtons, feedback } from "Question.js";
 import { stories } from "Stories.js";
 import { StoryRunner } from "StoryRunner.js";
 
-/** Links a true story's source, spelled out so it survives printing. A story from the URL can't set `source`. */
-export function citation(source) {
-  const attributes = { href: source, target: "_blank", rel: "noreferrer" };
-  return source ? ["Source: ", element("a", attributes, source.replace(/^https:\/\/|\/$/g, ""))] : [];
-}
+/** @import { URLField } from "Links.js" */
+/** @import { Player } from "Player.js" */
+/** @import { StepResult } from "StoryRunner.js" */
+/** @import { ActionQuestion, ChoiceQuestion, Story } from "Types/Story.js" */
+
+/**
+ * A step longer than this many simulated milliseconds has its idle periods sped up in proportion, so that no step
+ * takes much more than six seconds to watch.
+ */
+const longestStepAtNormalSpeed = 1200;
 
 export class StoryPlayer {
-  story = null;
-  source = byID("story").appendChild(element("cite", {}));
+  /** @type {Player} */
+  player;
+
+  /** @type {StoryRunner | null} Runs the open story. Null while another part of the page is open. */
+  runner = null;
+
+  /** The step that's on screen or being loaded. */
+  stepIndex = 0;
+
+  /** @type {StepResult | null} The step that's on screen, or null until one has loaded. */
+  stepResult = null;
+
+  /** The moment on screen, in simulated milliseconds. */
+  time = 0;
+
+  /** Goes up whenever the user moves to a step or leaves the story. */
+  navigationCount = 0;
+
+  /** @type {HTMLButtonElement[]} One button for each step. */
+  progressDots = [];
+
+  backButton = asInstance(byID("back"), HTMLButtonElement);
+  nextButton = asInstance(byID("next"), HTMLButtonElement);
+  sourceLine = byID("story").appendChild(element("cite", {}));
 
   constructor(player) {
     this.player = player;
-    const actions = {
-      next: () => this.move(1),
-      back: () => this.move(-1),
-      "take-over": () => {
-        location.hash = linkOfRun([["sandbox", ""]], this.stepResult.run, this.time);
+
+    /** @type {Record<string, (result: StepResult) => void>} */
+    const clickHandlers = {
+      next: () => this.goForward(),
+      back: () => this.goBack(),
+      "take-over": ({ run }) => {
+        location.hash = linkOfRun([["sandbox", ""]], run, this.time);
       },
       "to-slides": () => {
-        location.hash = link(["slides", this.story.name], ...this.text);
+        location.hash = link(["slides", this.story.name], ...this.customStoryFields);
       },
-      "story-details": () => player.showDetails(this.stepResult.animation, this.time),
+      "story-details": ({ animation }) => player.showDetails(animation, this.time),
     };
-    for (const [id, action] of Object.entries(actions)) {
-      byID(id).addEventListener("click", () => this.stepResult && action());
+    for (const [id, handler] of Object.entries(clickHandlers)) {
+      byID(id).addEventListener("click", () => {
+        if (this.stepResult) handler(this.stepResult);
+      });
     }
-    // After a click with the mouse, Space should advance, and not repeat that click.
-    byID("story").addEventListener(
-      "click",
-      ({ detail, target }) => detail > 0 && target.closest("#back, #progress") && byID("next").focus(),
-    );
-    addEventListener("keydown", (event) => {
-      if (event.key === " " && event.target.closest("button, a, [role=button]")) return;
-      if (event.key.startsWith("Arrow") && event.target.closest("input")) return;
-      const space = event.shiftKey ? -1 : 1;
-      const direction = { ArrowRight: 1, PageDown: 1, ArrowLeft: -1, PageUp: -1, " ": space }[event.key];
-      if (!direction || !this.stepResult || event.altKey || event.metaKey || byID("replay").open) return;
-      event.preventDefault();
-      this.move(direction);
+
+    // After a mouse click on Back or a progress dot, Space should advance the story rather than repeat that click.
+    byID("story").addEventListener("click", (event) => {
+      const isMouseClick = event.detail > 0;
+      if (isMouseClick && happenedIn(event, "#back, #progress")) this.nextButton.focus();
     });
+    addEventListener("keydown", (event) => this.handleKey(event));
   }
 
-  open(story, step) {
+  /**
+   * @param {Story} story
+   * @param {string} stepNumber The step to start at, as written in the URL. It counts from 1.
+   */
+  open(story, stepNumber) {
     const count = story.steps.length;
-    if (!/^[1-9]\d*$/.test(step) || Number(step) > count) {
-      throw new Error(`this story has steps 1 to ${count}, so there's no step “${step.slice(0, 20)}”`);
+    if (!/^[1-9]\d*$/.test(stepNumber) || Number(stepNumber) > count) {
+      throw new Error(`this story has steps 1 to ${count}, so there's no step “${stepNumber.slice(0, 20)}”`);
     }
-    this.story = story;
-    fill(this.source, citation(story.source));
-    this.runner = new StoryRunner(story, this.player.simulator);
+
+    this.runner = new StoryRunner(story, required(this.player.simulator));
     this.player.ring.isReadOnly = true;
-    fill(
-      byID("progress"),
-      story.steps.map((_, number) =>
-        element("button", {
-          "aria-label": `Step ${number + 1} of ${count}`,
-          onclick: () => this.show(number, number === this.number + 1),
-        })
-      ),
-    );
+    this.progressDots = story.steps.map((_, index) => {
+      const onclick = () => this.showStep(index, { animates: index === this.stepIndex + 1 });
+      return element("button", { "aria-label": `Step ${index + 1} of ${count}`, onclick });
+    });
+    fill(byID("progress"), this.progressDots);
+    fill(this.sourceLine, citation(story.source));
     document.body.dataset.story = story.name;
-    this.show(Number(step) - 1, step === "1");
+
+    this.showStep(Number(stepNumber) - 1, { animates: stepNumber === "1" });
   }
 
   close() {
-    [this.story, this.stepResult, this.wanted] = [null, null, null];
-    fill(this.player.ring.inset);
+    this.runner = null;
+    this.stepResult = null;
+    this.navigationCount += 1;
     this.isAsking = false;
+    fill(this.player.ring.inset);
     delete document.body.dataset.story;
   }
+
+  /** The open story. Only valid between `open` and `close`. */
+  get story() {
+    return required(this.runner).story;
+  }
+
+  /** The story after this one in the course, or undefined after the last. */
+  get nextStory() {
+    return stories.at(stories.indexOf(this.story) + 1);
+  }
+
+  // MARK: - Navigation
+
+  /** @param {KeyboardEvent} event */
+  handleKey(event) {
+    if (!this.stepResult || event.altKey || event.metaKey) return;
+    const direction = directionOfKey(event);
+    if (!direction || asInstance(byID("replay"), HTMLDialogElement).open) return;
+
+    event.preventDefault();
+    if (direction === "forward") this.goForward();
+    else this.goBack();
+  }
+
+  /** Moves on to the next question, step or story. The challenges follow the last story. */
+  goForward() {
+    const index = this.stepIndex + 1;
+    const step = this.story.steps.at(index);
+    if (step?.ask && !this.isAsking) {
+      this.ask(index);
+    } else if (step) {
+      this.showStep(index, { animates: true });
+    } else if (!this.nextButton.disabled) {
+      location.hash = this.nextStory ? link(["story", this.nextStory.name]) : link(["challenges", ""]);
+    }
+  }
+
+  /** Dismisses the question if there is one, and otherwise returns to the previous step. */
+  goBack() {
+    const index = this.isAsking ? this.stepIndex : this.stepIndex - 1;
+    if (index >= 0) this.showStep(index, { animates: false });
+  }
+
+  /**
+   * A teacher's own story only exists in the URL, so every link to it has to include its text.
+   * @returns {URLField[]}
+   */
+  get customStoryFields() {
+    return this.story.text ? [["text", this.story.text]] : [];
+  }
+
+  /** @param {number} index */
+  linkToStep(index) {
+    return link(["story", this.story.name], ["step", index + 1], ...this.customStoryFields);
+  }
+
 
   get isAsking() {
     return document.body.classList.contains("is-asking");
@@ -92,125 +176,220 @@ export class StoryPlayer {
     document.body.classList.toggle("is-asking", isAsking);
   }
 
-  move(direction) {
-    const number = this.number + direction;
-    if (this.isAsking && direction < 0) return this.show(this.number, false);
-    if (!this.isAsking && direction > 0 && this.story.steps[number]?.ask) return this.ask(number);
-    if (number >= 0 && number < this.story.steps.length) return this.show(number, direction > 0);
-    if (direction > 0 && !byID("next").disabled) {
-      location.hash = this.nextStory ? link(["story", this.nextStory.name]) : link(["challenges", ""]);
-    }
-  }
+  /**
+   * Jumps to the end of the step before `index`, and then asks the question for step `index`.
+   * @param {number} index
+   */
+  async ask(index) {
+    const question = required(this.story.steps[index].ask);
+    const previousStepShown = this.showStep(index - 1, { animates: false });
+    const navigation = this.navigationCount;
 
-  get nextStory() {
-    return stories[stories.indexOf(this.story) + 1];
-  }
-
-  /** A teacher's story is part of its address (CustomStory.js). */
-  get text() {
-    return this.story.text ? [["text", this.story.text]] : [];
-  }
-
-  address(number) {
-    return link(["story", this.story.name], ["step", number + 1], ...this.text);
-  }
-
-  /** Shows the question of a step, at the end of the step before it. */
-  async ask(number) {
-    const { ask } = this.story.steps[number];
-    const { ring } = this.player;
-    const shown = this.show(number - 1, false);
-    const { wanted } = this;
+    // Set this before waiting, so that a quick second click skips the question instead of asking it again.
     this.isAsking = true;
-    await shown;
-    if (this.wanted !== wanted || !byID("problem").hidden) return;
+    await previousStepShown;
+    const hasFailed = !byID("problem").hidden;
+    if (navigation !== this.navigationCount || hasFailed) return;
+
     this.player.state = "moving";
-    const dryRun = ask.action && await this.runner.dryRun(number);
-    if (this.wanted !== wanted) return;
-    const answer = (words) => this.show(number, true, words);
-    const preview = (moment) => ring.draw(dryRun.animation.scene(dryRun.start + moment));
-    const act = (moment) => {
-      this.runner.redo(number, moment);
-      this.show(number, true, ask.action, moment);
-    };
-    ring.display = dryRun?.display ?? { ...ring.display, asksForMember: Boolean(ask.member) };
-    if (ask.member) ring.choose = ({ member }) => member && answer(member);
-    if (ask.action) preview(0);
-    else ring.draw({ ...this.stepResult.scene, targets: [], changes: [] });
-    const controls = ask.action ? actionControls(ask, preview, act) : choiceButtons(ask, this.stepResult.scene, answer);
-    const question = ask.member ? `${ask.say} Click on it.` : ask.say;
-    fill(
-      byID("caption"),
-      element("span", {}, renderCaption(question)),
-      element("span", { class: "answers" }, controls),
-    );
-    byID("next").textContent = "Skip";
-    byID("back").disabled = false;
+    if (question.action === undefined) this.askForChoice(index, question);
+    else await this.askForMoment(index, question);
+  }
+
+  /**
+   * Offers a button for each answer. If the answers are members, clicking one in the ring works too.
+   * @param {number} index
+   * @param {ChoiceQuestion} question
+   */
+  askForChoice(index, question) {
+    const { ring } = this.player;
+    const { scene } = required(this.stepResult);
+
+    /** @param {string} answer */
+    const onAnswer = (answer) => this.showStep(index, { animates: true, answer });
+    if (question.member) {
+      ring.choose = ({ member }) => {
+        if (member) onAnswer(member);
+      };
+    }
+
+    // The highlights belong to the caption that the question replaces, so clear them.
+    ring.display = { ...ring.display, asksForMember: Boolean(question.member) };
+    ring.draw({ ...scene, targets: [], changes: [] });
+
+    const text = question.member ? `${question.say} Click on it.` : question.say;
+    this.drawQuestion(text, choiceButtons(question, scene, onAnswer));
+  }
+
+  /**
+   * Lets the user scrub through a preview of the step and choose when the question's action happens.
+   * @param {number} index
+   * @param {ActionQuestion} question
+   */
+  async askForMoment(index, question) {
+    const { ring } = this.player;
+    const runner = required(this.runner);
+    const navigation = this.navigationCount;
+    const { animation, start, display } = await runner.dryRun(index);
+    if (navigation !== this.navigationCount) return;
+
+    /** @param {number} delay */
+    const drawPreview = (delay) => ring.draw(animation.scene(start + delay));
+    ring.display = display;
+    drawPreview(0);
+
+    const controls = actionControls(question, drawPreview, (delay) => {
+      runner.rerun(index, delay);
+      this.showStep(index, { animates: true, answer: question.action, startOffset: delay });
+    });
+    this.drawQuestion(question.say, controls);
+  }
+
+  /**
+   * @param {string} text
+   * @param {HTMLElement[]} controls
+   */
+  drawQuestion(text, controls) {
+    fill(byID("caption"), captionElement(text), element("span", { class: "answers" }, controls));
+    this.nextButton.textContent = "Skip";
+    this.backButton.disabled = false;
     this.player.state = "ready";
   }
 
-  /** After an `answer`, the caption waits until the members have given theirs. `seen` milliseconds are left out. */
-  async show(number, isPlayed, answer, seen = 0) {
-    const wanted = (this.wanted = {});
-    const { ring } = this.player;
-    ring.choose = (what, node) => showMenu(what, node, ring.scene);
+  // MARK: - Playback
+
+  /**
+   * Loads a step and starts showing it, or shows an error if it fails.
+   * @param {number} index
+   * @param {object} options
+   * @param {boolean} options.animates Whether to play the step rather than jump to its end.
+   * @param {string} [options.answer] The user's answer to the step's question.
+   * @param {number} [options.startOffset] How many milliseconds to skip because the user has already previewed them.
+   */
+  async showStep(index, { animates, answer, startOffset = 0 }) {
+    const { player, story } = this;
+    const runner = required(this.runner);
+    this.navigationCount += 1;
+    const navigation = this.navigationCount;
+
+    this.stepIndex = index;
     this.isAsking = false;
-    if (answer) byID("next").focus({ preventScroll: true });
-    [this.number, this.player.state] = [number, "moving"];
+    player.state = "moving";
+    player.ring.choose = (selection, node) => showMenu(selection, node, required(player.ring.scene));
+    if (answer) this.nextButton.focus({ preventScroll: true });
     byID("menu").hidePopover();
+
     try {
-      const stepResult = await this.runner.of(number);
-      if (this.wanted !== wanted) return;
-      [this.stepResult, this.time] = [
-        stepResult,
-        isPlayed && !this.player.prefersReducedMotion ? stepResult.start + seen : stepResult.end,
-      ];
-      byID("problem").hidden = true;
-      this.describe(number, stepResult, answer ? "Let's see …" : stepResult.caption);
-      this.player.onFrame = (seconds) => this.play(seconds, answer);
-      this.play(0, answer);
-      // The next take is ready before the reader is.
-      if (number + 1 < this.story.steps.length) this.runner.of(number + 1).catch(() => {});
+      const result = await runner.result(index);
+      if (navigation !== this.navigationCount) return;
+      this.time = animates && !player.prefersReducedMotion ? result.start + startOffset : result.end;
+      this.startPlayback(result, answer);
+
+      // Simulate the next step while the user reads this one. If it fails, they'll see the error when they get there.
+      if (index + 1 < story.steps.length) runner.result(index + 1).catch(() => {});
     } catch (error) {
-      if (this.wanted === wanted) {
-        this.player.fail(
-          error,
-          this.address(number),
-          this.story.text && [link(["editor", ""], ...this.text), "Edit the story."],
-        );
-      }
+      if (navigation !== this.navigationCount) return;
+      player.fail(error, this.linkToStep(index), story.text ? [editorLink(story.text), "Edit the story."] : undefined);
     }
   }
 
-  describe(number, { finalDisplay }, caption) {
-    const isLast = number === this.story.steps.length - 1;
-    this.player.ring.display = finalDisplay;
+  /**
+   * @param {StepResult} result
+   * @param {string} [answer]
+   */
+  startPlayback(result, answer) {
+    this.stepResult = result;
+    byID("problem").hidden = true;
+    this.player.ring.display = result.finalDisplay;
     fill(this.player.ring.inset);
-    fill(byID("caption"), element("span", {}, renderCaption(caption)));
-    [...byID("progress").children].forEach((dot, place) =>
-      Object.assign(dot, {
-        className: place <= number ? "is-done" : "",
-        ariaCurrent: place === number && "step",
-        tabIndex: place === number ? 0 : -1,
-      })
-    );
-    byID("back").disabled = number === 0;
-    const endsHere = document.body.matches(".is-embedded") || Boolean(this.story.text);
-    const words = !isLast || endsHere ? "Next" : `Next: ${this.nextStory?.title ?? "Challenges"}`;
-    Object.assign(byID("next"), { textContent: words, disabled: isLast && endsHere });
-    document.body.dataset.step = number + 1;
-    history.replaceState(null, "", this.address(number));
+
+    // If the user has just answered a question, the caption would spoil the outcome, so it waits until the end.
+    fill(byID("caption"), captionElement(answer ? "Let's see …" : result.caption));
+    this.updateNavigation();
+
+    this.player.onFrame = (seconds) => this.drawFrame(seconds, answer);
+    this.drawFrame(0, answer);
   }
 
-  /** A long wait is played faster, so that no step needs much more than six seconds. */
-  play(seconds, answer) {
-    const { animation, start, end, scene, inspector, caption, right } = this.stepResult;
-    this.time = Math.min(end, animation.advance(this.time, seconds, Math.max(1, (end - start) / 1200)));
-    if (this.time < end) return this.player.ring.draw(animation.scene(this.time));
-    fill(this.player.ring.inset, inspector);
-    this.player.ring.draw(scene);
-    if (answer) fill(byID("caption"), right && feedback(answer, right), element("span", {}, renderCaption(caption)));
+  /** Updates the progress dots, the buttons and the URL for the current step. */
+  updateNavigation() {
+    const current = this.stepIndex;
+    for (const [index, dot] of this.progressDots.entries()) {
+      dot.className = index <= current ? "is-done" : "";
+      dot.ariaCurrent = index === current ? "step" : "false";
+      dot.tabIndex = index === current ? 0 : -1;
+    }
+
+    // A story that's embedded in the book or written by a teacher doesn't lead on to another one.
+    const isStandalone = document.body.matches(".is-embedded") || Boolean(this.story.text);
+    const isLast = current === this.story.steps.length - 1;
+    this.backButton.disabled = current === 0;
+    this.nextButton.textContent = isLast && !isStandalone ? `Next: ${this.nextStory?.title ?? "Challenges"}` : "Next";
+    this.nextButton.disabled = isLast && isStandalone;
+
+    document.body.dataset.step = String(current + 1);
+    history.replaceState(null, "", this.linkToStep(current));
+  }
+
+  /**
+   * Advances the animation. At the end of the step, it stops and adds the highlights, inspector and feedback.
+   * @param {number} seconds The real time since the last frame.
+   * @param {string} [answer]
+   */
+  drawFrame(seconds, answer) {
+    const { ring } = this.player;
+    const { animation, start, end, scene, inspector, caption, correctAnswers } = required(this.stepResult);
+    const speedup = Math.max(1, (end - start) / longestStepAtNormalSpeed);
+    this.time = Math.min(end, animation.advance(this.time, seconds, speedup));
+    if (this.time < end) {
+      ring.draw(animation.scene(this.time));
+      return;
+    }
+
+    fill(ring.inset, inspector);
+    ring.draw(scene);
+    if (answer) fill(byID("caption"), correctAnswers && feedback(answer, correctAnswers), captionElement(caption));
     this.player.onFrame = null;
     this.player.state = "ready";
   }
+}
+
+/**
+ * Links to the incident report behind a story, with the URL spelled out so that it survives printing. The URL is
+ * trusted, because a teacher's own story can't set one.
+ * @param {string | undefined} source
+ */
+export function citation(source) {
+  if (!source) return [];
+  const label = source.replace(/^https:\/\/|\/$/g, "");
+  return ["Source: ", element("a", { href: source, target: "_blank", rel: "noreferrer" }, label)];
+}
+
+/** @param {string} text */
+function captionElement(text) {
+  return element("span", {}, renderCaption(text));
+}
+
+/**
+ * Returns which way a key moves through the story. It's null for other keys, and if the focused control needs the key.
+ * @param {KeyboardEvent} event
+ */
+function directionOfKey(event) {
+  const { key, shiftKey } = event;
+  if (key === " " && happenedIn(event, "button, a, [role=button]")) return null;
+  if (key.startsWith("Arrow") && happenedIn(event, "input")) return null;
+
+  if (key === " ") return shiftKey ? "back" : "forward";
+  if (key === "ArrowRight" || key === "PageDown") return "forward";
+  if (key === "ArrowLeft" || key === "PageUp") return "back";
+  return null;
+}
+
+/**
+ * Whether an event's target, or one of its ancestors, matches the selector.
+ * @param {Event} event
+ * @param {string} selector
+ */
+function happenedIn({ target }, selector) {
+  return target instanceof Element && target.closest(selector) !== null;
 }
