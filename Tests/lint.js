@@ -1,4 +1,4 @@
-// lint.js: the one rule of ESLint that `deno lint` lacks and we want.
+// lint.js: a `deno lint` plugin that forbids nested ternaries. ESLint has this rule, but Deno doesn't.
 
 /** @type {Deno.lint.Rule} */
 const noNestedTernary = {

@@ -375,6 +375,7 @@
   /** @type {SearchIndex | undefined} Built on the first search. */
   let bookIndex;
 
+  /** @param {string} query */
   elasticlunr.Index.prototype.search = function (query) {
     bookIndex ??= buildIndex(readSections(this.documentStore));
     const results = new Set([...glossaryMatches(query, bookIndex), ...rank(query, bookIndex)]);
@@ -382,7 +383,7 @@
   };
 
   // mdBook highlights the query's words on the page that the reader opens. For a question, that would include every
-  // "a" and "I", even inside other words.
+  // "a" and "I", even inside other words, so we redo it without the short words and stop words.
   const highlighted = new URLSearchParams(location.search).get("highlight");
   if (highlighted) {
     const words = highlighted.split(" ").filter((word) => word.length > 2 && stemsOf(word).length > 0);

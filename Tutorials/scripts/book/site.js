@@ -18,7 +18,6 @@
    */
   function embedPlayer(player) {
     const link = /** @type {HTMLAnchorElement} */ (player.querySelector("a"));
-    // A replay has five views, which need a wide window.
     const isReplay = !link.pathname.endsWith("/cluster.html");
     if (isReplay && innerWidth < MIN_REPLAY_WIDTH) return;
 

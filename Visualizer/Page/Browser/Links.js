@@ -12,15 +12,12 @@
 
 /** @import { Action, Run, Setup } from "Types/Story.js" */
 
-// Links.js: a run as the end of the page's address.
-//
-//     #sandbox&members=3&seed=1&do=2500:put+x+1&do=4100:kill+n1&at=6000
-//
-// Each `do` is an action with its time in milliseconds, and `at` is the moment to show. The simulator is deterministic,
-// so the link repeats the run on every machine.
-//
-// READ NEXT  Simulator.js
+/**
+ * A field of the fragment. If its value is empty, only the name is written.
+ * @typedef {[name: string, value: string | number]} URLField
+ */
 
+/** A run's maximum number of actions and its maximum length in milliseconds. Opening a link reruns all of it. */
 export const limits = { actions: 200, time: 6 * 3600 * 1000 };
 
 /** The fields that control the page's appearance. They carry over from one link to the next. */
@@ -33,7 +30,10 @@ export function currentFields() {
   return new URLSearchParams(location.hash.slice(1));
 }
 
-/** The address with these fields, which keeps `embed` and `theme`. */
+/**
+ * Returns a fragment with these fields, followed by the current appearance fields.
+ * @param {URLField[]} fields
+ */
 export function link(...fields) {
   const appearance = [...currentFields()].filter(([name]) => appearanceFields.includes(name));
   return "#" + [...fields, ...appearance].map(encodeField).join("&");
@@ -70,6 +70,11 @@ export function linkOfRun(pageFields, { setup, actions }, time) {
   return link(...fields, ["at", Math.floor(time)]);
 }
 
+/**
+ * Reads the cluster's configuration. This only checks that each value is one word, and Setup.swift checks the rest.
+ * @param {URLSearchParams} fields
+ * @param {Partial<Record<keyof Setup, string>>} defaults Take precedence over `defaultSetup`.
+ */
 export function readSetup(fields, defaults) {
   /** @param {keyof Setup} name */
   function read(name) {
@@ -84,6 +89,10 @@ export function readSetup(fields, defaults) {
   return setup;
 }
 
+/**
+ * Reads the actions, sorted by time.
+ * @param {URLSearchParams} fields
+ */
 export function readActions(fields) {
   const actions = fields.getAll("do").map(parseAction);
   if (actions.length > limits.actions) throw new Error(`this URL has more than ${limits.actions} actions`);
@@ -103,6 +112,10 @@ function parseAction(text) {
   return [readTime(time), command];
 }
 
+/**
+ * Parses a time in milliseconds.
+ * @param {string} text
+ */
 export function readTime(text) {
   if (!/^\d+$/.test(text) || Number(text) > limits.time) {
     throw new Error(`“${text.slice(0, 20)}” in this URL is not a time between zero and six hours`);

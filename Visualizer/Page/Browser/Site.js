@@ -1,4 +1,7 @@
-// Site.js: reads the address, and shows the part of the page that it names. START HERE.
+// Site.js: the entry point of the page that runs a simulated cluster in the browser. START HERE.
+//
+// The page has several parts, such as the stories, the sandbox and the challenges. This file is the router: whenever
+// the URL fragment changes, it closes the current part and opens the one that the fragment names. The rest is here:
 //
 //     Stories/      the stories, the claims they make about the cluster, and the code that plays and prints them
 //     Challenges/   the challenges and their grading
@@ -56,6 +59,7 @@ const storyPlayer = new StoryPlayer(player);
 const sandbox = new Sandbox(player);
 const storyEditor = asInstance(byID("script"), HTMLTextAreaElement);
 
+/** Shows the part that the URL names, or an error if the URL is invalid. The default is the first story. */
 function route() {
   const fields = currentFields();
   const names = [...fields.keys()].filter((name) => !appearanceFields.includes(name));

@@ -1,7 +1,5 @@
 // Story.js: the types of simulated runs, stories and challenges. Times are in milliseconds.
 
-// Story.js: the types of simulated runs, stories and challenges. Times are in milliseconds.
-
 /** @import { DisplayOptions, Scene } from "Types/Scene.js" */
 
 /**
@@ -96,10 +94,16 @@
 /** @typedef {{ setup: PreparedSetup, goal: Goal, hints: Hint[] }} RepairVariant */
 
 /**
+ * A challenge of either kind that's ready to play. A repair includes the variant that its seed selects.
+ * @typedef {ChallengeText & { seed: number, hints: Hint[] } & Partial<RuleChallenge & RepairChallenge & RepairVariant>}
+ *   SeededChallenge
+ */
+
+/**
  * What a repair has to achieve.
  * @typedef {object} Goal
  * @property {number} voters
- * @property {number} [longestOutage]
+ * @property {number} [longestOutage] The longest that writes may be unavailable at a time. Unlimited by default.
  * @property {Record<string, string>} [values] The values that these keys must end up with.
  * @property {string} [dead] The machine whose original member must never vote again.
  */

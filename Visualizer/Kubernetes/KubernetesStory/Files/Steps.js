@@ -1,7 +1,12 @@
-// Steps.js: stepping through a story of Kubernetes.
+// Steps.js: lets the user step through the writes that Kubernetes made to etcd.
+//
+// StoryPage.swift embeds two things in the page: the steps as JSON, one for each write, and an SVG diagram with a row
+// for each step. For the current step, this script shows a caption, the fields that changed and the stored object. It
+// also highlights the step's row in the diagram and dims everything that comes later.
 
 import { asInstance, byID, element, fill, heading, note, required, svgElement } from "Elements.js";
 
+/** @import { KubernetesStep } from "Types/KubernetesData.js" */
 
 /** How long each step stays on screen during playback, in milliseconds. */
 const stepDuration = 1800;
@@ -98,6 +103,10 @@ function showChangedFields(step) {
   );
 }
 
+/**
+ * Shows the object as YAML. Its resourceVersion is highlighted, since that's Kubernetes' name for the etcd revision.
+ * @param {KubernetesStep} step
+ */
 function showObject(step) {
   const yaml = step.yaml ?? "This value cannot be read.";
   const lines = yaml.split("\n").map((line) => {

@@ -1,5 +1,13 @@
-// Challenge.js: the task, the hints and the verdict of a challenge. LostWriteDetector.swift decides whether a write is lost, and
-// RepairGrader.js whether a cluster is repaired.
+// Challenge.js: the panel that turns the sandbox into a challenge, with a task, hints and a verdict.
+//
+// There are two kinds of challenge:
+//
+//     rule     One of Raft's safety rules is off, and the user has to lose an acknowledged write.
+//              LostWriteDetector.swift notices the loss. The user can then replay the same commands with the rule on.
+//     repair   The cluster has a hidden fault to find and fix. RepairGrader.js grades the result.
+//
+// Sandbox.js runs the cluster, and calls `grade` and then `draw` for each moment that it shows. Both the verdict and
+// the current hint are derived from the run up to that moment, so they stay correct when the user rewinds.
 //
 // READ NEXT  RuleChallenges.js
 
@@ -10,6 +18,11 @@ import { repairChallenges } from "RepairChallenges.js";
 import { gradeRepair } from "RepairGrader.js";
 import { ruleChallenges } from "RuleChallenges.js";
 
+/** @import { MachineAnimation } from "MachineAnimation.js" */
+/** @import { Sandbox } from "Sandbox.js" */
+/** @import { CommandLine, SandboxData } from "Types/SandboxData.js" */
+/** @import { Scene } from "Types/Scene.js" */
+/** @import { RepairChallenge, RuleChallenge, SeededChallenge, Setup, Verdict } from "Types/Story.js" */
 
 export const challenges = [...ruleChallenges, ...repairChallenges];
 
@@ -25,7 +38,12 @@ const gradingInterval = 100;
 /** How many milliseconds a command gets to take effect, unless the next hint says otherwise. */
 const defaultHintDelay = 100;
 
-/** A challenge with the fault that the address chooses. */
+/**
+ * Combines a challenge with the URL's seed, which selects the fault in a repair challenge.
+ * @param {RuleChallenge | RepairChallenge} challenge
+ * @param {URLSearchParams} fields
+ * @returns {SeededChallenge}
+ */
 export function withSeed(challenge, fields) {
   const digits = fields.get("seed") ?? "1";
   if (!/^\d{1,9}$/.test(digits)) throw new Error("a challenge's seed must be a number with at most nine digits");
@@ -57,6 +75,7 @@ export class Challenge {
 
   followButton = asInstance(byID("follow-hint"), HTMLButtonElement);
 
+  /** @param {Sandbox} sandbox */
   constructor(sandbox) {
     this.sandbox = sandbox;
     const clickHandlers = {
@@ -77,11 +96,17 @@ export class Challenge {
     return Boolean(this.task?.goal);
   }
 
+  /** Whether the user has turned a rule challenge's rule back on. */
   get isRuleOn() {
     return !this.isRepair && !required(this.sandbox.run).setup.without;
   }
 
-  /** Where a rule is off, timers run out only by hand, so the challenge needs thought and no haste. */
+  /**
+   * Returns the cluster configuration for a challenge.
+   * @param {SeededChallenge} task
+   * @param {URLSearchParams} fields
+   * @returns {Setup}
+   */
   setup(task, fields) {
     if (task.setup) return { members: 3, seed: 1, style: task.setup.style };
 
@@ -90,6 +115,10 @@ export class Challenge {
     return fields.get("rule") === "on" ? setup : { ...setup, without: task.name };
   }
 
+  /**
+   * Shows the panel for a challenge, or hides it if there's none.
+   * @param {SeededChallenge | null} task
+   */
   open(task) {
     this.task = task;
     this.verdict = null;
@@ -119,7 +148,7 @@ export class Challenge {
 
   // MARK: - Hints
 
-  /** How many hints the reader has followed, by hand or with the button. Null if the reader has gone another way. */
+  /** How many hints the user has followed. Null if they've run some other command, so the hints no longer apply. */
   get progress() {
     const { run, opening, time } = this.sandbox;
     const { hints } = required(this.task);
@@ -138,9 +167,11 @@ export class Challenge {
   showHint() {
     this.showsHints = true;
 
+    // Force a redraw, even if the sandbox is paused.
     this.sandbox.shown = null;
   }
 
+  /** Runs the current hint's command, or starts over if the hints no longer apply. */
   followHint() {
     const { sandbox, progress } = this;
     if (progress === null) sandbox.restart();

@@ -1,18 +1,28 @@
-// RepairChallenges.js: the challenges for operators. Something has broken, and the reader finds and repairs it at the prompt.
+// RepairChallenges.js: the challenges in which the user diagnoses and repairs a broken cluster at the prompt.
 //
-// The `task` tells only a symptom. `vary` chooses the fault from the seed in the address, and returns:
+// A challenge's `task` only describes a symptom, and its `commands` become buttons that start a line at the prompt. The
+// fault depends on the seed in the URL, so students can be given different variants. `vary` builds one:
 //
-//     setup   what has happened before
-//     goal    what must be true (RepairGrader.js)
-//     hints   one solution. `after` is how many milliseconds the previous command needs
+//     setup   the commands that broke the cluster before the user arrived
+//     goal    what the repair has to achieve (RepairGrader.js)
+//     hints   one solution, a command at a time
 //
-// `commands` are buttons that begin a line of the prompt.
+// handout.py removes the hints from the students' copy with regular expressions, so keep their layout. It leaves the
+// comments in, so they mustn't give away a solution. Times are in milliseconds.
 //
 // READ NEXT  RepairGrader.js
 
 import { operatorSetup, waitForStablePeers } from "OperationsClaims.js";
 
+/** @import { ScriptItem } from "OperationsClaims.js" */
+/** @import { Hint, RepairChallenge, RepairVariant } from "Types/Story.js" */
 
+/**
+ * @param {string} enter The command to run.
+ * @param {string} say The advice that the user sees.
+ * @param {number} after How long the previous command needs to take effect.
+ * @returns {Hint}
+ */
 const hint = (enter, say, after = 600) => ({ enter, say, after });
 
 const statusCommand = "endpoint status -w table";
@@ -180,6 +190,7 @@ function deletedKeyVariant(seed) {
   };
 }
 
+/** @type {RepairChallenge[]} */
 export const repairChallenges = [
   {
     name: "replace",

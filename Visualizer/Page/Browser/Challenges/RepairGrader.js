@@ -1,25 +1,28 @@
-// RepairGrader.js: the verdict on a repair, from what the cluster has offered its clients.
+// RepairGrader.js: decides whether the user has solved a repair challenge.
 //
-// The judge gets the inventories of a run (Inventory.swift), and never the commands. A cluster SERVES while it has a leader
-// that is up to date, and a majority of its voters work. Clients can then write, and they read the keys of that leader.
+// There are many ways to repair a cluster, so the grader ignores the commands and looks at their effects. Its input is
+// a series of inventories (Inventory.swift), each of which lists the machines, clusters and backups at one moment.
 //
-//     confirmed writes   only a later write may change a value that was served
-//     outages            the times at which no cluster serves
-//     the end            there is one cluster, and all its members work, vote, and have the data
+// A cluster is serving if it has an up-to-date leader and a quorum of working voters. Clients can then write, and their
+// reads return that leader's data. Any time when no cluster is serving is an outage. The verdict is one of these:
 //
-// A GOAL adds what differs between challenges:
+//     failed   An acknowledged write was lost, an outage lasted too long, a member with an untrustworthy disk came
+//              back, or the last copy of a value was destroyed.
+//     solved   There's exactly one cluster, it's serving, and all its members work, vote and have the right data.
+//     open     Neither is true yet.
 //
-//     voters          how many there must be
-//     longestOutage   in milliseconds; any length if it is left out
-//     values          keys with the values that they must have at the end
-//     dead            the machine whose first member must never vote again
-//
-// This is the last file of the page.
+// Each challenge's `Goal` (Story.js) supplies the specifics, such as the number of voters. Times are in milliseconds.
 
 import { formatList } from "DiskChanges.js";
 import { required } from "Elements.js";
 
+/** @import { Inventory, Store } from "Types/Scene.js" */
+/** @import { Goal, Verdict } from "Types/Story.js" */
 
+/**
+ * A period when no cluster is serving. `onset` is its first inventory.
+ * @typedef {{ onset: Inventory, duration: number, isOngoing: boolean }} Outage
+ */
 
 /** A leader is briefly out of date until it applies a new entry, so gaps up to this long don't count as outages. */
 const longestIgnoredGap = 100;

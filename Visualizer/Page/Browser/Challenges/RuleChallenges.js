@@ -10,15 +10,16 @@
 //
 // READ NEXT  RepairChallenges.js
 
-// RuleChallenges.js: the rules that a reader can switch off, each with hints that lead to a lost write.
-//
-// The names are those of SafetyRule.swift. The hints follow the disasters that `visualizer demo --without-rule` finds.
-// There, a message is lost unless a step delivers it; here, a cut or a crash has to stop it.
-//
-// READ NEXT  RepairChallenges.js
+/** @import { Hint, RuleChallenge } from "Types/Story.js" */
 
+/**
+ * @param {string} enter The command to run.
+ * @param {string} say The advice that the user sees.
+ * @returns {Hint}
+ */
 const hint = (enter, say) => ({ enter, say });
 
+/** @type {RuleChallenge[]} */
 export const ruleChallenges = [
   {
     name: "majority",

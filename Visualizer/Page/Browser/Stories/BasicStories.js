@@ -1,4 +1,8 @@
-// BasicStories.js: the first stories, from one server to a read that is never stale.
+// BasicStories.js: the introductory stories, about replication, elections, writes, partitions and reads.
+//
+// Each step runs the commands in `enter`, plays the simulated cluster `until` a condition holds, checks its `claim`,
+// and shows the caption in `say`, where [text|target] highlights part of the diagram. Stories.js lists all the fields.
+// Times are in milliseconds.
 //
 // READ NEXT  RaftStories.js
 
@@ -39,6 +43,10 @@ const overviewDisplay = { hides: ["terms", "timers", "logs"], mutes: ["", "commi
  */
 const electionDisplay = { hides: ["logs", "client"], mutes: ["", "commit", "got it"] };
 
+/**
+ * Crashes servers in clusters of different sizes, to show why a write needs a majority.
+ * @type {StoryStep[]}
+ */
 const oneServer = [
   {
     setup: { ...withLeader(1), actions: [] },
@@ -134,6 +142,10 @@ const oneServer = [
   },
 ];
 
+/**
+ * Follows a first election, a failover and a split vote. With this seed, n1's timer expires first.
+ * @type {StoryStep[]}
+ */
 const election = [
   {
     setup: { members: 3, seed: 20, style: "paper" },
@@ -314,6 +326,10 @@ const lifeOfAWrite = [
   },
 ];
 
+/**
+ * Isolates the leader until the logs diverge, and shows how they converge again.
+ * @type {StoryStep[]}
+ */
 const partition = [
   {
     setup: withLeader(3, "put x 1"),
@@ -391,6 +407,10 @@ const partition = [
   },
 ];
 
+/**
+ * Reads an old value from an isolated leader, and then shows the check that normally prevents that.
+ * @type {StoryStep[]}
+ */
 const staleRead = [
   {
     setup: withLeader(3, "put x 1"),
@@ -463,6 +483,7 @@ const staleRead = [
   },
 ];
 
+/** @type {Story[]} */
 export const basicStories = [
   {
     name: "one-server",

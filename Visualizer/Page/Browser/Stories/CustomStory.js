@@ -1,7 +1,11 @@
-// CustomStory.js: reads a story that a teacher has typed. Tutorials/teaching/your-own-story.md describes its form.
+// CustomStory.js: parses a story that a teacher has written as plain text.
 //
-// The text comes from an address, so it is never executed. It can only name commands of the prompt and functions of
-// Claims.js.
+// The text consists of paragraphs of "name: value" lines, as in `exampleStory` below. The first paragraph configures
+// the cluster, and each of the others is a step. Tutorials/teaching/your-own-story.md documents the format.
+//
+// The text comes from a URL, so it's untrusted and is never evaluated as code. It can only name the prompt's commands
+// and the claims in Claims.js, which are conditions on the cluster's state. When a claim turns out to be false, we tell
+// the teacher what the state really was.
 //
 // READ NEXT  ClusterView.js
 
@@ -52,7 +56,11 @@ export function editorLink(text) {
   return link(["editor", ""], ["text", text]);
 }
 
-/** The first paragraph describes the cluster, and each further one is a step. */
+/**
+ * Parses a story, or throws an error that tells the teacher what to fix.
+ * @param {string} text
+ * @returns {Story}
+ */
 export function parseCustomStory(text) {
   const [header, ...paragraphs] = text.trim().split(/\n\s*\n/);
   const { title = ["Your story"], members = [3], style = ["paper"], seed = [13] } = parseFields(header, headerFields);
@@ -73,6 +81,7 @@ export function parseCustomStory(text) {
  * @param {string[]} allowedNames
  */
 function parseFields(paragraph, allowedNames) {
+  /** @type {Partial<Record<string, string[]>>} */
   const values = {};
   for (const line of paragraph.split("\n")) {
     const [, name, value] = /^\s*(\w+):\s*(.*?)\s*$/.exec(line) ?? [];
@@ -141,6 +150,7 @@ function parseClaim(line) {
 function buildClaim([name = "", ...argumentTokens]) {
   if (name === "not") return claims.not(buildClaim(argumentTokens));
 
+  // These two are claims already. The others are functions that return one.
   if (name === "quiet" || name === "sameLogs") return claims[name];
 
   // `both` takes claims as its arguments, which the text can't express. Teachers write several lines instead.

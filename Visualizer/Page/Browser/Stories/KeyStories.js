@@ -1,4 +1,8 @@
-// KeyStories.js: the stories about what a client gets on top of the log: revisions, watches and leases.
+// KeyStories.js: the stories about what etcd builds on top of Raft: revisions, watches and leases.
+//
+// Each step runs the commands in `enter`, plays the simulated cluster `until` a condition holds, checks its `claim`,
+// and shows the caption in `say`, where [text|target] highlights part of the diagram. Stories.js lists all the fields.
+// Times are in milliseconds.
 //
 // READ NEXT  DiskAnimation.js
 
@@ -112,6 +116,10 @@ const leadershipCheckLabels = ["still leader?", "yes"];
 const withLeasedKey = { ...withLeader(3, "lease grant 5"), start: 1900 };
 withLeasedKey.actions.push([1300, "put boss A --lease=last"]);
 
+/**
+ * Follows a lease from its grant to its expiry, and then shows how a leader change extends one.
+ * @type {StoryStep[]}
+ */
 const leases = [
   {
     setup: withLeader(3),
@@ -190,6 +198,7 @@ const leases = [
   },
 ];
 
+/** @type {Story[]} */
 export const keyStories = [
   {
     name: "watch",

@@ -1,4 +1,8 @@
-// OperationsStories.js: the stories about running a cluster.
+// OperationsStories.js: the stories about replacing a member, restoring a backup and recovering from quorum loss.
+//
+// Each step runs the commands in `enter`, plays the simulated cluster `until` a condition holds, checks its `claim`,
+// and shows the caption in `say`, where [text|target] highlights part of the diagram. Stories.js lists all the fields.
+// Times are in milliseconds.
 //
 // READ NEXT  CustomStory.js
 
@@ -15,6 +19,7 @@ import {
   workingVoters,
 } from "OperationsClaims.js";
 
+/** @import { Story, StoryStep } from "Types/Story.js" */
 
 /**
  * Claims that the latest command has printed this text, and that only routine messages are still in flight.
@@ -342,6 +347,7 @@ const losingQuorum = [
   },
 ];
 
+/** @type {Story[]} */
 export const operationsStories = [
   {
     name: "members",

@@ -1,4 +1,8 @@
-// RaftStories.js: the stories about the finer rules of Raft.
+// RaftStories.js: the stories about Raft's subtler rules, such as who may lead and when an entry is committed.
+//
+// Each step runs the commands in `enter`, plays the simulated cluster `until` a condition holds, checks its `claim`,
+// and shows the caption in `say`, where [text|target] highlights part of the diagram. Stories.js lists all the fields.
+// Times are in milliseconds. A setup's `style` selects a variant of Raft (Setup.swift).
 //
 // READ NEXT  KeyStories.js
 
@@ -39,6 +43,10 @@ function eachOf(names, claimForMember) {
 /** Commit notices and acknowledgments, which are drawn as plain dots where they'd be a distraction. */
 const replicationLabels = ["commit", "got it"];
 
+/**
+ * Shows that a candidate that's missing a committed entry can't win (paper, 5.4.1).
+ * @type {StoryStep[]}
+ */
 const whoMayLead = [
   {
     setup: withLeader({ style: "manual" }),
@@ -96,6 +104,10 @@ const whoMayLead = [
 const withLaggingFollower = withLeader({ style: "manual" }, "isolate n3", "put x 1");
 withLaggingFollower.actions.push([1400, "kill n1"], [1400, "heal"], [1600, "timeout n3"], [2000, "timeout n2"]);
 
+/**
+ * Shows a new leader backing up until it finds where a follower's log matches its own (paper, 5.3).
+ * @type {StoryStep[]}
+ */
 const logRepair = [
   {
     setup: { ...withLaggingFollower, start: 2000 },
@@ -139,6 +151,11 @@ const logRepair = [
   },
 ];
 
+/**
+ * Shows that an entry from an earlier term can be overwritten even though a majority has it (paper, 5.4.2). The
+ * "stepwise" style sends one entry per message, so the old entry can arrive without the new leader's own.
+ * @type {StoryStep[]}
+ */
 const figure8 = [
   {
     setup: withLeader({ members: 5, style: "stepwise" }),
@@ -220,6 +237,10 @@ const figure8 = [
   },
 ];
 
+/**
+ * Reconnects an isolated member, first without pre-vote and then with it (thesis 9.6).
+ * @type {StoryStep[]}
+ */
 const preVote = [
   {
     setup: withLeader(3),
@@ -311,8 +332,14 @@ function ledByN3(style) {
   return { members: 3, seed: 13, style, actions: [[0, "timeout n3"]], start: 1000 };
 }
 
+/** Claims that every member except n1 has entry 6 from term 2. */
 const onlyN1Lags = both(holds("n2", 2, 6), holds("n3", 2, 6), not(holds("n1", 2, 6)));
 
+/**
+ * Replays a real outage. The facts are from Cloudflare's postmortem, whose nodes 1 to 3 are n1 to n3. The settings,
+ * the requests, and the moments at which packets get through are our reconstruction.
+ * @type {StoryStep[]}
+ */
 const cloudflare = [
   {
     setup: ledByN3("legacy"),
@@ -479,6 +506,7 @@ const snapshotCatchUp = [
   },
 ];
 
+/** @type {Story[]} */
 export const raftStories = [
   {
     name: "who-may-lead",

@@ -1,4 +1,7 @@
-// Setups.js: the clusters with which stories begin.
+// Setups.js: builds the cluster that a story or the sandbox starts with.
+//
+// Most stories need a cluster that already has a leader, and perhaps some data. A setup gets there by scheduling
+// commands before its `start` time, which is the first moment the user sees. Times are in milliseconds.
 //
 // READ NEXT  BasicStories.js
 

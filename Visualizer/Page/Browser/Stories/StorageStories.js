@@ -1,4 +1,8 @@
-// StorageStories.js: the stories about the disk of a member. One member is enough for them.
+// StorageStories.js: the stories about one member's files: its write-ahead log (WAL) and its B+tree database.
+//
+// Each step runs the commands in `enter`, plays the simulated cluster `until` a condition holds, checks its `claim`,
+// and shows the caption in `say`, where [text|target] highlights part of the diagram. Stories.js lists all the fields.
+// Times are in milliseconds.
 //
 // READ NEXT  MachineAnimation.js
 
@@ -52,6 +56,7 @@ function largePuts(keys) {
 
 const isDown = is("n1", "down");
 
+/** @type {DiskPart[]} */
 const memoryAndDisk = ["memory", "log", "values"];
 
 // What became of `put z 3`, during which the user cuts the power.
@@ -383,6 +388,7 @@ const reclaimingSpace = [
   },
 ];
 
+/** @type {Story[]} */
 export const storageStories = [
   {
     name: "log",

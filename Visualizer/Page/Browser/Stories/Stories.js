@@ -1,15 +1,22 @@
-// Stories.js: the course of all stories. Only their captions and commands are written by hand. A step has these fields:
+// Stories.js: the built-in stories, grouped by topic and in reading order.
 //
-//     setup    begins with a new cluster; `actions` have happened before `start`
-//     back     or continues after the step that is this many before it; by default 1
-//     display  what the ring leaves out from here on (Ring.js)
-//     enter    lines for the prompt; a number between them lets that many milliseconds pass
-//     until    the step ends when this is true, but not before `after` milliseconds, and `linger` milliseconds later
-//     claim    must be true at the end; by default the same as `until`
-//     inside   shows the fields of the message with this word, or what the member with this name knows as a leader
-//     say      the caption, in which {leader} and {candidate} stand for names. It points (Highlights.js)
-//     ask      a question that comes before the step (Question.js)
-//     outcomes if the reader's action decides what happens: beginnings of the caption, each with its `claim`
+// A story is a guided tour of a simulated cluster. Its author writes commands and captions, and the animation comes
+// from running the real server code. Claims (Claims.js) are conditions on the cluster's state that keep the two in
+// sync. A story is a list of steps with these fields, where times are in milliseconds:
+//
+//     setup      Starts a new cluster. Its `actions` run before `start`, the first moment that the user sees.
+//     back       Without a setup, the step continues from this many steps earlier. The default is 1.
+//     display    What to show or hide from this step on (`DisplayOptions` in Scene.js).
+//     enter      The commands to run. A number between them is a pause.
+//     after      How long to wait after the commands before testing `until`.
+//     until      The claim that ends the step.
+//     linger     How long to keep going once `until` holds.
+//     claim      What must be true at the end for the caption to be right. The default is `until`.
+//     inside     A message's label, to show its fields, or a leader's name, to show what it knows about its followers.
+//     say        The caption. {leader} and {candidate} become member names, and [text|target] highlights both the text
+//                and a part of the diagram (Highlights.js).
+//     ask        A question to ask before the step plays (Question.js).
+//     outcomes   Alternative openings for the caption, each with a `claim`, for when the user decides what happens.
 //
 // READ NEXT  Claims.js
 

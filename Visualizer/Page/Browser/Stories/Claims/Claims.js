@@ -1,12 +1,20 @@
-// Claims.js: what a story or a hint can say about a scene. Each function returns a test of a scene (ClusterAnimation.js).
+// Claims.js: the conditions that a story can wait for and assert.
 //
-// A member is a name, a role such as "leader" (the one with the highest term), "all" or "any". Members that are down do
-// not count for the last two.
+// A claim is a predicate on a scene, which is the cluster's state at one moment. A story uses claims to decide when a
+// step ends, and to check that its caption is true. For example, this holds once n1 leads and everyone has applied x=1:
+//
+//     both(is("n1", "leader"), stores("all", "x=1"))
+//
+// Teachers type these names in their own stories, as in `until: stores all x=1` (CustomStory.js). That makes every
+// export part of the story language, and renaming one would break their links.
 //
 // READ NEXT  Setups.js
 
 import { progressOf } from "Inspector.js";
 
+/** @import { Role } from "Types/ReplayData.js" */
+/** @import { EntryState, Packet, Scene, SceneMember } from "Types/Scene.js" */
+/** @import { Claim } from "Types/Story.js" */
 
 /**
  * Which members a claim is about: a name, a role, "all" or "any". If several members have the role, it means the one

@@ -1,9 +1,17 @@
-// DiskClaims.js: what a story can say about the open disk. As in Claims.js, each function returns a test of a scene.
+// DiskClaims.js: the conditions on a member's files that the storage stories wait for and assert.
+//
+// As in Claims.js, a claim is a predicate on the cluster's state at one moment. These ones look at the disk that the
+// `disk` command has opened, and are false if there's none.
+//
+// A piece is a record in the write-ahead log (WAL) or a page in the database. Stories identify one by the name in its
+// tooltip, such as "put x", "torn" or "page 0".
 //
 // READ NEXT  StorageStories.js
 
 import { nameOf, sectorBytes } from "DiskParts.js";
 
+/** @import { Disk, PageRole, Piece } from "Types/Scene.js" */
+/** @import { Claim } from "Types/Story.js" */
 
 /**
  * @param {(disk: Disk) => boolean} test

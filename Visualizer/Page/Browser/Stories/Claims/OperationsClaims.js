@@ -1,8 +1,13 @@
-// OperationsClaims.js: what a story or a challenge can say about the inventories of a scene (MachineAnimation.js), and the clusters
-// that they begin with.
+// OperationsClaims.js: the claims and the initial cluster for the stories and challenges about operating etcd.
+//
+// As in Claims.js, a claim is a predicate on a scene, the cluster's state at one moment. These ones test what an
+// operator cares about: membership, the machines' condition and backups. MachineAnimation.js adds those to the scene.
 //
 // READ NEXT  OperationsStories.js
 
+/** @import { Condition } from "Types/SandboxData.js" */
+/** @import { ClusterHealth, DisplayOptions } from "Types/Scene.js" */
+/** @import { Action, Claim, PreparedSetup } from "Types/Story.js" */
 
 /**
  * There's one cluster, and `working` of its `total` voters are working.
@@ -86,6 +91,7 @@ export const waitForStablePeers = 3500;
  * @returns {PreparedSetup}
  */
 export function operatorSetup(...script) {
+  /** @type {Action[]} */
   const actions = [[0, "timeout n1"]];
   let time = scriptStart;
   for (const item of script) {
@@ -100,7 +106,10 @@ export function operatorSetup(...script) {
   return { members: 3, seed: 1, style: "operated", actions, start: time };
 }
 
-/** An operator looks at keys and roles. Terms, timers and logs would distract. */
+/**
+ * Shows keys and roles, and hides the Raft internals that would distract an operator.
+ * @type {DisplayOptions}
+ */
 export const operatorDisplay = {
   hides: ["terms", "timers", "logs"],
   mutes: ["", "commit", "still leader?", "yes", "would you?", "…", "entry"],

@@ -1,11 +1,13 @@
-// Question.js: what a story asks before it plays a step. The field `ask` has the question in `say`, and one of these:
+// Question.js: the controls and feedback for a question that a story asks before it plays a step.
 //
-//     choices   the words of each answer, with the claim that makes it right
-//     member    the reader clicks a member; a function from its name to that claim
-//     action      the words of a button. The reader chooses a moment `within` so many milliseconds, at which the lines of
-//               `enter` follow those of the step. If the reader skips the question, that is the `usual` moment
+// A step's `ask` field holds one of three kinds of question (Story.js):
 //
-// No question says which answer is right. The members decide that, by what they have done at the end of the step.
+//     choices   The user predicts what will happen by picking an answer.
+//     member    The same, but the answers are the cluster's members.
+//     action    The user picks a moment with a slider, and a button runs some commands then, such as a power cut.
+//
+// A story never states the correct answer. Instead, each answer has a claim, a condition on the cluster's state, and is
+// correct if that holds at the end of the step. So the feedback always agrees with what the cluster really did.
 //
 // READ NEXT  Slides.js
 

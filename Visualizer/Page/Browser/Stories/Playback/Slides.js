@@ -1,5 +1,7 @@
-// Slides.js: all steps of a story at once, each as a page for the printer. A question is on the slide before its
-// answer.
+// Slides.js: lays out a story as printable slides, one for each step.
+//
+// A slide shows the cluster at the end of its step, with the caption. If the next step has a multiple-choice question,
+// it goes at the bottom, so that a class can discuss it before the next slide reveals the answer.
 //
 // READ NEXT  Stories.js
 
@@ -14,6 +16,11 @@ import { StoryRunner } from "StoryRunner.js";
 /** @import { Scene } from "Types/Scene.js" */
 /** @import { Question, Story } from "Types/Story.js" */
 
+/**
+ * Simulates the story and adds each slide as it becomes ready. Printing is enabled after the last one.
+ * @param {Story} story
+ * @param {Player} player
+ */
 export async function showSlides(story, player) {
   const runner = new StoryRunner(story, required(player.simulator));
   const button = element("button", { class: "strong", disabled: "", onclick: () => print() }, "Print, or save as PDF");
@@ -41,6 +48,8 @@ export async function showSlides(story, player) {
  * @param {StepResult} result
  */
 function addSlide({ title, steps, source }, index, { scene, finalDisplay, inspector, caption }) {
+  // A slide reuses the IDs of the page's main diagram so that the same styles apply. Looking up those IDs still finds
+  // the originals, because they come first in the document.
   const container = element("div", { id: "ring", class: "ring", inert: "" });
   const slideNumber = element("small", {}, `${index + 1} / ${steps.length}`);
   const slide = element(

@@ -1,7 +1,11 @@
-// StoryPlayer.js: plays a story, one step for each click.
+// StoryPlayer.js: lets the user step through a story, with buttons or the keyboard.
 //
-// If a step has a question, the first click asks it, and an answer or a second click plays the step. Going back only
-// shows an earlier take again.
+// StoryRunner.js simulates each step, and this file presents the result: it animates the ring (the cluster diagram),
+// shows the caption, and keeps the URL up to date. Moving forward plays a step, while moving back jumps straight to a
+// step's final scene. If a step has a question, Next asks it first, and the step plays once it's answered or skipped.
+//
+// Results arrive asynchronously, and the user may have moved on by then. So we count navigations, and drop a result if
+// the count has changed while we were waiting for it.
 //
 // READ NEXT  StoryRunner.js
 
@@ -51,6 +55,7 @@ export class StoryPlayer {
   nextButton = asInstance(byID("next"), HTMLButtonElement);
   sourceLine = byID("story").appendChild(element("cite", {}));
 
+  /** @param {Player} player */
   constructor(player) {
     this.player = player;
 
@@ -167,7 +172,9 @@ export class StoryPlayer {
     return link(["story", this.story.name], ["step", index + 1], ...this.customStoryFields);
   }
 
+  // MARK: - Questions
 
+  /** Whether the next step's question is on screen. It's stored as a CSS class because the styles depend on it. */
   get isAsking() {
     return document.body.classList.contains("is-asking");
   }

@@ -1,8 +1,14 @@
-// StoryRunner.js: lets the members execute the steps of a story.
+// StoryRunner.js: runs a story's steps on the simulated cluster, and checks that their captions are true.
 //
-// A step has no fixed length. It enters its commands, and lasts until its claim is true of the real members. If that
-// never happens, the page says so instead of showing a caption that is false. The result is a TAKE: an animation, the part of
-// it to show, and its last scene.
+// A step has no fixed length. It runs some commands and then waits for a claim, which is a condition on a scene (the
+// cluster's state at one moment). Running it takes three stages:
+//
+//     1  plan       Append the step's commands to those of the steps that lead up to it.
+//     2  simulate   Run them, and search for the first moment at which the step's `until` claim holds.
+//     3  runStep    Check the final scene, and work out the caption and highlights.
+//
+// If the cluster doesn't do what the story says, the step fails with an error instead of showing a false caption.
+// StoryPlayer.js and Slides.js display the results. Times are simulated milliseconds.
 //
 // READ NEXT  Highlights.js
 
@@ -60,6 +66,10 @@ export class StoryRunner {
   /** @type {Promise<StepResult>[]} The results requested so far, by step index. */
   cache = [];
 
+  /**
+   * @param {Story} story
+   * @param {Simulator} simulator
+   */
   constructor(story, simulator) {
     this.story = story;
     this.simulator = simulator;
@@ -123,10 +133,10 @@ export class StoryRunner {
     const { previous, run, start, display } = plan;
     const caption = captionOf(step, scene);
     scene.targets = targetsOf(caption);
-    // This throws if a teacher has misspelled a target.
     scene.targets.forEach(selectorOf);
     scene.changes = previous ? changesBetween(previous.scene, scene) : [];
 
+    /** @type {DisplayOptions} */
     const finalDisplay = inspector ? { ...display, hides: [...display.hides, "client"] } : display;
     return { run, animation, start, end, scene, display, finalDisplay, inspector, caption, correctAnswers };
   }
@@ -223,6 +233,11 @@ function findEnd({ until = () => true, after = 0, linger = 0 }, animation, scrip
   return null;
 }
 
+/**
+ * Creates the inspector for the message or leader that the step's `inside` names, or returns null if there's none.
+ * @param {StoryStep} step
+ * @param {Scene} scene
+ */
 function inspectorFor({ inside, say }, scene) {
   const packet = scene.packets.findLast(({ word, message, isRoutine }) => message && !isRoutine && word === inside);
   if (packet) return messageInspector(packet, say);
@@ -230,6 +245,11 @@ function inspectorFor({ inside, say }, scene) {
   return leaderInspector(scene, inside, say) || null;
 }
 
+/**
+ * Returns a step's caption, beginning with the outcome that came true if it has several.
+ * @param {StoryStep} step
+ * @param {Scene} scene
+ */
 function captionOf({ say, outcomes = [] }, scene) {
   const outcome = outcomes.find(({ claim }) => claim(scene));
   const template = outcome ? `${outcome.say} ${say}` : say;
