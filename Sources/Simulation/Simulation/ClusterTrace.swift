@@ -33,9 +33,21 @@ package final class ClusterTrace: TraceSink {
         var to: MemberID
     }
 
-    private var unposted: [MemberID: [(position: Int, message: TraceMessage)]] = [:]
-    private var connections: [Connection: UInt64] = [:]
-    private var ordinals: [UInt64: UInt64] = [:]
+    /// A "sent" event whose message hasn't left the member yet.
+    private struct UnnamedSend {
+        /// The event's index in `records`.
+        var recordIndex: Int
+        var message: TraceMessage
+    }
+
+    private static let nanosecondsPerMillisecond: Int64 = 1_000_000
+
+    /// Each member's unnamed events, oldest first.
+    private var unnamedSends: [MemberID: [UnnamedSend]] = [:]
+    /// Connections are numbered from 1, in order of first use.
+    private var connectionNumbers: [Connection: UInt64] = [:]
+    /// How many messages have been sent, by connection number.
+    private var sentCounts: [UInt64: UInt64] = [:]
     private var epochs: [MemberID: BootEpoch] = [:]
     /// The name of the message that a member is receiving.
     package var incomingMessage: MessageName?
@@ -60,14 +72,17 @@ package final class ClusterTrace: TraceSink {
 
     /// Receives an event of a member.
     package func accept(_ record: ByteView, sequence: EventSequence, from origin: TraceOrigin) {
-        let now = Int64(cluster?.now ?? now) * 1_000_000
-        var record = TraceRecord(
-            emitted: record, from: origin, at: TraceTime(monotonic: UInt64(bitPattern: now), wall: now))
+        let nanoseconds = Int64(cluster?.now ?? now) * Self.nanosecondsPerMillisecond
+        let time = TraceTime(monotonic: UInt64(bitPattern: nanoseconds), wall: nanoseconds)
+        var record = TraceRecord(emitted: record, from: origin, at: time)
+
         switch record.event {
         case .raftStarted:
             epochs[origin.member] = origin.epoch
-            unposted[origin.member] = []
-        case .raftMessageSent(let sent): unposted[origin.member, default: []].append((records.count, sent.message))
+            unnamedSends[origin.member] = []
+        case .raftMessageSent(let sent):
+            let send = UnnamedSend(recordIndex: records.count, message: sent.message)
+            unnamedSends[origin.member, default: []].append(send)
         case .raftMessageReceived:
             record.message = incomingMessage
             // Each arriving message is reported once.
@@ -79,34 +94,46 @@ package final class ClusterTrace: TraceSink {
 
     /// Returns the name of a message that is being sent, and adds it to the event that reported the message.
     package func assignName(_ message: Message) -> MessageName? {
-        let described = TraceMessage(message)
+        let outgoing = TraceMessage(message)
         guard let epoch = epochs[message.from],
-            let report = unposted[message.from]?.firstIndex(where: { isSame($0.message, described) })
+            let sendIndex = unnamedSends[message.from]?.firstIndex(where: { matches($0.message, outgoing) })
         else { return nil }
-        let connection = Connection(from: message.from, epoch: epoch, to: message.to)
-        let number = connections[connection] ?? UInt64(connections.count + 1)
-        connections[connection] = number
-        ordinals[number, default: 0] += 1
-        let name = MessageName(ConnectionID(rawValue: number), ordinals[number]!)
-        let position = unposted[message.from]!.remove(at: report).position
-        records[position].message = name
+
+        let name = nextName(on: Connection(from: message.from, epoch: epoch, to: message.to))
+        let send = unnamedSends[message.from]!.remove(at: sendIndex)
+        records[send.recordIndex].message = name
         return name
     }
 
-    /// Whether an event describes this message. The snapshot that is sent may be newer than the one that Raft reported.
-    private func isSame(_ report: TraceMessage, _ sent: TraceMessage) -> Bool {
-        if report.type == .snap { return sent.type == .snap && report.to == sent.to }
-        return report == sent
+    private func nextName(on connection: Connection) -> MessageName {
+        let number = connectionNumbers[connection] ?? UInt64(connectionNumbers.count + 1)
+        connectionNumbers[connection] = number
+
+        let ordinal = sentCounts[number, default: 0] + 1
+        sentCounts[number] = ordinal
+        return MessageName(ConnectionID(rawValue: number), ordinal)
+    }
+
+    /// Whether the message that Raft reported is the one now going out.
+    private func matches(_ reported: TraceMessage, _ outgoing: TraceMessage) -> Bool {
+        // The member may send a newer snapshot than the one Raft reported, so we only compare the receivers.
+        if reported.type == .snap { return outgoing.type == .snap && reported.to == outgoing.to }
+        return reported == outgoing
     }
 
     /// Removes the records for which `isKept`, which has an element for each, is false.
     package func filterRecords(_ isKept: [Bool]) {
-        let kept = records.indices.filter { isKept[$0] }
-        let positions = Dictionary(uniqueKeysWithValues: zip(kept, 0...))
-        unposted = unposted.mapValues {
-            $0.compactMap { report in positions[report.position].map { ($0, report.message) } }
+        let keptIndexes = records.indices.filter { isKept[$0] }
+        records = keptIndexes.map { records[$0] }
+
+        // The remaining records have moved, so update the indexes that point to them.
+        let newIndexByOld = Dictionary(uniqueKeysWithValues: zip(keptIndexes, 0...))
+        unnamedSends = unnamedSends.mapValues { sends in
+            sends.compactMap { send in
+                guard let newIndex = newIndexByOld[send.recordIndex] else { return nil }
+                return UnnamedSend(recordIndex: newIndex, message: send.message)
+            }
         }
-        records = kept.map { records[$0] }
     }
 
     /// Returns the records as the lines of a trace file.

@@ -27,6 +27,7 @@ package struct EventQueue<Event> {
     /// Adds an event, `delay` milliseconds from now.
     package mutating func schedule(_ event: Event, after delay: Int) {
         precondition(delay >= 0, "Simulation-G1: planned \(-delay) before now")
+
         let time = now + delay
         let position = events.firstIndex { $0.time <= time } ?? events.endIndex
         events.insert((time, event), at: position)

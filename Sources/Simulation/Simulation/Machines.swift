@@ -6,17 +6,13 @@
 //
 // READ NEXT  CorruptLogs.swift
 
-package import Backend
 import Bytes
-import EtcdAPI
 package import Identifiers
-package import MVCC
 import Member
 import MemberStorage
 package import Membership
 import Raft
 import RandomGenerator
-import StateMachine
 import Trace
 
 extension Cluster {
@@ -35,18 +31,29 @@ extension Cluster {
     /// starts again. Links that are cut stay cut.
     package func install(_ bootstrap: Bootstrap, on name: String, with disk: SimulatedDisk) {
         let id = bootstrap.membership.ownID
-        if let old = currentMember(of: name) {
-            uninstall(old.id)
-            for link in network.cutLinks where link.from == old.id || link.to == old.id {
-                network.cut(Link(from: link.from == old.id ? id : link.from, to: link.to == old.id ? id : link.to))
+
+        // Network faults belong to the machine, so the new member inherits its predecessor's cut links.
+        if let previous = currentMember(of: name) {
+            uninstall(previous.id)
+            for link in network.cutLinks where link.from == previous.id || link.to == previous.id {
+                var inherited = link
+                if link.from == previous.id { inherited.from = id }
+                if link.to == previous.id { inherited.to = id }
+                network.cut(inherited)
             }
         }
-        let new = members[id] ?? SimulatedMember(id, bootstrap: bootstrap, disk: disk, flaws: settings.flaws)
-        new.bootstrap = bootstrap
-        new.disk = disk
-        new.synced = SyncedState()
-        (new.syncTime, new.wasRemoved, new.host) = (settings.syncTime, false, "10.0.0.\(name.dropFirst())")
-        members[id] = new
+
+        // If the ID has been used before, reuse its object, but stop expecting the data from its old disk.
+        let installed = members[id] ?? SimulatedMember(id, bootstrap: bootstrap, disk: disk, flaws: settings.flaws)
+        installed.bootstrap = bootstrap
+        installed.disk = disk
+        installed.synced = SyncedState()
+        installed.syncTime = settings.syncTime
+        installed.wasRemoved = false
+
+        let machineNumber = name.dropFirst()
+        installed.host = "10.0.0.\(machineNumber)"
+        members[id] = installed
         settings.names[id] = name
     }
 
@@ -56,72 +63,60 @@ extension Cluster {
         member(id).wasRemoved = true
     }
 
-    /// Records the name of a member that has not started yet in the trace of one that runs.
-    package func traceName(_ name: String, of id: MemberID, on witness: MemberID) {
+    /// Names a member that hasn't started yet. It has no trace of its own, so the first time it's named, we record that
+    /// in `runningMember`'s trace.
+    package func traceName(_ name: String, of id: MemberID, on runningMember: MemberID) {
         guard settings.names.updateValue(name, forKey: id) == nil else { return }
-        member(witness).member?.trace.emit(MemberNamed(peer: id, name: name))
+        member(runningMember).member?.trace.emit(MemberNamed(peer: id, name: name))
     }
+
+    // MARK: Detecting wiped members
 
     /// Why a member stops at a message over this link: its log is new, but the sender has seen it run before. This is
     /// the check of WipedMemberCheck.swift.
     package func rejoinError(toContact link: Link) -> String? {
-        guard let receiver = members[link.to], receiver.hasNewLog, let own = receiver.membership?.own,
-            let sender = members[link.from]
-        else { return nil }
-        return rejoinError(of: sender, toReturnOf: own, allHaveRun: false)
+        guard let receiver = members[link.to], receiver.hasNewLog else { return nil }
+        guard let rejoining = receiver.membership?.own, let sender = members[link.from] else { return nil }
+        return rejoinError(of: sender, toReturnOf: rejoining, allHaveRun: false)
     }
 
-    /// What a member with a new log concludes from the reply of `asked` to GET /members. Unlike a server, the simulator
-    /// knows which other disks are lost. It lists their members as not started, so the advice does not count on them.
-    func rejoinError(of asked: SimulatedMember, toReturnOf own: ClusterPeer, allHaveRun: Bool) -> String? {
-        let peers = (asked.member?.announcedMembers.peers ?? []).map {
-            ClusterPeer(
-                id: $0.id, name: members[$0.id]?.hasData == true ? $0.name : "", peerURLs: $0.peerURLs,
-                clientURLs: allHaveRun && !$0.name.isEmpty ? $0.peerURLs : $0.clientURLs, isLearner: $0.isLearner)
+    /// Simulates a member with a new log sending GET /members to `responder`. Returns an error if the reply shows that
+    /// `rejoining` has run before, and nil otherwise.
+    ///
+    /// Published client URLs are the evidence that a member has run. Scenarios skip publishing them, so `allHaveRun`
+    /// fills them in for every named member.
+    func rejoinError(of responder: SimulatedMember, toReturnOf rejoining: ClusterPeer, allHaveRun: Bool) -> String? {
+        var peersAsJSON: [String] = []
+        for peer in responder.member?.announcedMembers.peers ?? [] {
+            // Unlike a real server, we know which other members have lost their disks. An empty name lists them as
+            // unstarted, so the recovery advice in the error doesn't depend on them.
+            let name = members[peer.id]?.hasData == true ? peer.name : ""
+            let clientURLs = allHaveRun && !peer.name.isEmpty ? peer.peerURLs : peer.clientURLs
+            let listed = ClusterPeer(
+                id: peer.id, name: name, peerURLs: peer.peerURLs, clientURLs: clientURLs, isLearner: peer.isLearner)
+            peersAsJSON.append(listed.json.lossyText)
         }
-        let reply = ByteSlice(utf8: "[" + peers.map { $0.json.lossyText }.joined(separator: ",") + "]")
+
+        // Let the real server's code parse the reply and decide.
+        let reply = ByteSlice(utf8: "[" + peersAsJSON.joined(separator: ",") + "]")
         defer { withExtendedLifetime(reply) {} }
-        return RunningCluster(members: reply.view, clusterID: "\(asked.clusterID)")?.objection(toReturnOf: own)
+        let runningCluster = RunningCluster(members: reply.view, clusterID: "\(responder.clusterID)")
+        return runningCluster?.objection(toReturnOf: rejoining)
     }
 }
 
 extension SimulatedMember {
     package var clusterID: ClusterID { bootstrap.membership.clusterID }
+
     /// Nil while the process is down.
     package var membership: Membership? { member?.summary.membership }
+
     /// Whether it runs, or has a log from which it could start.
     package var hasData: Bool { isUp || (try? directory.hasLog()) == true }
+
     /// Whether it runs, and its log has only the entries that name the first members.
     var hasNewLog: Bool {
-        guard let known = membership, let last = raft?.log.last.index else { return false }
-        return last.rawValue <= UInt64(known.peers.count)
-    }
-    /// Nil while the process is down, during a job, and if the database is corrupt.
-    package var readableWrites: [StoredWrite]? {
-        member?.isBusyWithJob == false ? try? member?.state.backend.storedWrites() : nil
-    }
-}
-
-/// One revision of a key.
-package struct StoredWrite: Hashable {
-    package let revision: Int64
-    package let key: String
-    /// Nil for a deletion.
-    package let value: String?
-}
-
-extension Backend {
-    /// The history that no compaction has removed, oldest first.
-    package func storedWrites() throws(StoreError) -> [StoredWrite] {
-        var writes: [StoredWrite] = []
-        var history = try History(of: self, from: KeyRevision(main: .zero, sub: 0))
-        while history.isValid {
-            let keyValue = try history.keyValue()
-            let value = history.stored.isTombstone ? nil : keyValue.value.lossyText
-            let revision = history.stored.revision.main.rawValue
-            writes.append(StoredWrite(revision: revision, key: keyValue.key.lossyText, value: value))
-            try history.next()
-        }
-        return writes
+        guard let membership, let lastIndex = raft?.log.last.index else { return false }
+        return lastIndex.rawValue <= UInt64(membership.peers.count)
     }
 }

@@ -24,6 +24,10 @@ import Trace
 
 extension Cluster {
     static let clusterID = ClusterID(rawValue: 0xC1)
+    /// An arbitrary Unix time for the start of the simulation. Members seed their request IDs from the wall clock.
+    private static let startTimeMilliseconds: UInt64 = 1_700_000_000_000
+    /// How many in a thousand random crashes only kill the process. The rest are power failures.
+    private static let killsPerMille = 400
 
     /// The name of a member in traces.
     package func name(of id: MemberID) -> String { settings.names[id] ?? "n\(id)" }
@@ -52,9 +56,12 @@ extension Cluster {
     /// Starts a member from the files on its disk.
     package func start(_ id: MemberID) {
         let member = self.member(id)
-        guard firstViolation == nil, !member.isUp, !member.wasRemoved, let error = tryToStart(member) else { return }
+        guard firstViolation == nil, !member.isUp, !member.wasRemoved else { return }
+        guard let error = tryToStart(member) else { return }
+
         // A crash of the disk during the start is a crash like any other.
         if member.disk.isCrashed { return crash(member, randomCrashMode(), torn: true) }
+
         member.endProcess(.killed, random: &random)
         member.failure = error.reason
         fail(.recoveryKeepsWhatWasSynced, "member \(id) cannot start: \(error.reason)")
@@ -69,21 +76,26 @@ extension Cluster {
         options.name = name(of: id)
         if let setting = versions.settings[id] { options.version = setting }
         options.clientURLs = settings.announces ? ["http://\(host(of: id)):2379"] : []
+
         let isRestart = member.generation > 0
         member.epoch += 1
         let origin = TraceOrigin(member: id, epoch: BootEpoch(rawValue: member.epoch))
         let trace = traceSink.map { Tracer(to: TraceRecorder(origin, sink: $0)) } ?? .off
         do throws(FatalStorageError) {
-            try member.startProcess(options, requestSeed: UInt64(now) + 1_700_000_000_000, trace: trace)
-        } catch { return error }
+            try member.startProcess(options, requestSeed: UInt64(now) + Self.startTimeMilliseconds, trace: trace)
+        } catch {
+            return error
+        }
         if isRestart { counts[.restarts] += 1 }
         checkStorageVersion(of: member)
+
         member.lastCheckedIndex = .zero
         raftChecker.forget(id)
+
         let tickTime = settings.tickTime
         scheduleTick(of: member, after: choose(.firstTick, of: id) { $0.roll(1...tickTime) })
         onExternalEvent?(.started(id))
-        turn(member) { $0.start(into: &$1) }
+        turn(member) { process, output in process.start(into: &output) }
         return nil
     }
 
@@ -97,9 +109,9 @@ extension Cluster {
 
     // MARK: Stopping
 
-    /// Crashes a member. `survival` decides what happens to its unsynced data.
-    package func crash(_ id: MemberID, _ survival: CrashMode = .synced) {
-        if member(id).isUp { crash(member(id), survival, torn: false) }
+    /// Crashes a member. `mode` decides what happens to its unsynced data.
+    package func crash(_ id: MemberID, _ mode: CrashMode = .synced) {
+        if member(id).isUp { crash(member(id), mode, torn: false) }
     }
 
     /// Crashes a member in the middle of a disk operation: the `point`-th one from now on that changes or syncs a file
@@ -111,16 +123,18 @@ extension Cluster {
 
     /// A random kind of crash: a kill or a power failure.
     func randomCrashMode() -> CrashMode {
-        random.happens(perMille: 400) ? .killed : random.pick(CrashMode.powerFailures)
+        random.happens(perMille: Self.killsPerMille) ? .killed : random.pick(CrashMode.powerFailures)
     }
 
-    func crash(_ member: SimulatedMember, _ survival: CrashMode, torn: Bool) {
+    /// Crashes a member and records the fault. `torn` means that a disk operation was interrupted.
+    func crash(_ member: SimulatedMember, _ mode: CrashMode, torn: Bool) {
         traceFault(FaultInjected(torn ? .tornWrite : .crash), on: member)
-        counts[survival == .killed ? .kills : .powerFailures] += 1
-        if survival != .killed, member.wasKilled { counts[.powerFailuresAfterKill] += 1 }
+        counts[mode == .killed ? .kills : .powerFailures] += 1
+        if mode != .killed, member.wasKilled { counts[.powerFailuresAfterKill] += 1 }
         if torn { counts[.tornCrashes] += 1 }
+
         let hadQuorum = hasQuorum
-        end(member, survival)
+        endProcess(of: member, mode)
         if hadQuorum, !hasQuorum { counts[.quorumLosses] += 1 }
         onExternalEvent?(.crashed(member.id, torn: torn))
     }
@@ -129,23 +143,24 @@ extension Cluster {
     package func stop(_ id: MemberID) {
         guard member(id).isUp else { return }
         member(id).member?.trace.emit(MemberStopped(reason: "shutdown"))
-        end(member(id), .everything)
+        endProcess(of: member(id), .everything)
     }
 
     /// Ends the process of a member that was removed from the cluster. It never starts again.
     func stopRemovedMember(_ member: SimulatedMember) {
         member.wasRemoved = true
         member.member?.trace.emit(MemberStopped.removal)
-        end(member, .everything)
+        endProcess(of: member, .everything)
         onExternalEvent?(.removed(member.id))
     }
 
-    private func end(_ member: SimulatedMember, _ survival: CrashMode) {
-        member.endProcess(survival, random: &random)
+    private func endProcess(of member: SimulatedMember, _ mode: CrashMode) {
+        member.endProcess(mode, random: &random)
         member.isPaused = false
         member.bufferedEvents = []
         member.unreachable = []
         member.connected = []
+
         openRequests = openRequests.filter { $0.value.member != member.id }
         for watcher in watchers where watcher.member == member.id { watcher.stream = nil }
     }
@@ -172,14 +187,17 @@ extension Cluster {
         guard member.isPaused else { return }
         member.isPaused = false
         traceFault(FaultInjected(.resume), on: member)
-        let missed = member.bufferedEvents
-        member.bufferedEvents = []
+
         let expired = leases.filter { now - member.pausedAt > $0.ttl }.map(\.id)
         let isFlawed = settings.flaws.contains(.revokesAfterPause) && member.role == .leader
-        for event in missed { perform(event) }
-        // The member forwards these requests if it does not lead any more.
-        for lease in isFlawed ? expired : [] {
-            request(.leaseRevoke, LeaseRevokeRequest(id: lease), of: id)
+
+        let missedEvents = member.bufferedEvents
+        member.bufferedEvents = []
+        for event in missedEvents { perform(event) }
+
+        // The deliberate bug, continued. A deposed leader forwards these revocations to the new one.
+        if isFlawed {
+            for lease in expired { request(.leaseRevoke, LeaseRevokeRequest(id: lease), of: id) }
         }
     }
 
@@ -190,12 +208,12 @@ extension Cluster {
     package func reportConnections() {
         let running = ids.filter { member($0).isRunning }
         for id in running {
-            let connected = Set(running.filter { $0 != id && !network.cutLinks.contains(Link(from: $0, to: id)) })
+            let connected = Set(running.filter { $0 != id && !network.isCut(from: $0, to: id) })
             let changed = connected.symmetricDifference(member(id).connected).sorted()
             guard !changed.isEmpty else { continue }
             member(id).connected = connected
-            turn(member(id)) {
-                for peer in changed { $0.peer(peer, isConnected: connected.contains(peer), into: &$1) }
+            turn(member(id)) { process, output in
+                for peer in changed { process.peer(peer, isConnected: connected.contains(peer), into: &output) }
             }
         }
     }
@@ -212,6 +230,7 @@ extension Cluster {
         case .addLearnerNode: change.context = peer(id, isLearner: true).json
         default: break
         }
+
         if members[id] == nil { add(id) }
         operate(leader, .proposeChange(.single(change)))
     }
@@ -226,7 +245,9 @@ extension Cluster {
     func request(_ method: Member.Method, _ request: some WireMessage, of id: MemberID) {
         let bytes = request.encoded()
         let number = allocateRequestNumber()
-        turn(member(id)) { $0.request(method, bytes.view, as: RequestID(number: number), from: .server, into: &$1) }
+        turn(member(id)) { process, output in
+            process.request(method, bytes.view, as: RequestID(number: number), from: .server, into: &output)
+        }
     }
 
     // MARK: Faults in the traces
@@ -243,20 +264,30 @@ extension Cluster {
     /// Records in each member's trace which members it cannot reach, if that has changed.
     package func traceLinkChanges() {
         for id in ids where member(id).isUp {
-            let cut = network.cutLinks.filter { $0.from == id && members[$0.to] != nil }.map(\.to).sorted()
-            guard cut != member(id).unreachable else { continue }
-            member(id).unreachable = cut
-            traceFault(FaultInjected(cut.isEmpty ? .linksHealed : .linksCut, unreachable: cut), on: member(id))
+            let outgoingCuts = network.cutLinks.filter { $0.from == id && members[$0.to] != nil }
+            let unreachable = outgoingCuts.map(\.to).sorted()
+            guard unreachable != member(id).unreachable else { continue }
+            member(id).unreachable = unreachable
+            let fault: TraceFault = unreachable.isEmpty ? .linksHealed : .linksCut
+            traceFault(FaultInjected(fault, unreachable: unreachable), on: member(id))
         }
     }
 
+    // MARK: Slow networks and disks
+
     /// Delays all of a member's messages, as if it were far away. A delay of 0 ends the fault.
     package func setDelay(of id: MemberID, _ milliseconds: Int) {
-        guard let amount = milliseconds > 0 ? milliseconds : network.extraDelays[id] else { return }
-        network.extraDelays[id] = milliseconds > 0 ? milliseconds : nil
-        let fault: TraceFault = milliseconds > 0 ? .messagesDisturbed : .messagesNormal
-        let what = FaultDetail.delay(messages: "messages", milliseconds: amount).text
-        traceFault(FaultInjected(fault: fault, what: what, delay: milliseconds), on: member(id))
+        func traceDelay(_ fault: TraceFault, describing delay: Int) {
+            let detail = FaultDetail.delay(messages: "messages", milliseconds: delay).text
+            traceFault(FaultInjected(fault: fault, what: detail, delay: milliseconds), on: member(id))
+        }
+
+        if milliseconds > 0 {
+            network.extraDelays[id] = milliseconds
+            traceDelay(.messagesDisturbed, describing: milliseconds)
+        } else if let previousDelay = network.extraDelays.removeValue(forKey: id) {
+            traceDelay(.messagesNormal, describing: previousDelay)
+        }
     }
 
     /// Changes the duration of syncs on a member's disk. If it no longer hangs, the next tick continues its work.

@@ -80,14 +80,20 @@ package struct Network: Sendable {
     /// Returns the delay of each copy of a message that arrives: usually one, and none if the message is lost.
     package mutating func send(over link: Link) -> [Int] {
         if cutLinks.contains(link) || random.happens(perMille: conditions.dropPerMille) { return [] }
-        let isDoubled = random.happens(perMille: conditions.doublePerMille)
-        let extra = extraDelays[link.from, default: 0] + extraDelays[link.to, default: 0]
-        return isDoubled ? [drawDelay() + extra, drawDelay() + extra] : [drawDelay() + extra]
+
+        let isDuplicated = random.happens(perMille: conditions.doublePerMille)
+        let extraDelay = extraDelays[link.from, default: 0] + extraDelays[link.to, default: 0]
+        let firstDelay = drawDelay() + extraDelay
+        return isDuplicated ? [firstDelay, drawDelay() + extraDelay] : [firstDelay]
     }
 
     private mutating func drawDelay() -> Int {
         let isLate = random.happens(perMille: conditions.latePerMille)
         return random.roll(isLate ? conditions.lateDelay : conditions.delay)
+    }
+
+    func isCut(from sender: MemberID, to receiver: MemberID) -> Bool {
+        cutLinks.contains(Link(from: sender, to: receiver))
     }
 
     package mutating func cut(_ link: Link) { cutLinks.insert(link) }
@@ -97,8 +103,8 @@ package struct Network: Sendable {
     /// Cuts all links between members of different groups, and restores all others.
     package mutating func partition(_ groups: [[MemberID]]) {
         cutLinks.removeAll()
-        for (number, group) in groups.enumerated() {
-            for other in groups[(number + 1)...].joined() {
+        for (index, group) in groups.enumerated() {
+            for other in groups[(index + 1)...].joined() {
                 for member in group {
                     cutLinks.insert(Link(from: member, to: other))
                     cutLinks.insert(Link(from: other, to: member))

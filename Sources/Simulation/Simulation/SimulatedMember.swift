@@ -25,7 +25,7 @@ import Disk
 import EtcdAPI
 package import Identifiers
 import MVCC
-package import Member
+import Member
 package import MemberStorage
 import Membership
 package import Raft
@@ -42,32 +42,30 @@ package final class SimulatedMember {
     package struct Flaws: OptionSet, Hashable, Sendable {
         package let rawValue: Int
         package init(rawValue: Int) { self.rawValue = rawValue }
-        /// The log is reported as durable when it is written, but not synced.
-        package static let acknowledgesEarly = Flaws(rawValue: 1)
-        /// A commit of the database is reported as durable before the sync of its meta page, which makes it valid.
-        package static let pagesDurableEarly = Flaws(rawValue: 2)
-        /// A linearizable read is served like a serializable one: the member does not check whether its data is
-        /// current.
-        package static let readsLocally = Flaws(rawValue: 4)
-        /// Some responses to watchers are lost.
-        package static let losesWatchMessage = Flaws(rawValue: 8)
-        /// The log is not synced when it is opened again. The member then relies on data that a killed process has
-        /// written, but not synced.
-        package static let reopensLogUnsynced = Flaws(rawValue: 16)
-        /// The same for the database.
-        package static let reopensDatabaseUnsynced = Flaws(rawValue: 32)
-        /// After a pause, a leader revokes the leases that have expired by its clock, even if another member leads by
-        /// then. (Etcd's issue 15247.)
-        package static let revokesAfterPause = Flaws(rawValue: 64)
 
-        /// After a member has served a user, it does not check the user's permissions again.
-        package static let cachesUsers = Flaws(rawValue: 128)
-        /// The work of a turn has no limit.
-        package static let worksWithoutPause = Flaws(rawValue: 512)
-        /// The queue of a lock is read like a serializable read.
-        package static let asksForLockLocally = Flaws(rawValue: 256)
+        /// WAL writes are reported as durable without an fsync.
+        package static let acknowledgesEarly = Flaws(rawValue: 1 << 0)
+        /// A database commit is reported as durable without fsyncing the meta page that makes it valid.
+        package static let pagesDurableEarly = Flaws(rawValue: 1 << 1)
+        /// Linearizable reads are served from local data, which may be stale.
+        package static let readsLocally = Flaws(rawValue: 1 << 2)
+        /// Some watch responses are dropped.
+        package static let losesWatchMessage = Flaws(rawValue: 1 << 3)
+        /// The WAL isn't fsynced on restart, so the member relies on data that a killed process left unsynced.
+        package static let reopensLogUnsynced = Flaws(rawValue: 1 << 4)
+        /// The database isn't fsynced on restart, with the same result.
+        package static let reopensDatabaseUnsynced = Flaws(rawValue: 1 << 5)
+        /// After a pause, a leader revokes the leases that have expired by its own clock, even if it has been deposed
+        /// in the meantime (etcd issue 15247).
+        package static let revokesAfterPause = Flaws(rawValue: 1 << 6)
+        /// Once a member has served a user, it never checks that user's permissions again.
+        package static let cachesUsers = Flaws(rawValue: 1 << 7)
+        /// Lock clients poll the lock's queue with serializable reads, which may be stale.
+        package static let asksForLockLocally = Flaws(rawValue: 1 << 8)
+        /// A turn can do an unlimited amount of work.
+        package static let worksWithoutPause = Flaws(rawValue: 1 << 9)
         /// The hard state that makes a leader's snapshot valid is written after the entries that follow the snapshot.
-        package static let commitsSnapshotLast = Flaws(rawValue: 1024)
+        package static let commitsSnapshotLast = Flaws(rawValue: 1 << 10)
 
         /// All of them. Where only one rule can be violated, it is named.
         package static let all: [(flaw: Flaws, name: String, rule: RuleViolation.Rule?)] = [
@@ -85,36 +83,64 @@ package final class SimulatedMember {
         ]
     }
 
+    /// A queued operation on the database file.
+    enum DatabaseWork {
+        /// Writes and fsyncs a batch of pages, in several steps.
+        case commit(PageBatch)
+        /// Replaces the database file with the one that came with this snapshot, and loads its state.
+        case restore(Snapshot)
+        /// Switches the member over to the restored state. It's a separate step because loading takes time.
+        case adopt(Snapshot)
+    }
+
+    /// The data directory's path on the member's disk.
+    package static let dataPath = "/data"
+    /// The `syncTime` of a hanging disk. No fsync starts until it's changed again.
+    package static let infiniteSyncTime = Int.max...Int.max
+    /// The `ticksPerMille` of a clock that doesn't drift.
+    static let exactClockRate = 1000
+
+    // These limits are far below the server's, so even a short run fills batches, rotates segments and purges files.
+    private static let reservedDatabaseBytes = 8 << 20
+    private static let segmentBytes = 16 * 4096
+    private static let changesPerBatch = 40
+    private static let keptSegments = 2
+    private static let keptSnapshots = 2
+
+    // MARK: The machine
+
     package let id: MemberID
-    /// Nil while the process is down.
-    var member: Member?
-    /// The disk, which survives crashes of the process.
+    /// The initial state that the member starts from if it has no WAL.
+    var bootstrap: Bootstrap
+    /// The machine's IP address, or nil to derive it from the ID.
+    var host: String?
+    /// The disk, which survives process crashes.
     package internal(set) var disk: SimulatedDisk
     /// The speed of this member's clock: 1000 is exact, and 1250 is 25% too fast.
-    package internal(set) var ticksPerMille = 1000
-    /// The range for the duration of a sync, in milliseconds.
+    package internal(set) var ticksPerMille = SimulatedMember.exactClockRate
+    /// The range of fsync latencies, in milliseconds.
     package internal(set) var syncTime = 1...3
-    /// The value of `syncTime` for a disk that hangs: no sync begins until it has another value.
-    package static let infiniteSyncTime = Int.max...Int.max
-    /// Whether the WAL's writer or the database's is stalled. Unlike a hanging fsync, a stalled WAL writer doesn't even
-    /// append, so the records of several turns end up in one write (SnapshotStalls.swift).
-    var isLogStalled = false
-    var isDatabaseStalled = false
+    /// Whether the next start uses `--force-new-cluster`.
+    package var forcesNewCluster = false
+    private let flaws: Flaws
+
+    // MARK: The process
+
+    /// Nil while the process is down.
+    var member: Member?
     /// Incremented at each start and at each crash. Events that were planned for an earlier process are ignored.
     var generation = 0
     /// How many times it was started. A skipped number would look like a missing trace file.
     var epoch: UInt64 = 0
     /// Whether the last crash was a kill, after which the operating system still has the unsynced writes in memory.
     var wasKilled = false
-    /// The data that must survive any crash.
-    var synced = SyncedState()
-    private(set) var lastSyncs = LastSyncs()
     /// The time of the next planned turn, if there is one.
     var nextTurnTime: Int?
     /// Whether the process is paused, as by SIGSTOP. `bufferedEvents` contains the events since then.
     package internal(set) var isPaused = false
-    var bufferedEvents: [Cluster.QueuedEvent] = []
+    /// When the latest pause began, in milliseconds.
     var pausedAt = 0
+    var bufferedEvents: [Cluster.QueuedEvent] = []
     /// The members that this one cannot reach, as last recorded in its trace.
     var unreachable: [MemberID] = []
     /// The members to which this one is connected, as last reported to it.
@@ -125,39 +151,34 @@ package final class SimulatedMember {
     package internal(set) var failure: String?
     /// What the last start has reported about a torn write, as in the server's log.
     package private(set) var repairMessage: String?
-    /// The last entry after which the state was compared with that of other members (ClusterChecks.swift).
-    var lastCheckedIndex = LogIndex.zero
+
 
     private var log: LogWriter<SimulatedDisk>?
     var writes = LogWrites()
     var isSyncing = false
-
-    /// Work on the database file, in the order of execution.
-    enum PageWork {
-        case commit(PageBatch)
-        /// Replaces the database by the one that came with this snapshot.
-        case restore(Snapshot)
-        /// Continues with the restored state, which takes some time.
-        case adopt(Snapshot)
-    }
-
-    /// The database and the state that came with the last snapshot, until the member has adopted them.
-    private var replacement: DatabaseFile<SimulatedDisk>?
-    private var restored: RestoredState?
+    /// Whether the WAL writer is stalled. Unlike with a hanging fsync, it doesn't even append, so the records from
+    /// several turns end up in one write (SnapshotStalls.swift).
+    var isLogStalled = false
 
     private var database: DatabaseFile<SimulatedDisk>?
-    var pageWork: [PageWork] = []
-    /// The remaining steps of the commit in progress.
-    private var steps = CommitStep.allCases[...]
+    /// Pending database operations. The first is the one in progress.
+    var databaseWork: [DatabaseWork] = []
+    private var remainingCommitSteps = CommitStep.allCases[...]
     var isWritingPages = false
+    /// Whether the database writer is stalled, so that no new step starts.
+    var isDatabaseStalled = false
+    /// The database and state loaded from a leader's snapshot, held between the restore and adopt steps.
+    private var restoredDatabase: DatabaseFile<SimulatedDisk>?
+    private var restoredState: RestoredState?
 
-    /// What it starts with if it has no log.
-    var bootstrap: Bootstrap
-    /// The address of its machine, unless that follows from its ID.
-    var host: String?
-    /// Whether the next start has the flag `--force-new-cluster`.
-    package var forcesNewCluster = false
-    private let flaws: Flaws
+    // MARK: State for the checks
+
+    /// The data that must survive any crash.
+    var synced = SyncedState()
+    /// Where the latest WAL fsyncs ended (CorruptLogs.swift).
+    private(set) var lastSyncs = LastSyncs()
+    /// The applied index at which this member's state was last compared with the others' (ClusterChecks.swift).
+    var lastCheckedIndex = LogIndex.zero
 
     init(_ id: MemberID, bootstrap: Bootstrap, disk: SimulatedDisk, flaws: Flaws) {
         self.id = id
@@ -174,13 +195,17 @@ package final class SimulatedMember {
     package var raft: Raft? { member?.raft }
     /// Nil while the process is down.
     package var role: Raft.Role? { member?.raft.role }
+    /// The store's current revision, or 0 while the process is down.
+    package var revision: Int64 { member?.summary.revision.rawValue ?? 0 }
+    var isDiskHanging: Bool { syncTime == Self.infiniteSyncTime }
+
     /// The keys and values of this member, which may lag behind the others. Empty while the process is down. Do not
     /// ask during a job.
     package var values: [String: String] {
-        (member?.storedWrites ?? []).reduce(into: [:]) { $0[$1.key] = $1.value }
+        var values: [String: String] = [:]
+        for write in member?.storedWrites ?? [] { values[write.key] = write.value }
+        return values
     }
-    /// The revision of this member's keys; 0 while the process is down.
-    package var revision: Int64 { member?.summary.revision.rawValue ?? 0 }
 
     // MARK: Starting and stopping
 
@@ -190,43 +215,67 @@ package final class SimulatedMember {
         repairMessage = nil
         var options = options
         if flaws.contains(.worksWithoutPause) {
-            options.work.turn = 1 << 28
-            options.work.slice = 1 << 28
+            let unlimitedWork = 1 << 28
+            options.work.turn = unlimitedWork
+            options.work.slice = unlimitedWork
         }
-        let own = bootstrap.membership
-        let first = FirstEntries(of: own.ownID, in: own.clusterID, bootstrap.entries, bootstrap.hardState)
+
         let unsynced =
             (flaws.contains(.reopensLogUnsynced) ? [".wal"] : [])
             + (flaws.contains(.reopensDatabaseUnsynced) ? ["/db"] : [])
-        let found = try storing(ignoringSyncsOf: unsynced) { () throws(StorageError) in
-            try onDisk(directory.prepare())
-            var storage = try directory.open(directory.openUnusedDatabase(), beginningWith: first)
-            let backend = try storage.database.backend(Self.limits, simulatedBy: storage.database.mapping.bytes)
-            if exchange(&forcesNewCluster, with: false) { try Self.force(&storage, at: backend.applied) }
-            let applied = backend.applied
-            let membership = try Self.membership(in: storage, announces: !options.clientURLs.isEmpty)
-            do throws(StopReason) { try Member.checkLogCoversDatabase(storage.persistentState, applied) } catch {
-                throw StorageError(error.description)
-            }
-            // A member begins its trace when it is created, and a crash before that must not appear in it.
-            log = try storage.beginWriting {
-                guard case .removedTornWrite(let offset, let reason, _) = $0 else { return }
-                repairMessage = "repaired WAL, removed from byte \(offset). \(reason)"
-            }
-            database = storage.database
-            do throws(StopReason) {
-                member = try Member(
-                    id: id, cluster: membership.clusterID, options: options, persistentState: storage.persistentState,
-                    backend: backend,
-                    membership: membership, requestSeed: requestSeed, trace: trace)
-            } catch { throw StorageError(error.description) }
-            return (persistentState: storage.persistentState, applied: applied.index)
+        let recovered = try withStorage(ignoringSyncsOf: unsynced) { () throws(StorageError) in
+            try recoverFromDisk(options, requestSeed: requestSeed, trace: trace)
         }
-        try synced.recover(found.persistentState, applied: found.applied)
+        try synced.recover(recovered.persistentState, applied: recovered.appliedIndex)
         generation += 1
     }
 
-    private static func force(
+    /// What a starting member found in its WAL and database.
+    private struct RecoveredData {
+        let persistentState: Raft.PersistentState
+        let appliedIndex: LogIndex
+    }
+
+    /// Follows the server's startup sequence, and sets `log`, `database` and `member`.
+    private func recoverFromDisk(
+        _ options: Member.Options, requestSeed: UInt64, trace: Tracer
+    ) throws(StorageError) -> RecoveredData {
+        // Open the WAL and the database. On a first start, the log begins with the bootstrap entries.
+        let firstEntries = FirstEntries(
+            of: bootstrap.membership.ownID, in: clusterID, bootstrap.entries, bootstrap.hardState)
+        try onDisk(directory.prepare())
+        var storage = try directory.open(directory.openUnusedDatabase(), beginningWith: firstEntries)
+        let backend = try storage.database.backend(Self.backendLimits, simulatedBy: storage.database.mapping.bytes)
+        let applied = backend.applied
+        if exchange(&forcesNewCluster, with: false) { try Self.forceNewCluster(&storage, at: applied) }
+
+        // Validate what we found before writing to the WAL.
+        let membership = try Self.membership(in: storage, announces: !options.clientURLs.isEmpty)
+        do throws(StopReason) {
+            try Member.checkLogCoversDatabase(storage.persistentState, applied)
+        } catch {
+            throw StorageError(error.description)
+        }
+
+        log = try storage.beginWriting { repair in
+            guard case .removedTornWrite(let offset, let reason, _) = repair else { return }
+            repairMessage = "repaired WAL, removed from byte \(offset). \(reason)"
+        }
+        database = storage.database
+
+        // Create the member last. That starts its trace, and a crash in the steps above must not show up there.
+        do throws(StopReason) {
+            member = try Member(
+                id: id, cluster: membership.clusterID, options: options, persistentState: storage.persistentState,
+                backend: backend, membership: membership, requestSeed: requestSeed, trace: trace)
+        } catch {
+            throw StorageError(error.description)
+        }
+        return RecoveredData(persistentState: storage.persistentState, appliedIndex: applied.index)
+    }
+
+    /// Implements `--force-new-cluster` by appending entries that remove all other members.
+    private static func forceNewCluster(
         _ storage: inout MemberStorage<SimulatedDisk>, at applied: AppliedState
     ) throws(StorageError) {
         let members = try membership(in: storage, announces: true)
@@ -237,59 +286,65 @@ package final class SimulatedMember {
     }
 
     private static func membership(
-        in found: borrowing MemberStorage<SimulatedDisk>, announces: Bool
+        in storage: borrowing MemberStorage<SimulatedDisk>, announces: Bool
     ) throws(StorageError) -> Membership {
         do {
-            var membership = try Membership(of: found.owner, found.snapshot)
+            var membership = try Membership(of: storage.owner, storage.snapshot)
+
             // Without announcements the version is never proposed.
             if !announces, membership.version == nil { try membership.apply(ClusterVersionSetRequest(ver: "3.5.0")) }
             return membership
-        } catch { throw StorageError("\(error)") }
+        } catch {
+            throw StorageError("\(error)")
+        }
     }
 
-    /// Ends the process. Only the data on the disk are left.
-    func endProcess(_ survival: CrashMode, random: inout RandomGenerator) {
+    /// Ends the process and discards its in-memory state. `mode` decides how much unsynced data the disk keeps.
+    func endProcess(_ mode: CrashMode, random: inout RandomGenerator) {
         member = nil
         generation += 1
+
         log = nil
         writes = LogWrites()
         isSyncing = false
+
         database = nil
-        replacement = nil
-        restored = nil
-        pageWork = []
-        steps = CommitStep.allCases[...]
+        restoredDatabase = nil
+        restoredState = nil
+        databaseWork = []
+        remainingCommitSteps = CommitStep.allCases[...]
         isWritingPages = false
+
         nextTurnTime = nil
-        wasKilled = survival == .killed
-        disk = disk.afterCrash(survival, random: &random)
+        wasKilled = mode == .killed
+        disk = disk.afterCrash(mode, random: &random)
     }
 
-    /// The path of the data directory on the member's disk.
-    package static let dataPath = "/data"
 
     var directory: DataDirectory<SimulatedDisk> { Self.directory(on: disk) }
 
     package static func directory(on disk: SimulatedDisk) -> DataDirectory<SimulatedDisk> {
-        DataDirectory(Self.dataPath, on: disk, reserving: 8 << 20, segmentBytes: 16 * 4096)
+        DataDirectory(Self.dataPath, on: disk, reserving: reservedDatabaseBytes, segmentBytes: segmentBytes)
     }
 
-    private static var limits: Backend.Limits {
+    private static var backendLimits: Backend.Limits {
         var limits = Backend.Limits()
-        limits.changes = 40
+        limits.changes = changesPerBatch
         return limits
     }
 
-    /// Runs operations on the disk. If one fails, the member has to stop. Syncs of files whose paths end with one of
-    /// `suffixes` have no effect.
-    private func storing<Result>(
+    /// Runs disk operations and turns any failure into a fatal error. While they run, fsync has no effect on files
+    /// whose paths end in one of `suffixes`.
+    private func withStorage<Result>(
         ignoringSyncsOf suffixes: [String] = [], _ body: () throws(StorageError) -> Result
     ) throws(FatalStorageError) -> Result {
         disk.settings.ignoresSyncsOf = suffixes
         defer { disk.settings.ignoresSyncsOf = [] }
-        do { return try body() } catch {
-            throw FatalStorageError(
-                reason: (error.fault == .databaseCorrupt ? "member/snap/db: " : "") + error.description)
+        do {
+            return try body()
+        } catch {
+            let filePrefix = error.fault == .databaseCorrupt ? "member/snap/db: " : ""
+            throw FatalStorageError(reason: filePrefix + error.description)
         }
     }
 
@@ -305,7 +360,7 @@ package final class SimulatedMember {
     /// Writes what the turn has collected. A crash can still lose it.
     func writeLog() throws(FatalStorageError) {
         guard writes.isDue, !isLogStalled else { return }
-        _ = try storing { () throws(StorageError) in try log?.write(&writes) }
+        _ = try withStorage { () throws(StorageError) in try log?.write(&writes) }
     }
 
     var needsSync: Bool { log?.needsSync ?? false }
@@ -313,10 +368,11 @@ package final class SimulatedMember {
     /// Syncs the log, and informs the member.
     func syncLog(of member: inout Member, into output: inout Member.Output) throws(FatalStorageError) {
         let skipsSync = flaws.contains(.acknowledgesEarly)
-        let durable = try storing(ignoringSyncsOf: skipsSync ? [".wal"] : []) { () throws(StorageError) in
+        let durable = try withStorage(ignoringSyncsOf: skipsSync ? [".wal"] : []) { () throws(StorageError) in
             try log?.sync()
         }
         guard let durable, let end = log?.position else { return }
+
         lastSyncs.add(end)
         if let ticket = durable.ticket {
             synced.logBecameDurable(ticket)
@@ -333,61 +389,57 @@ package final class SimulatedMember {
 
     func purge() throws(FatalStorageError) {
         let applied = member?.summary.durableApplied ?? .zero
-        try storing { () throws(StorageError) in
-            _ = try onDisk(log?.purge(keepingLogs: 2, snapshots: 2, applied: applied))
+        try withStorage { () throws(StorageError) in
+            _ = try onDisk(log?.purge(keepingLogs: Self.keptSegments, snapshots: Self.keptSnapshots, applied: applied))
         }
     }
 
     // MARK: The database
 
-    /// Stores the database that comes with a snapshot.
-    func receive(_ database: ByteSlice, of index: LogIndex) throws(FatalStorageError) {
-        try storing { () throws(StorageError) in
+    /// Saves the database that came with a leader's snapshot. It's only used if Raft accepts the snapshot.
+    func storeSnapshotDatabase(_ database: ByteSlice, at index: LogIndex) throws(FatalStorageError) {
+        try withStorage { () throws(StorageError) in
             let path = directory.incomingDatabase(0)
             try onDisk(disk.open(path, .replacing).write(database.view, at: 0))
             try onDisk(directory.keepDatabase(path, of: index))
         }
     }
 
-    /// Executes the next step of the work on the database, and informs the member after the last one.
-    func stepPages(of member: inout Member, into output: inout Member.Output) throws(FatalStorageError) {
-        switch pageWork.first {
+    /// Performs one step of the oldest pending database operation. After its last step, notifies the member and removes
+    /// the operation from the queue.
+    func performDatabaseStep(of member: inout Member, into output: inout Member.Output) throws(FatalStorageError) {
+        switch databaseWork.first {
         case .commit(let batch):
-            let step = steps.removeFirst()
+            let step = remainingCommitSteps.removeFirst()
             let skipsSync = step == .syncMeta && flaws.contains(.pagesDurableEarly)
-            try storing(ignoringSyncsOf: skipsSync ? ["/db"] : []) { () throws(StorageError) in
+            try withStorage(ignoringSyncsOf: skipsSync ? ["/db"] : []) { () throws(StorageError) in
                 try database?.execute(step, of: batch)
             }
-            guard steps.isEmpty else { return }
-            steps = CommitStep.allCases[...]
+            guard remainingCommitSteps.isEmpty else { return }
+            remainingCommitSteps = CommitStep.allCases[...]
             member.pagesDurable(batch.transaction, into: &output)
         case .restore(let snapshot):
-            try storing { () throws(StorageError) in
-                let new = try directory.restoreDatabase(of: snapshot.metadata.index)
-                replacement = new
-                let backend = try new.backend(Self.limits, simulatedBy: new.mapping.bytes)
-                do throws(StopReason) { restored = try member.restorer.restore(backend, snapshot) } catch {
+            try withStorage { () throws(StorageError) in
+                let file = try directory.restoreDatabase(of: snapshot.metadata.index)
+                restoredDatabase = file
+                let backend = try file.backend(Self.backendLimits, simulatedBy: file.mapping.bytes)
+                do throws(StopReason) {
+                    restoredState = try member.restorer.restore(backend, snapshot)
+                } catch {
                     throw StorageError(error.description)
                 }
             }
-            pageWork[0] = .adopt(snapshot)
+            databaseWork[0] = .adopt(snapshot)
             return
         case .adopt(let snapshot):
-            if let state = restored.take(), member.needs(snapshot) {
-                member.adopt(state, keeping: Retained(exchange(&database, with: replacement)), into: &output)
+            // Switch databases if the member still needs this snapshot. We hand it the old file to keep alive, since
+            // the old state points into that file's memory.
+            if let state = restoredState.take(), member.needs(snapshot) {
+                member.adopt(state, keeping: Retained(exchange(&database, with: restoredDatabase)), into: &output)
             }
-            replacement = nil
+            restoredDatabase = nil
         case nil: return
         }
-        pageWork.removeFirst()
-    }
-}
-
-extension Member {
-    /// The writes in the database, oldest first. A deletion has no value.
-    package var storedWrites: [StoredWrite] {
-        do { return try state.backend.storedWrites() } catch {
-            preconditionFailure("the keys of member \(id) cannot be read: \(error)")
-        }
+        databaseWork.removeFirst()
     }
 }

@@ -25,21 +25,17 @@
 // COST       About 20 us per turn, including simulated disk I/O.
 // READ NEXT  EventQueue.swift
 
-import BoltFile
 import Bytes
 import EtcdAPI
 package import Identifiers
-import MVCC
 package import Member
 import MemberStorage
 package import Membership
-import Protobuf
 package import Raft
 import RaftMessages
 import RandomGenerator
 package import Trace
 import Watch
-import Work
 
 /// Simulated members, the network between them, and their clients.
 package final class Cluster {
@@ -94,12 +90,11 @@ package final class Cluster {
         case rejected(ClientRequest, why: String)
     }
 
-    /// A message in flight. `name` identifies it in the traces of both members (ClusterTrace.swift).
-    struct Delivery {
-        var message: Message
-        var name: MessageName?
-        /// For a snapshot message: the database file.
-        var database: ByteSlice?
+    /// A leadership transfer that an operator has requested.
+    struct LeadershipTransfer {
+        var target = MemberID.none
+        /// The term that the target will lead if the transfer succeeds.
+        var term = Term.zero
     }
 
     /// An event in the queue.
@@ -109,6 +104,9 @@ package final class Cluster {
         var isMessage = false
         var handle: () -> Void
     }
+
+    /// A paused member drops incoming messages once it has this many events waiting.
+    private static let pauseBufferLimit = 100
 
     var settings: Settings
     /// The network between the members.
@@ -135,20 +133,23 @@ package final class Cluster {
     /// All members, including those that are down or were removed.
     package internal(set) var members: [MemberID: SimulatedMember] = [:]
     var eventQueue = EventQueue<QueuedEvent>()
-    /// An empty output. It is reused in each turn, which saves allocations.
-    private var spare = Member.Output()
-    /// The bytes received so far for each large response that's sent in pieces.
-    private var pieces: [RequestID: [UInt8]] = [:]
+    /// An empty output that every turn reuses, to save allocations.
+    var spareOutput = Member.Output()
+    /// The bytes received so far for each large response that's sent in partialResponses.
+    var partialResponses: [RequestID: [UInt8]] = [:]
+
 
     // State of the checks (ClusterChecks.swift).
     var raftChecker = Raft.ClusterChecker()
-    var states: [LogIndex: ReplicatedState] = [:]
+    /// The state that members had after applying each log entry. They must all agree on it.
+    var statesByIndex: [LogIndex: ReplicatedState] = [:]
     /// The newest configuration that any member has applied, and the entry that it came from.
     package internal(set) var configuration = Raft.Configuration()
     var configurationIndex = LogIndex.zero
     var versions = VersionHistory()
-    /// The last leadership transfer that was requested: the new leader, and its term if the transfer succeeds.
-    var transfer = (target: MemberID.none, term: Term.zero)
+    /// The most recent transfer request, kept so that we can count the transfers that succeed.
+    var lastTransfer = LeadershipTransfer()
+
 
     // Clients (Clients.swift).
     var history = ReferenceHistory()
@@ -163,8 +164,8 @@ package final class Cluster {
     var leases: [HeldLease] = []
     /// The leases that exist after the newest entry that any member has applied.
     var newestLeases: [LeaseID] = []
-    /// Receives the HTTP status and body of a forwarded renewal.
-    var forwardedLeases: [UInt64: (Int, ByteSlice) -> Void] = [:]
+    /// The completion handlers for lease renewals that were forwarded to the leader, by request number.
+    var forwardedRenewals: [UInt64: (ForwardingStatus, _ body: ByteSlice) -> Void] = [:]
     /// The clients that share a lock, one per lease (LockClients.swift).
     var lockClients: [LockClient] = []
     /// The clients that watch keys. The first one is the observer (ReferenceHistory.swift).
@@ -174,8 +175,9 @@ package final class Cluster {
     var servedUsers: [MemberID: Set<Int>] = [:]
     /// Clients whose responses go straight to the caller, unchecked by the simulator (ExternalClients.swift).
     var externalClients = ExternalClients()
-    private var nextRequest: UInt64 = 1
-    private var nextStream: UInt64 = 1
+    private var nextRequestNumber: UInt64 = 1
+    private var nextStreamNumber: UInt64 = 1
+
 
     /// Creates a cluster and starts its members. It has no leader yet.
     package init(
@@ -187,13 +189,16 @@ package final class Cluster {
         self.traceSink = traceSink
         random = RandomGenerator(seed: seed)
         network = Network(conditions: settings.conditions, random: random.fork("network"))
-        for (number, founder) in zip(1..., settings.foundingMembers) {
-            install(founder, on: "n\(number)", with: newDisk())
-            start(founder.membership.ownID)
+
+        if settings.foundingMembers.isEmpty {
+            let initialMembers = (1...settings.size).map { peer(MemberID(rawValue: UInt64($0))) }
+            for initialMember in initialMembers { add(initialMember.id, initialMembers: initialMembers) }
+        } else {
+            for (number, bootstrap) in zip(1..., settings.foundingMembers) {
+                install(bootstrap, on: "n\(number)", with: newDisk())
+                start(bootstrap.membership.ownID)
+            }
         }
-        guard settings.foundingMembers.isEmpty else { return }
-        let initialMembers = (1...settings.size).map { peer(MemberID(rawValue: UInt64($0))) }
-        for initialMember in initialMembers { add(initialMember.id, initialMembers: initialMembers) }
     }
 
     /// The IDs of all members, in ascending order.
@@ -202,7 +207,8 @@ package final class Cluster {
     package var now: Int { eventQueue.now }
     /// The leader with the highest term, if any leader runs.
     package var leader: MemberID? {
-        members.values.filter { $0.role == .leader && $0.isRunning }.max { $0.raft!.term < $1.raft!.term }?.id
+        let leaders = members.values.filter { $0.role == .leader && $0.isRunning }
+        return leaders.max { $0.raft!.term < $1.raft!.term }?.id
     }
 
     package func member(_ id: MemberID) -> SimulatedMember {
@@ -225,7 +231,7 @@ package final class Cluster {
     }
 
     /// Schedules work for a member's process. The work is skipped if that process has stopped or restarted by then.
-    private func schedule(after delay: Int, of member: SimulatedMember, _ work: @escaping (SimulatedMember) -> Void) {
+    func schedule(after delay: Int, of member: SimulatedMember, _ work: @escaping (SimulatedMember) -> Void) {
         let generation = member.generation
         let event = QueuedEvent(member: member.id) { [unowned member] in
             if member.generation == generation, member.isUp { work(member) }
@@ -233,17 +239,14 @@ package final class Cluster {
         eventQueue.schedule(event, after: delay)
     }
 
-    private func schedule(after delay: Int, _ delivery: Delivery) {
-        let event = QueuedEvent(member: delivery.message.to, isMessage: true) { [unowned self] in deliver(delivery) }
-        eventQueue.schedule(event, after: delay)
-    }
-
     /// Plans the next tick of a member's clock, and all later ones.
     func scheduleTick(of member: SimulatedMember, after delay: Int) {
         schedule(after: delay, of: member) { [unowned self] member in
-            scheduleTick(of: member, after: settings.tickTime * 1000 / member.ticksPerMille)
-            turn(member) {
-                $0.tick(into: &$1)
+            // Clocks drift, so a member with a fast clock ticks at shorter intervals.
+            let interval = settings.tickTime * SimulatedMember.exactClockRate / member.ticksPerMille
+            scheduleTick(of: member, after: interval)
+            turn(member) { process, output in
+                process.tick(into: &output)
                 member.writes.tick()
             }
         }
@@ -252,7 +255,7 @@ package final class Cluster {
     func perform(_ event: QueuedEvent) {
         if let id = event.member, let member = members[id], member.isPaused {
             // The kernel buffers what arrives for a paused process, up to a limit.
-            if event.isMessage, member.bufferedEvents.count >= 100 { return }
+            if event.isMessage, member.bufferedEvents.count >= Self.pauseBufferLimit { return }
             member.bufferedEvents.append(event)
         } else {
             event.handle()
@@ -261,254 +264,21 @@ package final class Cluster {
 
     // MARK: Turns
 
-    /// Runs one turn of a member with one input, checks the member, and executes the effects.
-    func turn(_ member: SimulatedMember, _ input: (inout Member, inout Member.Output) -> Void) {
-        guard firstViolation == nil, member.isRunning else { return }
-        counts[.turns] += 1
-        var output = Member.Output()
-        swap(&output, &spare)
-        let before = stateBeforeTurn(of: member)
-        member.member!.advance(toMilliseconds: Int64(now), into: &output)
-        input(&member.member!, &output)
-        member.member!.finishTurn(into: &output)
-        member.recordDurablePages()
-        if settings.checksRules { check(member, since: before) }
-        checkWork(of: member)
-        do throws(FatalStorageError) {
-            for effect in output.effects { try execute(effect, of: member, output) }
-            try member.writeLog()
-            if member.wasRemoved { stopRemovedMember(member) } else { planNext(member) }
-        } catch {
-            member.failure = error.reason
-            crash(member, randomCrashMode(), torn: member.disk.isCrashed || settings.checksRules)
-        }
-        output.removeAll()
-        swap(&output, &spare)
-    }
-
-    private func checkWork(of member: SimulatedMember) {
-        let work = member.member?.lastTurnWork ?? 0
-        let limit = settings.member.work.longestTurn
-        if work > limit {
-            fail(.turnsAreShort, "a turn of member \(member.id) did \(work) units of work, and the limit is \(limit)")
-        }
-    }
-
-    private func execute(
-        _ effect: Member.Output.Effect, of member: SimulatedMember, _ output: borrowing Member.Output
-    ) throws(FatalStorageError) {
-        switch effect {
-        case .persist(let write): member.queueWrite(write)
-        case .send(let message, _): post(message, by: member)
-        case .pages(let batch):
-            counts[.batches] += 1
-            member.pageWork.append(.commit(batch))
-        case .reply(let id, let from, let count):
-            receive(output.bytes.view[from..<(from + count)], for: id.number)
-        case .measured(let id, _, _): continueResponse(id, with: ByteView(), at: member)
-        case .piece(let id, let from, let count, let isLast):
-            let piece = output.bytes.view[from..<(from + count)]
-            guard isLast else { return continueResponse(id, with: piece, at: member) }
-            let whole = ByteSlice((pieces.removeValue(forKey: id) ?? []) + piece.array)
-            withExtendedLifetime(whole) { receive(whole.view, for: id.number) }
-        case .reject(let id, let error): reject(id.number, "\(error.text)")
-        case .malformed(let id, _), .unimplemented(let id): reject(id.number, "the request cannot be served")
-        case .watch(let stream, let message):
-            receive(message.takeWhole(), on: stream, of: member)
-        case .saveSnapshot(let snapshot):
-            counts[.snapshots] += 1
-            member.writes.saveSnapshot(snapshot)
-        case .stop(let reason):
-            guard settings.checksRules else { throw FatalStorageError(reason: reason) }
-            fail(.correctMembersKeepRunning, "member \(member.id) stopped: \(reason)")
-        case .removed: member.wasRemoved = true
-        case .requestVersions:
-            let id = member.id
-            schedule(after: 1) { [unowned self] in
-                let replies = versionReplies(for: id)
-                turn(self.member(id)) { $0.versionsReported(replies, into: &$1) }
-            }
-        case .compareHash(let own): compare(own, by: member)
-        case .sendSnapshot(let offer): send(offer, by: member)
-        case .restore(let snapshot):
-            counts[.restores] += 1
-            member.pageWork.append(.restore(snapshot))
-        case .forwardLease(let id, _, let body): forwardLease(id, body, by: member)
-        case .forwardPromotion(let id, _):
-            // The member lost leadership while this request waited for a background job. Treat the forwarded request as
-            // lost.
-            schedule(after: 1, of: member) { [unowned self] member in
-                turn(member) { $0.promotionForwarded(id, status: 0, body: ByteView(), into: &$1) }
-            }
-        case .releaseLog: try member.purge()
-        case .defragmented: counts[.defragmentations] += 1
-        case .job(let job):
-            counts[.jobs] += 1
-            schedule(job, of: member)
-        case .pinned(let id, let version):
-            let copy = Self.copy(of: version)
-            withExtendedLifetime(copy) { receive(copy.view, for: id.number) }
-            schedule(after: 0, of: member) { [unowned self] in turn($0) { member, _ in member.unpin(version) } }
-        case .malformedWatch, .rejectWatch, .streamMessage, .password, .signToken:
-            fail(.correctMembersKeepRunning, "member \(member.id) produced an unexpected effect: \(effect)")
-        case .leadership, .membership, .ready, .compacted, .warn: break
-        }
-    }
-
-    /// Keeps a piece of a long response, and soon asks for the next one.
-    private func continueResponse(_ id: RequestID, with piece: ByteView, at member: SimulatedMember) {
-        pieces[id] = piece.isEmpty ? [] : pieces[id, default: []] + piece.array
-        schedule(after: 1, of: member) { [unowned self] in turn($0) { member, _ in member.continueStream(id) } }
-    }
-
-    /// Runs a job (an expensive background write) after a random delay. Most delays are short, but some are long enough
-    /// for an election to finish or a snapshot to arrive in the meantime.
-    private func schedule(_ job: Job, of member: SimulatedMember) {
-        let duration = random.roll(40) == 0 ? random.roll(20 * settings.tickTime) : random.roll(3)
-        schedule(after: duration, of: member) { [unowned self] member in
-            job.run()
-            turn(member) { $0.takeBack(job, into: &$1) }
-        }
-    }
-
-    private func planNext(_ member: SimulatedMember) {
-        let diskHangs = member.syncTime == SimulatedMember.infiniteSyncTime
-        if member.needsSync, !member.isSyncing, !diskHangs, !member.isLogStalled {
-            member.isSyncing = true
-            schedule(after: random.roll(member.syncTime), of: member) { [unowned self] member in
-                member.isSyncing = false
-                useDisk(of: member, member.syncLog)
-            }
-        }
-
-        // Members with odd IDs keep their backend on a separate disk, which still works when the WAL's disk hangs.
-        let databaseHangs = diskHangs && member.id.rawValue % 2 == 0
-        if !member.pageWork.isEmpty, !member.isWritingPages, !databaseHangs, !member.isDatabaseStalled {
-            member.isWritingPages = true
-            let delay = random.roll(diskHangs ? settings.syncTime : member.syncTime)
-            schedule(after: delay, of: member) { [unowned self] member in
-                member.isWritingPages = false
-                useDisk(of: member, member.stepPages)
-            }
-        }
-        guard let wake = member.member?.nextWakeMilliseconds else { return }
-        let time = max(now, Int(clamping: wake))
-        if let planned = member.nextTurnTime, planned <= time { return }
-        member.nextTurnTime = time
-        schedule(after: time - now, of: member) { [unowned self] member in
-            member.nextTurnTime = nil
-            turn(member) { _, _ in }
-        }
-    }
-
-    /// Runs a turn in which the member's disk does some work. If the disk crashes during the work, the process ends.
-    private func useDisk(
-        of member: SimulatedMember, _ body: (inout Member, inout Member.Output) throws(FatalStorageError) -> Void
-    ) {
-        var failed = false
-        turn(member) { (it, output) in
-            do throws(FatalStorageError) { try body(&it, &output) } catch { failed = true }
-        }
-        if failed, member.isUp { crash(member, randomCrashMode(), torn: true) }
-    }
-
-    // MARK: Messages
-
-    private func post(_ message: Message, by member: SimulatedMember) {
-        checkDurability(of: message, by: member)
-        let delivery = Delivery(message: message, name: clusterTrace?.assignName(message))
-        // Raft tolerates messages that arrive twice, except for forwarded proposals, which would be written twice.
-        // Between real members this cannot happen, because TCP delivers nothing twice.
-        let copies = message.type == .prop ? 1 : 2
-        for delay in delays(of: message, by: member).prefix(copies) { schedule(after: delay, delivery) }
-    }
-
-    /// The delay of each copy of a message that arrives.
-    private func delays(of message: Message, by member: SimulatedMember) -> [Int] {
-        let isLost = dropsOnSend?(message) == true
-        let delays = isLost ? [] : network.send(over: Link(from: member.id, to: message.to))
-        if delays.isEmpty {
-            counts[.lost] += 1
-            onExternalEvent?(.lost(message))
-        }
-        return delays
-    }
-
-    /// Sends a snapshot together with the database file. The sender learns whether it was delivered.
-    private func send(_ offer: Member.Output.Offer, by member: SimulatedMember) {
-        let message = offer.message
-        let database = Self.copy(of: offer.version)
-        let delivery = Delivery(message: message, name: clusterTrace?.assignName(message), database: database)
-        let delay = delays(of: message, by: member).first
-        if let delay { schedule(after: delay, delivery) }
-        let isDelivered = delay != nil && members[message.to]?.isRunning == true
-        let end = delay ?? network.conditions.lateDelay.upperBound
-        schedule(after: end + 1, of: member) { [unowned self] member in
-            turn(member) {
-                $0.unpin(offer.version)
-                $0.snapshotReported(to: message.to, delivered: isDelivered, into: &$1)
-            }
-        }
-    }
-
-    private static func copy(of version: FrozenVersion) -> ByteSlice {
-        var stream = CopyStream(version)
-        var database = ByteBuffer(capacity: stream.byteCount)
-        while let piece = stream.next(upTo: 1 << 20) { database.append(piece) }
-        return database.slice()
-    }
-
-    /// Requests the other members' hashes, as the server does over HTTP. A member that's busy with a background job
-    /// doesn't reply.
-    private func compare(_ own: KeyspaceHash, by member: SimulatedMember) {
-        schedule(after: random.roll(1...50), of: member) { [unowned self] member in
-            var hashes: [MemberID: HashReport] = [:]
-            for id in member.member?.summary.membership.peers.map(\.id) ?? [] where id != member.id {
-                guard !network.cutLinks.contains(Link(from: member.id, to: id)) else { continue }
-                turn(self.member(id)) { (it, _) in
-                    if !it.isBusyWithJob { hashes[id] = it.hashReport(at: own.revision) }
-                }
-            }
-            counts[.comparisons] += hashes.count
-            turn(member) { (it, _) in it.hashesReported(hashes, comparedWith: own) }
-        }
-    }
-
-    private func deliver(_ delivery: Delivery) {
-        if dropsOnDelivery?(Link(from: delivery.message.from, to: delivery.message.to)) == true { return }
-        guard let member = members[delivery.message.to], member.isUp else { return }
-        // As in etcd, a member rejects the messages of a removed member, which then stops.
-        if member.member?.summary.membership.wasRemoved(delivery.message.from) == true {
-            if let sender = members[delivery.message.from], sender.isUp { stopRemovedMember(sender) }
-            return
-        }
-        counts[.messages] += 1
-        if let database = delivery.database, let index = delivery.message.snapshot?.metadata.index {
-            do throws(FatalStorageError) { try member.receive(database, of: index) } catch {
-                return crash(member, randomCrashMode(), torn: true)
-            }
-            onSnapshot?(member)
-        }
-        clusterTrace?.incomingMessage = delivery.name
-        turn(member) { $0.received(delivery.message, into: &$1) }
-        clusterTrace?.incomingMessage = nil
-    }
-
     /// Reports a violated rule. Only the first one is stored.
     func fail(_ violation: RuleViolation) {
         if firstViolation == nil, settings.checksRules { firstViolation = violation }
     }
 
-    func fail(_ rule: RuleViolation.Rule, _ what: String) { fail(RuleViolation(rule, what)) }
+    func fail(_ rule: RuleViolation.Rule, _ explanation: String) { fail(RuleViolation(rule, explanation)) }
 
     // MARK: Clients and operators
 
     /// Passes an operator's request to a member: `transferLeadership`, `campaign`, or a joint change.
     package func operate(_ id: MemberID, _ request: Raft.Input) {
         if case .transferLeadership(let target) = request, let raft = member(id).raft {
-            transfer = (target, raft.term.next)
+            lastTransfer = LeadershipTransfer(target: target, term: raft.term.next)
         }
-        turn(member(id)) { $0.operate(request, into: &$1) }
+        turn(member(id)) { process, output in process.operate(request, into: &output) }
     }
 
     /// Sends a client's put to a member.
@@ -522,64 +292,27 @@ package final class Cluster {
     }
 
     func allocateRequestNumber() -> UInt64 {
-        defer { nextRequest += 1 }
-        return nextRequest
+        defer { nextRequestNumber += 1 }
+        return nextRequestNumber
     }
 
     func allocateStreamID() -> WatchStreamID {
-        defer { nextStream += 1 }
-        return WatchStreamID(rawValue: nextStream)
-    }
-
-    /// Sends a client's request to a member.
-    func sendRequest(_ kind: ClientRequest.Kind, of id: MemberID, by guest: Int? = nil) {
-        let member = self.member(id)
-        let number = allocateRequestNumber()
-        var request = ClientRequest(
-            kind: kind, member: id, sentAt: now, minimumRevision: highestRevision, user: guest)
-        if let guest, case .deleted = temporaryUsers[guest] { request.isForbidden = request.isLinearizable }
-        openRequests[number] = request
-        guard member.isRunning else { return reject(number, "the member is not running") }
-        var sent = kind
-        // The deliberate bug: the client requests a linearizable read, but the member gets a serializable one.
-        if settings.flaws.contains(.readsLocally), case .read(let from, let to, false) = kind {
-            sent = .read(from: from, to: to, serializable: true)
-        }
-        let (method, bytes) = sent.message
-        let credentials = credentials(of: guest, at: id)
-        turn(member) {
-            $0.request(method, bytes.view, as: RequestID(number: number), from: credentials, into: &$1)
-        }
-    }
-
-    /// Starts or resumes a client's watch on a random running voter, after the last revision the client received.
-    func resume(_ watcher: WatchingClient) {
-        guard watcher.stream == nil else { return }
-        let running = configuration.voters.all.filter { members[$0]?.isRunning == true }
-        guard !running.isEmpty else { return }
-        let chosen = self.member(random.pick(running))
-        let stream = allocateStreamID()
-        watcher.stream = stream
-        watcher.member = chosen.id
-        counts[.resumed] += 1
-        let request = watcher.request
-        turn(chosen) {
-            $0.openWatch(stream)
-            $0.watchRequest(stream, request.view, from: .server, into: &$1)
-        }
-    }
-
-    /// Ends the watch of a client, as if its connection were lost. It can then continue at another member.
-    func disconnect(_ watcher: WatchingClient) {
-        guard let stream = watcher.stream, let id = watcher.member else { return }
-        watcher.stream = nil
-        turn(member(id)) { (it, _) in it.closeWatch(stream) }
+        defer { nextStreamNumber += 1 }
+        return WatchStreamID(rawValue: nextStreamNumber)
     }
 }
 
 extension RequestID {
-    /// Gives consecutive numbers the slots 0 to 4,095 in turn, so that a member's table of requests stays small.
-    init(number: UInt64) { self.init(rawValue: (number >> 12) << 32 | number & 4095) }
+    private static let slotBits: UInt64 = 12
+    private static let slotMask: UInt64 = (1 << slotBits) - 1
 
-    var number: UInt64 { (rawValue >> 32) << 12 | rawValue & 4095 }
+    init(number: UInt64) {
+        let cycle = number >> Self.slotBits
+        self.init(rawValue: (cycle << 32) | (number & Self.slotMask))
+    }
+
+    var number: UInt64 {
+        let cycle = rawValue >> 32
+        return (cycle << Self.slotBits) | (rawValue & Self.slotMask)
+    }
 }

@@ -37,31 +37,43 @@ struct ReplicatedState: Hashable {
 }
 
 extension Cluster {
+    /// We only compare Raft's whole state before and after a turn once in this many turns, because copying it is slow.
+    private static let turnsPerFullCheck = 16
+
     /// What the checks need to know about a member before its turn.
     struct StateBeforeTurn {
         var durability: DurabilityRules.PreviousState
-        /// A copy of the whole Raft state. Only in every 16th turn, because it is expensive.
-        var whole: Raft?
+        /// A copy of the whole Raft state, or nil if this turn doesn't get a full check.
+        var raft: Raft?
     }
 
     func stateBeforeTurn(of member: SimulatedMember) -> StateBeforeTurn {
         let raft = member.raft!
-        return StateBeforeTurn(
-            durability: DurabilityRules.PreviousState(raft), whole: counts[.turns] % 16 == 0 ? raft : nil)
+        let isFullCheck = counts[.turns] % Self.turnsPerFullCheck == 0
+        return StateBeforeTurn(durability: DurabilityRules.PreviousState(raft), raft: isFullCheck ? raft : nil)
     }
 
     /// Checks all rules that a turn could have violated.
     func check(_ member: SimulatedMember, since before: StateBeforeTurn) {
         let raft = member.raft!
+
         do throws(Raft.Violation) {
-            if let whole = before.whole { try Raft.check(from: whole, to: raft) }
+            if let previous = before.raft { try Raft.check(from: previous, to: raft) }
             try raft.check()
             try raftChecker.observe(raft)
-        } catch { fail(RuleViolation(error)) }
-        do throws(RuleViolation) { try durability.check(raft, since: before.durability) } catch { fail(error) }
+        } catch {
+            fail(RuleViolation(error))
+        }
+
+        do throws(RuleViolation) {
+            try durability.check(raft, since: before.durability)
+        } catch {
+            fail(error)
+        }
+
         if raft.role == .leader, before.durability.role != .leader {
             counts[.elections] += 1
-            if raft.id == transfer.target, raft.term == transfer.term { counts[.transfers] += 1 }
+            if raft.id == lastTransfer.target, raft.term == lastTransfer.term { counts[.transfers] += 1 }
         }
         checkState(of: member, raft.configuration)
     }
@@ -69,26 +81,30 @@ extension Cluster {
     private var durability: DurabilityRules { DurabilityRules { self.members[$0]?.synced } }
 
     func checkDurability(of message: Message, by member: SimulatedMember) {
-        do throws(RuleViolation) { try durability.check(message, by: member.id) } catch { fail(error) }
+        do throws(RuleViolation) {
+            try durability.check(message, by: member.id)
+        } catch {
+            fail(error)
+        }
     }
 
     /// Simulation-C3. This skips a member while its state is a mixture of two entries. After a start, the database may
     /// already contain entries after `applied`. After a snapshot from the leader, Raft has the snapshot's configuration
     /// before the database is replaced.
     private func checkState(of member: SimulatedMember, _ configuration: Raft.Configuration) {
-        guard member.member?.isBusyWithJob == false, member.member?.hasFailed == false,
-            let summary = member.member?.summary,
-            let stored = member.member?.state.backend.applied.index, case let applied = summary.applied,
-            applied != member.lastCheckedIndex, applied >= stored, applied >= member.raft?.log.base.index ?? .zero
-        else { return }
+        guard member.member?.isBusyWithJob == false, member.member?.hasFailed == false else { return }
+        guard let summary = member.member?.summary else { return }
+        let applied = summary.applied
+        guard applied != member.lastCheckedIndex, isStateComparable(of: member, at: applied) else { return }
         member.lastCheckedIndex = applied
+
         let alarms = summary.alarms
         let leases = member.member?.state.leases.ids ?? []
         let state = ReplicatedState(
             revision: summary.revision, compacted: member.member?.state.store.compacted,
             peers: summary.membership.peers, version: summary.membership.version, alarms: alarms,
             authRevision: summary.authRevision, leases: leases, configuration: configuration)
-        if let other = states[applied], other != state {
+        if let other = statesByIndex[applied], other != state {
             fail(
                 .equalEntriesMakeEqualStates,
                 "after entry \(applied) member \(member.id) is at \(state), another one was at \(other)")
@@ -96,22 +112,36 @@ extension Cluster {
         if alarms.contains(where: { $0.alarm == .corrupt }) {
             fail(.hashesAreEqual, "a leader has found different data: \(alarms)")
         }
-        states[applied] = state
+        statesByIndex[applied] = state
         recordStorageVersion(of: member.id, summary)
+
         if applied > configurationIndex {
             configurationIndex = applied
             recordLeaseRevocations(leases)
             checkClusterVersion(of: summary)
-            count(configuration)
+            recordConfiguration(configuration)
         }
     }
 
-    /// Counts the membership changes between the last configuration and a new one.
-    private func count(_ new: Raft.Configuration) {
+    /// Whether all parts of the member's state reflect the log up to `applied`, and no further.
+    private func isStateComparable(of member: SimulatedMember, at applied: LogIndex) -> Bool {
+        // While a restarted member replays its log, the database may already contain later entries.
+        guard let databaseIndex = member.member?.state.backend.applied.index, applied >= databaseIndex else {
+            return false
+        }
+
+        // When a leader's snapshot arrives, Raft adopts its configuration before the database is replaced.
+        let snapshotIndex = member.raft?.log.base.index ?? .zero
+        return applied >= snapshotIndex
+    }
+
+    /// Stores the cluster's newest configuration, and counts the membership changes since the previous one.
+    private func recordConfiguration(_ new: Raft.Configuration) {
         let old = configuration
         guard new != old else { return }
         configuration = new
         if new.voters.isJoint { counts[.joint] += 1 }
+
         // The first configuration is not a change.
         guard !old.allMembers.isEmpty else { return }
         for id in new.allMembers where !old.contains(id) {

@@ -34,29 +34,43 @@ package struct DurabilityRules {
 
     package func check(_ raft: Raft, since before: PreviousState) throws(RuleViolation) {
         guard raft.role == .leader else { return }
-        if before.role != .leader, before.voters.result({ synced($0)?.votes[raft.term] == raft.id }) != .won {
+        if before.role != .leader { try checkElection(of: raft, by: before.voters) }
+        if raft.log.committed > before.committed { try checkCommit(of: raft, previousVoters: before.voters) }
+    }
+
+    /// Checks Simulation-C5. A voter that forgot its vote in a crash could help elect a second leader in the same term.
+    private func checkElection(of raft: Raft, by voters: Raft.JointMajority) throws(RuleViolation) {
+        let durableResult = voters.result { voter in synced(voter)?.votes[raft.term] == raft.id }
+        if durableResult != .won {
             throw RuleViolation(
                 .leadersHaveDurableVotes,
                 "member \(raft.id) leads term \(raft.term) without synced votes of a majority")
         }
-        if raft.log.committed > before.committed { try checkCommit(of: raft, before.voters) }
     }
 
-    private func checkCommit(of raft: Raft, _ voters: Raft.JointMajority) throws(RuleViolation) {
+    /// Checks that the leader's new commit index is safe (Simulation-C8 and Simulation-C4).
+    private func checkCommit(of raft: Raft, previousVoters: Raft.JointMajority) throws(RuleViolation) {
         let committed = raft.log.committed
         guard let term = raft.log.term(at: committed) else { return }
+
         if term != raft.term {
             throw RuleViolation(
                 .leadersCommitTheirOwnTerm,
                 "member \(raft.id), which leads term \(raft.term), committed entry \(committed) of term \(term)")
         }
-        let durable = { (id: MemberID) -> LogIndex in
+
+        // A member counts toward the quorum if its fsynced log reaches the entry. If that log ends in a later term, it
+        // has the entry too, by log matching and leader completeness.
+        func durableIndex(of id: MemberID) -> LogIndex {
             guard let last = synced(id)?.last else { return .zero }
-            // A log that ends in a later term also has the entry, by log matching and leader completeness.
-            return last.index >= committed && last.term >= term ? committed : .zero
+            let hasEntry = last.index >= committed && last.term >= term
+            return hasEntry ? committed : .zero
         }
-        // A membership change may have taken effect in this turn, so the quorum may be that of either configuration.
-        if max(voters.committed(durable), raft.configuration.voters.committed(durable)) < committed {
+
+        // A membership change may have just taken effect, so we accept a quorum of either the old or the new voters.
+        let durableOnOldQuorum = previousVoters.committed(durableIndex)
+        let durableOnNewQuorum = raft.configuration.voters.committed(durableIndex)
+        if max(durableOnOldQuorum, durableOnNewQuorum) < committed {
             throw RuleViolation(
                 .commitsAreDurable,
                 "member \(raft.id) committed entry \(committed) of term \(term), which a majority has not synced")

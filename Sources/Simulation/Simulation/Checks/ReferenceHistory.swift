@@ -56,60 +56,76 @@ package struct KeyChange: Hashable, Sendable {
 
 /// All changes since the cluster was created.
 package struct ReferenceHistory {
+    /// An empty store is at revision 1, so the first write creates revision 2.
+    static let emptyRevision: Int64 = 1
+    private static let firstWriteRevision: Int64 = 2
+
     /// The changes of each revision. The first one is revision 2, because an empty store has revision 1.
     private(set) var changes: [[KeyChange]] = []
     /// All keys after each revision.
     private var states: [[String: KeyState]] = [[:]]
-    /// All values so far. Clients never write the same value twice, so a repeated value means that a request was
-    /// applied twice (Simulation-K7).
-    private var values: Set<[UInt8]> = []
+    private var writtenValues: Set<[UInt8]> = []
 
     package init() {}
 
-    /// The last known revision.
-    package var revision: Int64 { Int64(changes.count) + 1 }
+    /// The latest revision recorded.
+    package var revision: Int64 { Self.emptyRevision + Int64(changes.count) }
 
     /// All keys at a revision.
     package func state(at revision: Int64) -> [String: KeyState]? {
-        revision >= 1 && revision <= self.revision ? states[Int(revision - 1)] : nil
+        guard revision >= Self.emptyRevision, revision <= self.revision else { return nil }
+        return states[Int(revision - Self.emptyRevision)]
     }
 
     /// The changes of a revision.
     package func changes(at revision: Int64) -> [KeyChange]? {
-        revision >= 2 && revision <= self.revision ? changes[Int(revision - 2)] : nil
+        guard revision >= Self.firstWriteRevision, revision <= self.revision else { return nil }
+        return changes[Int(revision - Self.firstWriteRevision)]
     }
 
-    /// Adds the next revision, as received by the observer, and checks Simulation-K1 and Simulation-K7.
-    package mutating func append(_ new: [KeyChange], at revision: Int64) throws(RuleViolation) {
+    /// Records the next revision. Throws if it doesn't follow from the history so far.
+    package mutating func append(_ newChanges: [KeyChange], at revision: Int64) throws(RuleViolation) {
         guard revision == self.revision + 1 else {
             throw RuleViolation(
                 .revisionsHaveNoGaps, "the observer received revision \(revision) after \(self.revision)")
         }
-        var now = states[states.count - 1]
-        for change in new {
-            let before = now[change.key]
+
+        // Apply the changes to a copy of the latest state, checking each against the key's previous state.
+        var keys = states[states.count - 1]
+        for change in newChanges {
+            let previous = keys[change.key]
             if let state = change.state {
-                guard values.insert(state.value).inserted else {
-                    throw RuleViolation(
-                        .requestsAreAppliedOnce,
-                        "revision \(revision) writes the value of \(change.key) that an earlier revision has written")
-                }
-                let version = (before?.version ?? 0) + 1
-                let created = before?.created ?? revision
-                guard state.version == version, state.created == created, state.modified == revision else {
-                    throw RuleViolation(
-                        .revisionsHaveNoGaps,
-                        "at revision \(revision) key \(change.key) has version \(state.version), created \(state.created), "
-                            + "modified \(state.modified), where \(version), \(created), \(revision) follow from before"
-                    )
-                }
-            } else if before == nil {
+                try checkPut(of: change.key, from: previous, to: state, at: revision)
+            } else if previous == nil {
                 throw RuleViolation(
                     .revisionsHaveNoGaps, "revision \(revision) deletes \(change.key), which does not exist")
             }
-            now[change.key] = change.state
+            keys[change.key] = change.state
         }
-        changes.append(new)
-        states.append(now)
+        changes.append(newChanges)
+        states.append(keys)
+    }
+
+    /// Checks a put and remembers its value. `previous` is nil if the put creates the key.
+    private mutating func checkPut(
+        of key: String, from previous: KeyState?, to state: KeyState, at revision: Int64
+    ) throws(RuleViolation) {
+        // Clients never write the same value twice, so a repeat means that a request was applied twice (Simulation-K7).
+        guard writtenValues.insert(state.value).inserted else {
+            throw RuleViolation(
+                .requestsAreAppliedOnce,
+                "revision \(revision) writes the value of \(key) that an earlier revision has written")
+        }
+
+        // A put increments the key's version, and keeps its creation revision if it already existed (Simulation-K1).
+        let expectedVersion = (previous?.version ?? 0) + 1
+        let expectedCreated = previous?.created ?? revision
+        guard state.version == expectedVersion, state.created == expectedCreated, state.modified == revision else {
+            throw RuleViolation(
+                .revisionsHaveNoGaps,
+                "at revision \(revision) key \(key) has version \(state.version), created \(state.created), "
+                    + "modified \(state.modified), "
+                    + "where \(expectedVersion), \(expectedCreated), \(revision) follow from before")
+        }
     }
 }

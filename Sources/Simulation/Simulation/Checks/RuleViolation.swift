@@ -69,9 +69,9 @@ package struct RuleViolation: Error, Hashable, Sendable, CustomStringConvertible
     /// What was observed.
     package var explanation: String
 
-    package init(_ rule: Rule, _ what: String) {
+    package init(_ rule: Rule, _ explanation: String) {
         self.rule = rule.rawValue
-        self.explanation = what
+        self.explanation = explanation
     }
 
     package init(_ violation: Raft.Violation) {

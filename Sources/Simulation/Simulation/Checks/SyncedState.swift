@@ -25,14 +25,16 @@ package struct SyncedState {
     /// All votes that were ever durable, by term.
     private(set) var votes: [Term: MemberID] = [:]
     private var applied = LogIndex.zero
-    private var writes: [Write] = []
+    /// Oldest first.
+    private var unsyncedWrites: [UnsyncedWrite] = []
 
-    /// A write that is not durable yet.
-    private struct Write {
+    /// A write to the write-ahead log (WAL) that's still waiting for its fsync.
+    private struct UnsyncedWrite {
         let ticket: Raft.Ticket
-        /// The write replaces all entries after this one.
-        let keeps: LogIndex?
-        let last: Raft.Position?
+        /// The write replaces all entries after this index. Nil if it has no entries or snapshot.
+        var replacesAfter: LogIndex?
+        /// Where the log ends after the write. Nil if it has no entries or snapshot.
+        var last: Raft.Position?
         let state: HardState?
     }
 
@@ -40,20 +42,23 @@ package struct SyncedState {
 
     /// Records a write that was passed to the log.
     mutating func add(_ write: Raft.Write) {
-        let snapshot = write.snapshot.map { Raft.Position(index: $0.metadata.index, term: $0.metadata.term) }
-        let entry = write.entries.last.map { Raft.Position(index: $0.index, term: $0.term) }
-        writes.append(
-            Write(
-                ticket: write.ticket, keeps: snapshot?.index ?? write.entries.first?.index.previous,
-                last: entry ?? snapshot, state: write.hardState))
+        var unsynced = UnsyncedWrite(ticket: write.ticket, state: write.hardState)
+        if let snapshot = write.snapshot?.metadata {
+            unsynced.replacesAfter = snapshot.index
+            unsynced.last = Raft.Position(index: snapshot.index, term: snapshot.term)
+        } else {
+            unsynced.replacesAfter = write.entries.first?.index.previous
+        }
+        if let entry = write.entries.last { unsynced.last = Raft.Position(index: entry.index, term: entry.term) }
+        unsyncedWrites.append(unsynced)
     }
 
     /// Records that the log was reported durable up to this write.
     mutating func logBecameDurable(_ ticket: Raft.Ticket) {
-        while let write = writes.first, write.ticket <= ticket {
+        while let write = unsyncedWrites.first, write.ticket <= ticket {
             last = write.last ?? last
             if let state = write.state { recordDurable(state) }
-            writes.removeFirst()
+            unsyncedWrites.removeFirst()
         }
     }
 
@@ -65,25 +70,38 @@ package struct SyncedState {
     /// Records that the database was reported durable up to this entry.
     mutating func databaseBecameDurable(_ applied: LogIndex) { self.applied = applied }
 
-    /// Compares the recorded state with what a start has found, which must be durable from now on.
-    mutating func recover(_ persistentState: Raft.PersistentState, applied found: LogIndex) throws(FatalStorageError) {
-        let foundLast = persistentState.entries.last.map { Raft.Position(index: $0.index, term: $0.term) }
-        let end = foundLast ?? Raft.Position(index: persistentState.snapshot.index, term: persistentState.snapshot.term)
-        let floor = writes.reduce(last.index) { min($0, $1.keeps ?? $0) }
-        let now = persistentState.hardState
-        let keepsVote =
-            now.term > state.term || now.term == state.term && (state.vote == .none || now.vote == state.vote)
-        guard keepsVote, end.index >= floor, found >= applied else {
+    /// Checks what a starting member has recovered from disk, and throws if any durable data is missing.
+    mutating func recover(_ recovered: Raft.PersistentState, applied foundApplied: LogIndex) throws(FatalStorageError) {
+        let foundState = recovered.hardState
+        var foundLast = Raft.Position(index: recovered.snapshot.index, term: recovered.snapshot.term)
+        if let entry = recovered.entries.last { foundLast = Raft.Position(index: entry.index, term: entry.term) }
+
+        // Every durable entry is required, except those that an unsynced write may have replaced.
+        var requiredIndex = last.index
+        for write in unsyncedWrites {
+            if let index = write.replacesAfter { requiredIndex = min(requiredIndex, index) }
+        }
+
+        guard preservesTermAndVote(foundState), foundLast.index >= requiredIndex, foundApplied >= applied else {
             throw FatalStorageError(
-                reason:
-                    "term \(state.term), vote \(state.vote), the log up to \(floor) and the database up to \(applied) "
-                    + "were durable, but the disk has term \(now.term), vote \(now.vote), the log up to \(end.index) "
-                    + "and the database up to \(found)",
+                reason: "term \(state.term), vote \(state.vote), the log up to \(requiredIndex) "
+                    + "and the database up to \(applied) were durable, but the disk has "
+                    + "term \(foundState.term), vote \(foundState.vote), the log up to \(foundLast.index) "
+                    + "and the database up to \(foundApplied)",
                 hasLostDurableData: true)
         }
-        last = end
-        applied = found
-        writes = []
-        recordDurable(now)
+
+        // The member may have found more than we required. It acts on all of it right away, so from now on that has to
+        // survive crashes too.
+        last = foundLast
+        applied = foundApplied
+        unsyncedWrites = []
+        recordDurable(foundState)
+    }
+
+    /// Whether `found` is in a later term than the durable one, or in the same term with any durable vote intact.
+    private func preservesTermAndVote(_ found: HardState) -> Bool {
+        guard found.term == state.term else { return found.term > state.term }
+        return state.vote == .none || found.vote == state.vote
     }
 }

@@ -27,27 +27,28 @@ extension Cluster {
     ) -> RequestID {
         let number = allocateRequestNumber()
         externalClients.calls[number] = reply
-        let call = RequestID(number: number)
-        turn(member(id)) {
-            if method == .snapshot { return $0.pin(as: call) }
-            $0.request(method, request.view, as: call, from: .server, into: &$1)
+        let requestID = RequestID(number: number)
+        turn(member(id)) { process, output in
+            // For a snapshot, the member only pins a version of its database. `respondWithDatabase` then copies it.
+            if method == .snapshot { return process.pin(as: requestID) }
+            process.request(method, request.view, as: requestID, from: .server, into: &output)
         }
-        return call
+        return requestID
     }
 
     /// Opens a stream with an encoded `WatchRequest`. `receive` must not start a turn.
     package func watch(_ request: ByteSlice, at id: MemberID, receive: @escaping (ByteSlice) -> Void) -> WatchStreamID {
         let stream = allocateStreamID()
         externalClients.watches[stream] = receive
-        turn(member(id)) {
-            $0.openWatch(stream)
-            $0.watchRequest(stream, request.view, from: .server, into: &$1)
+        turn(member(id)) { process, output in
+            process.openWatch(stream)
+            process.watchRequest(stream, request.view, from: .server, into: &output)
         }
         return stream
     }
 
     package func endWatch(_ stream: WatchStreamID, at id: MemberID) {
         externalClients.watches[stream] = nil
-        turn(member(id)) { (it, _) in it.closeWatch(stream) }
+        turn(member(id)) { process, _ in process.closeWatch(stream) }
     }
 }

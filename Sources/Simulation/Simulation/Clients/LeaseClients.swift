@@ -40,6 +40,9 @@ struct HeldLease {
 }
 
 extension Cluster {
+    /// Returns a lease's index in `leases`. Clients number their leases from 1.
+    func leaseIndex(of lease: LeaseID) -> Int { Int(lease.rawValue) - 1 }
+
     /// Grants a new lease, with a TTL in seconds.
     func grantLease(ttl: Int, at id: MemberID) {
         let lease = LeaseID(rawValue: Int64(leases.count + 1))
@@ -47,20 +50,21 @@ extension Cluster {
         sendRequest(.grant(lease, ttl: Int64(ttl)), of: id)
     }
 
-    /// A response has shown that the lease was granted or renewed. The client sent the request at `time`.
-    func recordLeaseRenewal(_ lease: LeaseID, since time: Int) {
-        let position = Int(lease.rawValue) - 1
-        leases[position].grantedAt = min(leases[position].grantedAt, now)
-        leases[position].aliveUntil = max(leases[position].aliveUntil, time + leases[position].ttl)
-        checkEnd(of: leases[position])
+    /// Extends a lease's guarantee after a successful grant or renewal, whose request was sent at `sentAt`.
+    func recordLeaseRenewal(_ lease: LeaseID, sentAt: Int) {
+        let index = leaseIndex(of: lease)
+        leases[index].grantedAt = min(leases[index].grantedAt, now)
+        leases[index].aliveUntil = max(leases[index].aliveUntil, sentAt + leases[index].ttl)
+        checkNotRevokedEarly(leases[index])
     }
 
-    /// A client has learned that its lease does not exist. That is correct if it sent the request before it knew that
-    /// the lease was granted, or if it can no longer rely on the lease.
-    func checkLeaseNotFound(_ lease: LeaseID, since time: Int, by member: MemberID) {
-        let held = leases[Int(lease.rawValue) - 1]
-        leases[Int(lease.rawValue) - 1].isActive = false
-        guard time >= held.grantedAt, now < held.aliveUntil else { return }
+    /// Handles a renewal response saying that the lease doesn't exist. The client stops renewing it.
+    func checkLeaseNotFound(_ lease: LeaseID, sentAt: Int, by member: MemberID) {
+        let held = leases[leaseIndex(of: lease)]
+        leases[leaseIndex(of: lease)].isActive = false
+
+        // That response is legitimate if the renewal could have overtaken the grant, or if the guarantee has run out.
+        guard sentAt >= held.grantedAt, now < held.aliveUntil else { return }
         fail(
             .leasesEndInTime,
             "member \(member) reported at \(now) ms that lease \(lease) does not exist, although it was renewed until "
@@ -71,59 +75,79 @@ extension Cluster {
     func recordLeaseRevocations(_ current: [LeaseID]) {
         for lease in newestLeases where !current.contains(lease) {
             counts[.expirations] += 1
-            let position = Int(lease.rawValue) - 1
-            leases[position].revokedAt = now
-            checkEnd(of: leases[position])
+            let index = leaseIndex(of: lease)
+            leases[index].revokedAt = now
+            checkNotRevokedEarly(leases[index])
         }
         newestLeases = current
     }
 
-    private func checkEnd(of lease: HeldLease) {
-        guard let end = lease.revokedAt, end < lease.aliveUntil else { return }
+    private func checkNotRevokedEarly(_ lease: HeldLease) {
+        guard let revokedAt = lease.revokedAt, revokedAt < lease.aliveUntil else { return }
         fail(
             .leasesEndInTime,
-            "lease \(lease.id) was revoked at \(end) ms, although its client could rely on it until \(lease.aliveUntil) ms"
+            "lease \(lease.id) was revoked at \(revokedAt) ms, although its client could rely on it "
+                + "until \(lease.aliveUntil) ms"
         )
     }
 
     // MARK: Forwarded renewals
 
-    /// Passes a renewal to the leader, and the response back, as the server does over HTTP.
-    func forwardLease(_ request: RequestID, _ body: ByteSlice, by member: SimulatedMember) {
-        let leader = member.member?.leader ?? .none
-        let there = Link(from: member.id, to: leader)
-        let back = Link(from: leader, to: member.id)
-        let delay = random.roll(1...50)
-        schedule(after: delay) { [unowned self] in
-            guard let target = members[leader], target.role == .leader, target.isRunning,
-                !network.cutLinks.contains(there), !network.cutLinks.contains(back)
-            else { return receivedLeaseResponse(request, status: 0, ByteSlice(), to: member) }
+    private static let forwardingTimeoutMilliseconds = 5_000
+
+    /// Carries a renewal to the leader and its response back, as the server does over HTTP. Only the leader can renew a
+    /// lease.
+    func forwardRenewal(_ request: RequestID, _ body: ByteSlice, by follower: SimulatedMember) {
+        let leaderID = follower.member?.leader ?? .none
+        let oneWayDelay = random.roll(Self.httpLatency)
+        schedule(after: oneWayDelay) { [unowned self] in
+            guard let leader = members[leaderID], isReachableLeader(leader, from: follower.id) else {
+                return deliverRenewalResponse(request, status: .noResponse, ByteSlice(), to: follower)
+            }
+
             let number = allocateRequestNumber()
-            forwardedLeases[number] = { [unowned self] status, body in
-                schedule(after: delay) { [unowned self] in
-                    receivedLeaseResponse(request, status: status, body, to: member)
+            forwardedRenewals[number] = { [unowned self] status, response in
+                schedule(after: oneWayDelay) { [unowned self] in
+                    deliverRenewalResponse(request, status: status, response, to: follower)
                 }
             }
-            // As in the server, the request times out if the leader crashes before its response.
-            schedule(after: 5_000) { [unowned self] in forwardedLeases.removeValue(forKey: number)?(0, ByteSlice()) }
-            turn(target) { $0.request(.leaseKeepAlive, body.view, as: RequestID(number: number), into: &$1) }
+
+            // As in the server, the request times out if the leader crashes before responding.
+            schedule(after: Self.forwardingTimeoutMilliseconds) { [unowned self] in
+                guard let complete = forwardedRenewals.removeValue(forKey: number) else { return }
+                complete(.noResponse, ByteSlice())
+            }
+            turn(leader) { process, output in
+                process.request(.leaseKeepAlive, body.view, as: RequestID(number: number), into: &output)
+            }
         }
     }
 
-    private func receivedLeaseResponse(_ request: RequestID, status: Int, _ body: ByteSlice, to member: SimulatedMember)
-    {
-        turn(member) { $0.receivedLeaseResponse(request, status: status, body: body, into: &$1) }
+    /// Whether `member` is running as a leader, and connected to `follower` in both directions.
+    private func isReachableLeader(_ member: SimulatedMember, from follower: MemberID) -> Bool {
+        guard member.role == .leader, member.isRunning else { return false }
+        return !network.isCut(from: follower, to: member.id) && !network.isCut(from: member.id, to: follower)
+    }
+
+    private func deliverRenewalResponse(
+        _ request: RequestID, status: ForwardingStatus, _ body: ByteSlice, to follower: SimulatedMember
+    ) {
+        turn(follower) { process, output in
+            process.receivedLeaseResponse(request, status: status.rawValue, body: body, into: &output)
+        }
     }
 
     /// Returns whether this was the response to a forwarded renewal.
     func completeForwardedRenewal(_ bytes: ByteView?, for number: UInt64) -> Bool {
-        guard let done = forwardedLeases.removeValue(forKey: number) else { return false }
+        guard let complete = forwardedRenewals.removeValue(forKey: number) else { return false }
         guard let bytes else {
-            done(400, ByteSlice())
+            complete(.badRequest, ByteSlice())
             return true
         }
+
         let body = ByteSlice(copying: bytes)
-        done((try? LeaseKeepAliveResponse(decoding: body))?.ttl == 0 ? 404 : 200, body)
+        let response = try? LeaseKeepAliveResponse(decoding: body)
+        complete(response?.ttl == 0 ? .notFound : .ok, body)
         return true
     }
 }

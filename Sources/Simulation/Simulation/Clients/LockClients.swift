@@ -34,21 +34,24 @@ final class LockClient {
         case leave
     }
 
-    enum State { case outside, waiting, owner, leaving, gone }
+    /// The client's progress as far as it knows. It goes through these states in order.
+    enum State { case joining, waiting, owner, leaving, finished }
 
-    var ticket: LeaderKey
-    var state = State.outside
+    /// The client's key in the queue, along with its lease.
+    var queueEntry: LeaderKey
+    var state = State.joining
 
-    init(lease: LeaseID) { ticket = LeaderKey(in: ByteSlice(utf8: "lock"), of: lease) }
+    init(lease: LeaseID) { queueEntry = LeaderKey(in: ByteSlice(utf8: "lock"), of: lease) }
 
-    func message(_ step: Step) -> (method: Member.Method, bytes: ByteSlice) {
+    /// Returns the API call that performs a step.
+    func call(for step: Step) -> EncodedCall {
         switch step {
-        case .join(let value): return (.txn, ticket.join(ByteSlice(utf8: value)).encoded())
+        case .join(let value): return EncodedCall(.txn, queueEntry.join(ByteSlice(utf8: value)))
         case .poll(let serializable):
-            var request = ticket.previous
+            var request = queueEntry.previous
             request.serializable = serializable
-            return (.range, request.encoded())
-        case .leave: return (.deleteRange, DeleteRangeRequest(key: ticket.key).encoded())
+            return EncodedCall(.range, request)
+        case .leave: return EncodedCall(.deleteRange, DeleteRangeRequest(key: queueEntry.key))
         }
     }
 }
@@ -57,19 +60,23 @@ extension Cluster {
     /// The clients whose leases are renewed. A lease that has no client yet gets one.
     func activeLockClients() -> [LockClient] {
         for lease in leases.dropFirst(lockClients.count) { lockClients.append(LockClient(lease: lease.id)) }
-        return lockClients.filter { $0.state != .gone && lease(of: $0).isActive && lease(of: $0).aliveUntil > 0 }
+        return lockClients.filter { client in
+            let heldLease = lease(of: client)
+            let wasGranted = heldLease.aliveUntil > 0
+            return client.state != .finished && heldLease.isActive && wasGranted
+        }
     }
 
-    private func lease(of client: LockClient) -> HeldLease { leases[Int(client.ticket.lease.rawValue) - 1] }
+    private func lease(of client: LockClient) -> HeldLease { leases[leaseIndex(of: client.queueEntry.lease)] }
 
     /// Sends the next request of a client. An owner leaves only if it `isDone`.
     func advanceLockClient(_ client: LockClient, isDone: Bool, at id: MemberID) {
         let step: LockClient.Step
         switch client.state {
-        case .outside: step = .join(value: "\(client.ticket.lease) at \(now)")
+        case .joining: step = .join(value: "\(client.queueEntry.lease) at \(now)")
         // The deliberate bug: the member does not check whether its data is current.
         case .waiting: step = .poll(serializable: settings.flaws.contains(.asksForLockLocally))
-        case .owner where !isDone, .gone: return
+        case .owner where !isDone, .finished: return
         case .owner, .leaving:
             step = .leave
             client.state = .leaving
@@ -77,41 +84,47 @@ extension Cluster {
         sendRequest(.lock(client, step), of: id)
     }
 
-    /// Receives the response to a step. Returns its revision.
-    func receive(_ bytes: ByteView, _ client: LockClient, _ step: LockClient.Step) throws(WireError) -> ResponseHeader?
-    {
+    /// Updates a client's state with the response to one of its steps. Returns the response header.
+    func receiveLockResponse(
+        _ bytes: ByteView, to step: LockClient.Step, of client: LockClient
+    ) throws(WireError) -> ResponseHeader? {
         switch step {
         case .join:
             let response = try TxnResponse(decoding: bytes)
-            // The client may have repeated this step and received the other response before.
-            if client.state == .outside {
-                client.ticket.joined(response)
+
+            // If the client retried, another attempt's response may have arrived first.
+            if client.state == .joining {
+                client.queueEntry.joined(response)
                 client.state = .waiting
             }
             return response.header
         case .poll:
             let response = try RangeResponse(decoding: bytes)
-            if response.kvs.isEmpty { own(client) }
+            let isFirstInQueue = response.kvs.isEmpty
+            if isFirstInQueue { acquireLock(for: client) }
             return response.header
         case .leave:
-            client.state = .gone
+            client.state = .finished
             // The client needs its lease only for the lock.
-            leases[Int(client.ticket.lease.rawValue) - 1].isActive = false
+            leases[leaseIndex(of: client.queueEntry.lease)].isActive = false
             return try DeleteRangeResponse(decoding: bytes).header
         }
     }
 
-    /// Simulation-K10.
-    private func own(_ client: LockClient) {
+    /// Makes a waiting client the owner, and checks that it's the only one (Simulation-K10).
+    private func acquireLock(for client: LockClient) {
         // The client knows that its lease may have ended while it waited.
         guard client.state == .waiting, now < lease(of: client).aliveUntil else { return }
         client.state = .owner
         counts[.locks] += 1
-        for other in lockClients where other !== client && other.state == .owner && now < lease(of: other).aliveUntil {
+
+        // Likewise, an earlier owner only believes it holds the lock for as long as its lease is guaranteed.
+        for other in lockClients where other !== client && other.state == .owner {
+            guard now < lease(of: other).aliveUntil else { continue }
             fail(
                 .locksHaveOneOwner,
-                "at \(now) ms the client of lease \(client.ticket.lease) got the lock, although that of lease "
-                    + "\(other.ticket.lease) can rely on it until \(lease(of: other).aliveUntil) ms")
+                "at \(now) ms the client of lease \(client.queueEntry.lease) got the lock, although that of lease "
+                    + "\(other.queueEntry.lease) can rely on it until \(lease(of: other).aliveUntil) ms")
         }
     }
 }

@@ -30,56 +30,74 @@ enum TemporaryUser {
     /// Deleted when a member was at this revision, or before.
     case deleted(Int64)
 
-    static func name(_ number: Int) -> ByteSlice { ByteSlice(utf8: "guest \(number)") }
+    /// The role that all temporary users share.
+    static let role = "guests"
+
+    static func name(_ number: Int) -> String { "guest \(number)" }
 }
 
 extension Cluster {
     /// Enables auth. Repeat it until it has succeeded.
     func enableAuth(at id: MemberID) {
         guard member(id).member?.summary.isAuthEnabled == false else { return }
-        let root = AuthUserAddRequest(name: "root", options: UserAddOptions(noPassword: true))
-        let keys = AuthPermission(permType: .readwrite, key: "k", rangeEnd: "l")
-        request(.command(.authUserAdd), root, of: id)
+
+        // etcd won't enable authentication without a root user who has the root role.
+        let addRoot = AuthUserAddRequest(name: "root", options: UserAddOptions(noPassword: true))
+        request(.command(.authUserAdd), addRoot, of: id)
         request(.command(.authUserGrantRole), AuthUserGrantRoleRequest(user: "root", role: "root"), of: id)
-        request(.command(.authRoleAdd), AuthRoleAddRequest(name: "guests"), of: id)
-        request(.command(.authRoleGrantPermission), AuthRoleGrantPermissionRequest(name: "guests", perm: keys), of: id)
+
+        // Temporary users may read and write all keys that start with "k".
+        let permission = AuthPermission(permType: .readwrite, key: "k", rangeEnd: "l")
+        let grantPermission = AuthRoleGrantPermissionRequest(name: TemporaryUser.role, perm: permission)
+        request(.command(.authRoleAdd), AuthRoleAddRequest(name: TemporaryUser.role), of: id)
+        request(.command(.authRoleGrantPermission), grantPermission, of: id)
+
         request(.command(.authEnable), AuthEnableRequest(), of: id)
     }
 
     func addTemporaryUser(at id: MemberID) {
         let number = temporaryUsers.count
         temporaryUsers.append(.pending)
-        let user = AuthUserAddRequest(
-            name: TemporaryUser.name(number).lossyText, options: UserAddOptions(noPassword: true))
-        request(.command(.authUserAdd), user, of: id)
+
+        // We never retry this request, because a delayed duplicate could recreate the user after the deletion.
+        let addUser = AuthUserAddRequest(name: TemporaryUser.name(number), options: UserAddOptions(noPassword: true))
+        request(.command(.authUserAdd), addUser, of: id)
         sendRequest(.grantRole(number), of: id)
     }
 
-    /// The credentials of a guest. Operators and all other clients may do everything.
-    func credentials(of guest: Int?, at id: MemberID) -> Credentials {
-        guard let guest else { return .server }
-        // A deliberate bug for tests: after a member has served one request of a guest, it no longer checks the guest.
-        if settings.flaws.contains(.cachesUsers), servedUsers[id, default: []].contains(guest) { return .server }
-        return .certificate(TemporaryUser.name(guest))
+    /// Returns the credentials for a request to member `id`. If `user` is nil, they grant full permissions.
+    func credentials(of user: Int?, at id: MemberID) -> Credentials {
+        guard let user else { return .server }
+
+        // A deliberate bug for tests: once a member has served a user, it stops checking their permissions.
+        if settings.flaws.contains(.cachesUsers), servedUsers[id, default: []].contains(user) { return .server }
+        return .certificate(ByteSlice(utf8: TemporaryUser.name(user)))
     }
 
-    /// Simulation-K8: checks a successful response to a guest.
-    func check(_ request: ClientRequest, of guest: Int, at revision: Int64) {
-        servedUsers[request.member, default: []].insert(guest)
-        guard case .deleted(let last) = temporaryUsers[guest], revision > last || request.isForbidden else { return }
+    /// Checks that a successful request wasn't served after its user was deleted (Simulation-K8).
+    func checkUserWasAllowed(_ user: Int, toSend request: ClientRequest, servedAt revision: Int64) {
+        servedUsers[request.member, default: []].insert(user)
+        guard case .deleted(let deletedAt) = temporaryUsers[user] else { return }
+
+        // A late response is fine if the request took effect before the deletion. That can't be the case if it has a
+        // later revision, or if it's linearizable and was only sent afterward.
+        guard revision > deletedAt || request.isForbidden else { return }
         fail(
             .deletedUsersCanDoNothing,
-            "member \(request.member) served guest \(guest) at revision \(revision), although the user was deleted at "
-                + "revision \(last) or before")
+            "member \(request.member) served guest \(user) at revision \(revision), although the user was deleted at "
+                + "revision \(deletedAt) or before")
     }
 
-    /// Handles the response to an operator. `error` is empty if the request was successful.
-    func handleUserAdminResponse(_ request: ClientRequest, _ error: String = "") {
+    /// Updates a user's state after a role grant or deletion, and ignores other requests. `failure` is nil on success.
+    func handleUserAdminResponse(_ request: ClientRequest, failure: RequestFailure?) {
         switch request.kind {
-        case .grantRole(let guest): if error.isEmpty { temporaryUsers[guest] = .active }
-        case .deleteUser(let guest) where error.isEmpty || error == "\(APIError.userNotFound.text)":
+        case .grantRole(let user):
+            if failure == nil { temporaryUsers[user] = .active }
+        case .deleteUser(let user):
+            // If the user wasn't found, an earlier attempt has already deleted them.
+            guard failure == nil || failure == .rejected(.userNotFound) else { return }
             counts[.guests] += 1
-            temporaryUsers[guest] = .deleted(member(request.member).revision)
+            temporaryUsers[user] = .deleted(member(request.member).revision)
         default: break
         }
     }

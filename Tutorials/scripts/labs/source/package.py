@@ -46,11 +46,10 @@ USES_OF_FLAWS = [
     # The simulator lists its flaws in SimulatedMember.swift, and has some more forms.
     r"(?ms)^(?: +///[^\n]*\n)+ +package static let \w+ = Flaws\(.*?(?=^    \}\n)",
     r"(?m)^ *// (A|The) deliberate bug.*\n",
-    r"// DELIBERATE BUGS.*\n//\n",
     r"(?m)^ *let (skipsSync|unsynced) =(\s.*flaws\.contains.*)+\n",
     r"\(ignoringSyncsOf: (skipsSync|unsynced)[^)]*\)",
-    r"(?m)^ *let expired = .*\n *let isFlawed = .*\n",
-    r"(?m)^ *//.*\n *for \w+ in isFlawed .*\n.*\n *\}\n",
+    r"(?m)^ *let expired = .*\n *let isFlawed = .*\n\n",
+    r"(?m)^\n *if isFlawed \{\n.*\n *\}\n",
 ]
 
 
