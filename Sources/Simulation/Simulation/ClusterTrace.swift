@@ -1,19 +1,18 @@
-// ClusterTrace.swift: records the traces of all members of a simulated cluster.
+// ClusterTrace.swift: collects the trace events from every member of a simulated cluster.
 //
-// Each member reports its own events. To connect them, a trace must also say which sent message and which received
-// message are the same. For this, each message has a name: the number of its connection, and its number on that
-// connection. On a real connection, both ends count the messages. In the simulation, messages can overtake each other
-// and arrive twice, so each message carries its name:
+// Each member only reports its own events. To draw an arrow between two members, a diagram has to know which "sent" and
+// "received" events belong together. So every message gets a name, made of a connection ID and its ordinal on that
+// connection. On a real connection, both ends simply count. Simulated messages can be reordered and duplicated, so each
+// one carries its name along instead:
 //
-//     Raft of n1 reports "sent m"         the event is stored without a name
-//     n1 sends m, possibly later          m gets the next number on the connection from n1 to n2 (a new connection for
-//                                         each run of n1). The oldest event that describes m and has no name yet gets
-//                                         the same name
-//     n2 receives the message             n2's event "received m" gets the same name
+//     1  accept       n1's Raft reports that it sent a message. We store the event without a name.
+//     2  assignName   The message leaves n1, possibly later. It gets the next ordinal on the connection from n1 to n2,
+//                     and so does the oldest unnamed event that matches it.
+//     3  accept       n2 reports receiving it. That event takes its name from `incomingMessage`.
 //
-// If a crash prevents a message from being sent, its event never gets a name.
+// If n1 crashes between the first two steps, the message is never sent and its event stays unnamed.
 //
-// COST     one decoded record per event. Without a trace, one nil check per message.
+// COST       One decoded record per event. Without a trace, one nil check per message.
 // READ NEXT  WhatIf.swift
 
 package import Bytes
@@ -27,6 +26,7 @@ package final class ClusterTrace: TraceSink {
     /// All events, in the order in which they happened in the simulation.
     package private(set) var records: [TraceRecord] = []
 
+    /// A one-way connection. A sender gets new connections each time it restarts.
     private struct Connection: Hashable {
         var from: MemberID
         var epoch: BootEpoch
@@ -48,10 +48,11 @@ package final class ClusterTrace: TraceSink {
     private var connectionNumbers: [Connection: UInt64] = [:]
     /// How many messages have been sent, by connection number.
     private var sentCounts: [UInt64: UInt64] = [:]
+    /// Each member's current boot epoch, which counts its starts.
     private var epochs: [MemberID: BootEpoch] = [:]
-    /// The name of the message that a member is receiving.
+    /// The name of the message being delivered. Set this just before the receiver's turn.
     package var incomingMessage: MessageName?
-    /// The time in milliseconds, for members that do not belong to a `Cluster`.
+    /// The current time in milliseconds. Only used if no `Cluster` is attached to provide it.
     package var now = 0
     private weak var cluster: Cluster?
 
@@ -64,13 +65,13 @@ package final class ClusterTrace: TraceSink {
         return cluster
     }
 
-    /// Identifies the messages of a cluster whose members already report to this object.
+    /// Starts naming a cluster's messages and using its clock. Its members must already report to this object.
     package func attach(to cluster: Cluster) {
         cluster.clusterTrace = self
         self.cluster = cluster
     }
 
-    /// Receives an event of a member.
+    /// Decodes a member's event and stores it, stamped with the simulated time.
     package func accept(_ record: ByteView, sequence: EventSequence, from origin: TraceOrigin) {
         let nanoseconds = Int64(cluster?.now ?? now) * Self.nanosecondsPerMillisecond
         let time = TraceTime(monotonic: UInt64(bitPattern: nanoseconds), wall: nanoseconds)
@@ -78,6 +79,7 @@ package final class ClusterTrace: TraceSink {
 
         switch record.event {
         case .raftStarted:
+            // Whatever the previous process hadn't sent yet is gone.
             epochs[origin.member] = origin.epoch
             unnamedSends[origin.member] = []
         case .raftMessageSent(let sent):
@@ -85,14 +87,13 @@ package final class ClusterTrace: TraceSink {
             unnamedSends[origin.member, default: []].append(send)
         case .raftMessageReceived:
             record.message = incomingMessage
-            // Each arriving message is reported once.
             incomingMessage = nil
         default: break
         }
         records.append(record)
     }
 
-    /// Returns the name of a message that is being sent, and adds it to the event that reported the message.
+    /// Names an outgoing message and the event that reported it. Returns nil if there's no such event.
     package func assignName(_ message: Message) -> MessageName? {
         let outgoing = TraceMessage(message)
         guard let epoch = epochs[message.from],
@@ -121,7 +122,7 @@ package final class ClusterTrace: TraceSink {
         return reported == outgoing
     }
 
-    /// Removes the records for which `isKept`, which has an element for each, is false.
+    /// Keeps only the records whose flag is true. `isKept` must have one flag per record.
     package func filterRecords(_ isKept: [Bool]) {
         let keptIndexes = records.indices.filter { isKept[$0] }
         records = keptIndexes.map { records[$0] }

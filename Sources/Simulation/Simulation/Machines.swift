@@ -1,8 +1,12 @@
-// Machines.swift: an operator puts another member on a machine.
+// Machines.swift: installing and replacing members on simulated machines.
 //
-// The simulator knows members by their IDs. An operator knows machines, and a machine can have several members, one after
-// the other: it gets a new ID when it is removed and added again, or restored with another token. With the old token, it
-// gets its old ID back, although it has forgotten all that it promised under that ID.
+// The simulator identifies members by ID, but an operator thinks in terms of machines, named n1, n2 and so on. Over
+// time, one machine can host several members. It gets a new member ID when it's removed from the cluster and added
+// back, or restored from a snapshot with a new cluster token.
+//
+// A machine that's wiped or restored with the old token gets its old ID back. That's dangerous, because the member has
+// forgotten the votes and acknowledgments it gave under that ID. The real server detects this and refuses to rejoin
+// (WipedMemberCheck.swift), and `rejoinError` runs the same check here.
 //
 // READ NEXT  CorruptLogs.swift
 
@@ -16,19 +20,20 @@ import RandomGenerator
 import Trace
 
 extension Cluster {
-    /// The member that is on a machine now.
+    /// Returns the member installed on the named machine, running or not, or nil if there's none.
     package func currentMember(of name: String) -> SimulatedMember? {
         ids.map { member($0) }.first { !$0.wasRemoved && self.name(of: $0.id) == name }
     }
 
+    /// Returns an empty disk with its own random generator.
     package func newDisk() -> SimulatedDisk {
         var settings = SimulatedDisk.Settings()
         settings.keepsJournal = false
         return SimulatedDisk(settings, random: random.fork("disk"))
     }
 
-    /// Puts a member on a machine, such as n4, but does not start it. The earlier member there must be down, and never
-    /// starts again. Links that are cut stay cut.
+    /// Installs a member on a machine, such as "n4", without starting it. It replaces the machine's previous member,
+    /// which must be down.
     package func install(_ bootstrap: Bootstrap, on name: String, with disk: SimulatedDisk) {
         let id = bootstrap.membership.ownID
 
@@ -57,7 +62,7 @@ extension Cluster {
         settings.names[id] = name
     }
 
-    /// Takes a member that is down off its machine.
+    /// Removes a member from its machine, so that it can't be started again. It must already be down.
     package func uninstall(_ id: MemberID) {
         precondition(!member(id).isUp, "member \(id) is still running")
         member(id).wasRemoved = true
@@ -72,8 +77,8 @@ extension Cluster {
 
     // MARK: Detecting wiped members
 
-    /// Why a member stops at a message over this link: its log is new, but the sender has seen it run before. This is
-    /// the check of WipedMemberCheck.swift.
+    /// Returns the error that the link's receiver stops with if it has a new log but the sender has seen it run before.
+    /// Returns nil if it may accept the sender's messages.
     package func rejoinError(toContact link: Link) -> String? {
         guard let receiver = members[link.to], receiver.hasNewLog else { return nil }
         guard let rejoining = receiver.membership?.own, let sender = members[link.from] else { return nil }
@@ -108,13 +113,13 @@ extension Cluster {
 extension SimulatedMember {
     package var clusterID: ClusterID { bootstrap.membership.clusterID }
 
-    /// Nil while the process is down.
+    /// The member's view of who belongs to the cluster, or nil while it's down.
     package var membership: Membership? { member?.summary.membership }
 
-    /// Whether it runs, or has a log from which it could start.
+    /// Whether the member is up, or has a write-ahead log that it could restart from.
     package var hasData: Bool { isUp || (try? directory.hasLog()) == true }
 
-    /// Whether it runs, and its log has only the entries that name the first members.
+    /// Whether the member is up and its log holds nothing beyond the bootstrap entries, one per founding member.
     var hasNewLog: Bool {
         guard let membership, let lastIndex = raft?.log.last.index else { return false }
         return lastIndex.rawValue <= UInt64(membership.peers.count)

@@ -1,12 +1,15 @@
-// MemberLifecycle.swift: members start, pause, crash, join and leave.
+// MemberLifecycle.swift: starting, pausing, crashing, adding and removing simulated members.
 //
-//     add ---> running <---> paused          after the pause, it receives what its kernel has buffered
+// Random runs and scenarios use these operations to inject faults and to act as the cluster's operator. A member's
+// process moves between three states:
+//
+//     add ---> running <---> paused      A paused process handles its buffered events when it resumes.
 //               |   ^
-//         crash |   | start                  the disk decides which data survives (DiskFaults.swift)
+//         crash |   | start              A crash may lose data that wasn't fsynced (DiskFaults.swift).
 //               v   |
-//               down                         removed: a member that left the cluster stops and never starts again
+//               down                     A member that has been removed from the cluster stays down.
 //
-// Each fault is also recorded in the trace of its member, so that diagrams can show it.
+// Each fault is also recorded in the affected member's trace, so that diagrams can show it.
 //
 // READ NEXT  Machines.swift
 
@@ -32,6 +35,7 @@ extension Cluster {
     /// The name of a member in traces.
     package func name(of id: MemberID) -> String { settings.names[id] ?? "n\(id)" }
 
+    /// Returns a member's entry for the cluster's member list.
     func peer(_ id: MemberID, isLearner: Bool = false) -> ClusterPeer {
         ClusterPeer(id: id, name: name(of: id), peerURLs: ["http://\(host(of: id)):2380"], isLearner: isLearner)
     }
@@ -43,6 +47,7 @@ extension Cluster {
     /// Starts a new member with an empty log. It receives all data once a leader has added it to the cluster.
     package func add(_ id: MemberID) { add(id, initialMembers: []) }
 
+    /// Creates and starts a member. `initialMembers` lists the founding members, or is empty if it's joining later.
     func add(_ id: MemberID, initialMembers: [ClusterPeer]) {
         precondition(members[id] == nil, "there is a member \(id) already")
         let member = SimulatedMember(
@@ -53,21 +58,22 @@ extension Cluster {
         start(id)
     }
 
-    /// Starts a member from the files on its disk.
+    /// Starts a member from the files on its disk. Does nothing if it's already up or has been removed.
     package func start(_ id: MemberID) {
         let member = self.member(id)
         guard firstViolation == nil, !member.isUp, !member.wasRemoved else { return }
         guard let error = tryToStart(member) else { return }
 
-        // A crash of the disk during the start is a crash like any other.
+        // An injected crash can strike during startup too, and we treat it like any other.
         if member.disk.isCrashed { return crash(member, randomCrashMode(), torn: true) }
 
+        // Otherwise, the member couldn't recover from its own files, which violates Simulation-C2.
         member.endProcess(.killed, random: &random)
         member.failure = error.reason
         fail(.recoveryKeepsWhatWasSynced, "member \(id) cannot start: \(error.reason)")
     }
 
-    /// Returns why the member does not run, or nil if it does.
+    /// Starts a member's process. Returns nil on success, or the error that kept it from starting.
     func tryToStart(_ member: SimulatedMember) -> FatalStorageError? {
         let id = member.id
         var options = settings.member
@@ -77,6 +83,7 @@ extension Cluster {
         if let setting = versions.settings[id] { options.version = setting }
         options.clientURLs = settings.announces ? ["http://\(host(of: id)):2379"] : []
 
+        // Recover from the disk. Each start gets its own trace, labeled with a new epoch.
         let isRestart = member.generation > 0
         member.epoch += 1
         let origin = TraceOrigin(member: id, epoch: BootEpoch(rawValue: member.epoch))
@@ -89,9 +96,11 @@ extension Cluster {
         if isRestart { counts[.restarts] += 1 }
         checkStorageVersion(of: member)
 
+        // A restart can legitimately lose unsynced progress, so the checks begin afresh for this member.
         member.lastCheckedIndex = .zero
         raftChecker.forget(id)
 
+        // Start the clock at a random offset, so that the members don't tick in lockstep.
         let tickTime = settings.tickTime
         scheduleTick(of: member, after: choose(.firstTick, of: id) { $0.roll(1...tickTime) })
         onExternalEvent?(.started(id))
@@ -99,7 +108,7 @@ extension Cluster {
         return nil
     }
 
-    /// Makes a random choice that the second run of a scenario repeats, whatever else has changed (WhatIf.swift).
+    /// Draws a random value that stays the same when a scenario is rerun with changes (WhatIf.swift).
     private func choose<Value>(
         _ choice: WhatIf.Choice, of id: MemberID, _ draw: (inout RandomGenerator) -> Value
     ) -> Value {
@@ -114,8 +123,8 @@ extension Cluster {
         if member(id).isUp { crash(member(id), mode, torn: false) }
     }
 
-    /// Crashes a member in the middle of a disk operation: the `point`-th one from now on that changes or syncs a file
-    /// or a directory. Each of these operations is a crash point (SimulatedDisk.swift).
+    /// Arranges for a member to crash in the middle of a disk operation, `point` crash points from now. Every operation
+    /// that changes or fsyncs a file or directory is a crash point (SimulatedDisk.swift).
     package func crashWhileWriting(_ id: MemberID, after point: Int) {
         let disk = member(id).disk
         disk.crashAt(point: disk.crashPoints.total + point)
@@ -139,7 +148,7 @@ extension Cluster {
         onExternalEvent?(.crashed(member.id, torn: torn))
     }
 
-    /// Ends a process without a crash, so its disk keeps everything that it has written.
+    /// Shuts a member down cleanly, so its disk keeps everything it has written.
     package func stop(_ id: MemberID) {
         guard member(id).isUp else { return }
         member(id).member?.trace.emit(MemberStopped(reason: "shutdown"))
@@ -161,12 +170,14 @@ extension Cluster {
         member.unreachable = []
         member.connected = []
 
+        // The member's clients lose their connections. Pending requests never get a response, and watchers have to
+        // reconnect.
         openRequests = openRequests.filter { $0.value.member != member.id }
         for watcher in watchers where watcher.member == member.id { watcher.stream = nil }
     }
 
-    /// Whether enough voters run to elect a leader. Always false with one voter, so that its crashes are not counted as
-    /// quorum losses.
+    /// Whether enough voters are running to elect a leader. Always false for a single voter, so that its crashes don't
+    /// count as quorum losses.
     private var hasQuorum: Bool {
         configuration.voters.all.count > 1
             && configuration.voters.result { members[$0]?.isRunning == true } == .won
@@ -181,13 +192,14 @@ extension Cluster {
         member(id).pausedAt = now
     }
 
-    /// Continues a paused process. It receives the buffered events immediately.
+    /// Resumes a paused process, which immediately handles the events it missed.
     package func resume(_ id: MemberID) {
         let member = member(id)
         guard member.isPaused else { return }
         member.isPaused = false
         traceFault(FaultInjected(.resume), on: member)
 
+        // A deliberate bug for tests: a leader revokes the leases that expired while it was paused, even if deposed.
         let expired = leases.filter { now - member.pausedAt > $0.ttl }.map(\.id)
         let isFlawed = settings.flaws.contains(.revokesAfterPause) && member.role == .leader
 
@@ -201,10 +213,10 @@ extension Cluster {
         }
     }
 
-    // MARK: Changes of membership
+    // MARK: Membership changes and other operator requests
 
-    /// Tells each member which of its connections have opened or closed, as the server does. The checks of a membership
-    /// change count them. Two members are connected if both run and their link is not cut.
+    /// Tells each member which peer connections have opened or closed, as the server does. Members use this to decide
+    /// whether a membership change is safe. A peer is connected if it's running and its link isn't cut.
     package func reportConnections() {
         let running = ids.filter { member($0).isRunning }
         for id in running {
@@ -218,8 +230,7 @@ extension Cluster {
         }
     }
 
-    /// Sends an operator's membership change to `leader`. Adding a learner as a voter promotes it. A new member is
-    /// proposed to Raft directly: after a `MemberAddRequest`, the leader would choose the new member's ID itself.
+    /// Asks `leader` to add, promote or remove member `id`. Adding an existing learner as a voter promotes it.
     package func changeMembership(at leader: MemberID, _ type: ConfChangeType, _ id: MemberID) {
         var change = ConfChange(type: type, nodeID: id)
         switch type {
@@ -231,17 +242,18 @@ extension Cluster {
         default: break
         }
 
+        // Propose the new member to Raft directly. With a `MemberAddRequest`, the leader would choose the ID itself.
         if members[id] == nil { add(id) }
         operate(leader, .proposeChange(.single(change)))
     }
 
-    /// Sends an operator's request to raise or clear the alarm NOSPACE of a member.
+    /// Asks member `id` to raise or clear the NOSPACE alarm for member `subject`.
     func setAlarm(of subject: MemberID, _ action: AlarmRequest.AlarmAction, at id: MemberID) {
         if action == .activate { counts[.alarms] += 1 }
         request(.alarm, AlarmRequest(action: action, memberID: subject, alarm: .nospace), of: id)
     }
 
-    /// Sends an operator's request whose response is not checked.
+    /// Sends an operator's request to member `id` with full permissions, and ignores the response.
     func request(_ method: Member.Method, _ request: some WireMessage, of id: MemberID) {
         let bytes = request.encoded()
         let number = allocateRequestNumber()
@@ -250,9 +262,9 @@ extension Cluster {
         }
     }
 
-    // MARK: Faults in the traces
+    // MARK: Tracing faults
 
-    /// Records a fault in the trace of its member.
+    /// Records a fault in the member's trace, if it's up.
     func traceFault(_ fault: FaultInjected, on member: SimulatedMember) { member.member?.trace.emit(fault) }
 
     /// Records the first election timeout of a member that has just started. Raft draws it before it has a trace.
@@ -275,7 +287,7 @@ extension Cluster {
 
     // MARK: Slow networks and disks
 
-    /// Delays all of a member's messages, as if it were far away. A delay of 0 ends the fault.
+    /// Delays all messages to and from a member, as if it were far away. A delay of 0 ends the fault.
     package func setDelay(of id: MemberID, _ milliseconds: Int) {
         func traceDelay(_ fault: TraceFault, describing delay: Int) {
             let detail = FaultDetail.delay(messages: "messages", milliseconds: delay).text
@@ -290,7 +302,7 @@ extension Cluster {
         }
     }
 
-    /// Changes the duration of syncs on a member's disk. If it no longer hangs, the next tick continues its work.
+    /// Sets a member's fsync latency, in milliseconds. A disk that stops hanging resumes work by the next tick.
     package func setSyncTime(of id: MemberID, _ time: ClosedRange<Int>) {
         member(id).syncTime = time
         if time == SimulatedMember.infiniteSyncTime {

@@ -1,39 +1,38 @@
-// Network.swift: what can happen to a message between two members.
+// Network.swift: a simulated network that drops, delays, duplicates and reorders messages.
 //
-// Raft must be safe on a network that loses, delays, reorders and repeats messages, that is partitioned, or that works
-// in only one direction (thesis 2.1). This network does all of that. Its conditions say how often, and each decision
-// comes from its random generator:
+// Raft has to stay safe on an unreliable network, even one that's partitioned or only works in one direction (thesis
+// 2.1). `Network` decides each message's fate with a seeded random generator, using the probabilities in
+// `NetworkConditions`. It doesn't hold any messages: the caller schedules their delivery (SimulatedTransport.swift).
 //
-//     send(m, n1 -> n2)
-//        |  link cut?  ------------ lost
-//        |  random loss? ---------- lost
-//        |  random repetition? ---- a second copy, with its own delay
+//     send over n1 -> n2
+//        |  link cut? ------------- dropped
+//        |  random loss? ---------- dropped
+//        |  random duplicate? ----- a second copy, with its own delay
 //        v
-//     random delay, sometimes a long one  -->  event queue: "m arrives at n2"
+//     random delay, sometimes a long one  -->  event queue: "the message arrives at n2"
 //
-// Two messages with different delays can overtake each other, so reordering needs no code of its own.
+// Messages with different delays overtake each other, so reordering needs no extra code. Cutting a link only affects
+// messages sent while it's cut. Those already in flight still arrive.
 //
-// A CUT LINK loses the messages that are sent while it is cut. Messages that are already in flight still arrive.
-//
-// RULES    Simulation-W1  under reliable conditions, no message is lost unless its link is cut, and every delay is in
-//              `reliable.delay`. A cluster can be expected to recover only when the network works again
-//              (RandomFaults.swift).
+// RULES      Simulation-W1  Under reliable conditions, only cut links lose messages, and every random delay is within
+//                           `reliable.delay`. We can only expect a cluster to recover once its network works again
+//                           (RandomFaults.swift).
 // READ NEXT  SimulatedMember.swift
 
 package import Identifiers
 package import RandomGenerator
 
-/// The network conditions. Probabilities are per thousand messages, delays in milliseconds.
+/// How unreliable the network is. Probabilities are per thousand messages, and delays are in milliseconds.
 package struct NetworkConditions: Hashable, Sendable {
-    /// How many messages are lost.
+    /// The probability that a message is dropped.
     package var dropPerMille: Int
-    /// How many messages arrive twice.
+    /// The probability that a message is delivered twice.
     package var doublePerMille: Int
     /// The usual delay.
     package var delay: ClosedRange<Int>
-    /// How many messages are late, so that later ones overtake them.
+    /// The probability that a message takes `lateDelay` instead of the usual delay.
     package var latePerMille: Int
-    /// The delay of late messages.
+    /// The delay for late messages, which gives later ones time to overtake them.
     package var lateDelay: ClosedRange<Int>
 
     /// A reliable local network.
@@ -66,7 +65,7 @@ package struct Link: Hashable, Sendable {
 /// Decides what happens to each message.
 package struct Network: Sendable {
     package var conditions: NetworkConditions
-    /// The links that are cut.
+    /// The links that currently drop every message.
     package private(set) var cutLinks: Set<Link> = []
     /// Extra milliseconds for every message to or from a member.
     package internal(set) var extraDelays: [MemberID: Int] = [:]
@@ -96,6 +95,7 @@ package struct Network: Sendable {
         cutLinks.contains(Link(from: sender, to: receiver))
     }
 
+    /// Cuts one direction of a connection. The opposite direction is unaffected.
     package mutating func cut(_ link: Link) { cutLinks.insert(link) }
 
     package mutating func restore(_ link: Link) { cutLinks.remove(link) }

@@ -1,21 +1,18 @@
-// SimulatedMember.swift: the shell around one member, with its log and its database on a simulated disk.
+// SimulatedMember.swift: one member's process and storage in a simulated cluster.
 //
-// The member is the same value as in the server: keys, watchers, transactions, compaction, Raft. Its shell is the code
-// that executes its effects. The server's shell uses threads and sockets; this one uses an event queue and a simulated
-// disk.
+// The simulator runs the same `Member` as the real server, including Raft, the key-value store and watches. A
+// `SimulatedMember` stands in for the machine around it. It outlives crashes and restarts, and keeps the member's
+// write-ahead log (WAL) and database on a simulated disk:
 //
-//     input --> Member --> effects:  persist, saveSnapshot   the log is written after the turn, and synced later
-//                                    pages, restore          a queue; each step is an event of its own
-//                                    send, sendSnapshot      the network
-//                                    job                     runs a little later, as an event of its own
-//                                    reply, watch            a client (Clients.swift)
+//     process    startProcess recovers from the disk, and endProcess discards everything in memory
+//     WAL        queueWrite during a turn, writeLog at the end of it, and syncLog in a later event
+//     database   commits and restores wait in a queue, and performDatabaseStep runs one step per event
 //
-// THE STEPS of writing to disk are those of the server (MemberStorage.swift). Other events happen between them, and the
-// power can fail between them or in the middle of one. If a wrong order could lose data, a random run would find it.
+// These are the same storage steps that the server takes (MemberStorage.swift). Other events can happen between any two
+// of them, and the power can fail between steps or in the middle of one. That's how random runs find ordering mistakes
+// that could lose data.
 //
-// DELIBERATE BUGS (`Flaws`) can be switched on. The tests check that a random run finds each of them.
-//
-// READ NEXT  MemberLifecycle.swift
+// READ NEXT  SimulatedTurns.swift
 
 import Backend
 import BoltFile
@@ -36,9 +33,9 @@ import Trace
 import Work
 import WriteAheadLog
 
-/// One whole member of a simulated cluster, running or not.
+/// A member of a simulated cluster, whether its process is running or not.
 package final class SimulatedMember {
-    /// Deliberate bugs in the code around every member.
+    /// Deliberate bugs that tests can switch on, to confirm that random runs catch them.
     package struct Flaws: OptionSet, Hashable, Sendable {
         package let rawValue: Int
         package init(rawValue: Int) { self.rawValue = rawValue }
@@ -67,7 +64,7 @@ package final class SimulatedMember {
         /// The hard state that makes a leader's snapshot valid is written after the entries that follow the snapshot.
         package static let commitsSnapshotLast = Flaws(rawValue: 1 << 10)
 
-        /// All of them. Where only one rule can be violated, it is named.
+        /// Every flaw, with a description and the rule that must catch it. The rule is nil if several could.
         package static let all: [(flaw: Flaws, name: String, rule: RuleViolation.Rule?)] = [
             (.acknowledgesEarly, "the log is reported as durable before its sync", nil),
             (.pagesDurableEarly, "pages are reported as durable before their meta page is synced", nil),
@@ -126,35 +123,39 @@ package final class SimulatedMember {
 
     // MARK: The process
 
-    /// Nil while the process is down.
+    /// The real member code and its in-memory state. Nil while the process is down.
     var member: Member?
-    /// Incremented at each start and at each crash. Events that were planned for an earlier process are ignored.
+    /// Incremented whenever the process starts or ends, so that events scheduled for an earlier process can be ignored.
     var generation = 0
-    /// How many times it was started. A skipped number would look like a missing trace file.
+    /// The number of starts, which labels the trace. With `generation`, the gaps would look like missing trace files.
     var epoch: UInt64 = 0
-    /// Whether the last crash was a kill, after which the operating system still has the unsynced writes in memory.
+    /// Whether the last crash only killed the process, leaving its unsynced writes in the operating system's cache.
     var wasKilled = false
-    /// The time of the next planned turn, if there is one.
+    /// When the next wakeup is scheduled, in milliseconds, or nil if none is.
     var nextTurnTime: Int?
-    /// Whether the process is paused, as by SIGSTOP. `bufferedEvents` contains the events since then.
+    /// Whether the process is paused, as if by SIGSTOP.
     package internal(set) var isPaused = false
     /// When the latest pause began, in milliseconds.
     var pausedAt = 0
+    /// The events that came due during the pause.
     var bufferedEvents: [Cluster.QueuedEvent] = []
-    /// The members that this one cannot reach, as last recorded in its trace.
+    /// The peers this member can't reach, as last recorded in its trace.
     var unreachable: [MemberID] = []
-    /// The members to which this one is connected, as last reported to it.
+    /// The peers this member was last told it's connected to.
     var connected: Set<MemberID> = []
-    /// Whether the member was removed from the cluster. It never starts again.
+    /// Whether the member was removed from the cluster, which keeps it from starting again.
     package internal(set) var wasRemoved = false
-    /// Why the last process has refused to start, or has stopped by itself.
+    /// The error that the last process refused to start or exited with, if any.
     package internal(set) var failure: String?
-    /// What the last start has reported about a torn write, as in the server's log.
+    /// The message that the server would log if the last start repaired a torn WAL write.
     package private(set) var repairMessage: String?
 
+    // MARK: Storage state
 
     private var log: LogWriter<SimulatedDisk>?
+    /// The WAL records waiting for `writeLog`.
     var writes = LogWrites()
+    /// Whether a WAL fsync is in progress.
     var isSyncing = false
     /// Whether the WAL writer is stalled. Unlike with a hanging fsync, it doesn't even append, so the records from
     /// several turns end up in one write (SnapshotStalls.swift).
@@ -164,6 +165,7 @@ package final class SimulatedMember {
     /// Pending database operations. The first is the one in progress.
     var databaseWork: [DatabaseWork] = []
     private var remainingCommitSteps = CommitStep.allCases[...]
+    /// Whether a database step is in progress.
     var isWritingPages = false
     /// Whether the database writer is stalled, so that no new step starts.
     var isDatabaseStalled = false
@@ -199,8 +201,8 @@ package final class SimulatedMember {
     package var revision: Int64 { member?.summary.revision.rawValue ?? 0 }
     var isDiskHanging: Bool { syncTime == Self.infiniteSyncTime }
 
-    /// The keys and values of this member, which may lag behind the others. Empty while the process is down. Do not
-    /// ask during a job.
+    /// This member's keys and values, which may lag behind the others'. Empty while the process is down. Must not be
+    /// read during a background job.
     package var values: [String: String] {
         var values: [String: String] = [:]
         for write in member?.storedWrites ?? [] { values[write.key] = write.value }
@@ -209,7 +211,7 @@ package final class SimulatedMember {
 
     // MARK: Starting and stopping
 
-    /// Opens the files on the disk, as the server does. Then the member can be started.
+    /// Creates the process from the files on disk. Throws if they can't be opened, or lack data that was durable.
     func startProcess(_ options: Member.Options, requestSeed: UInt64, trace: Tracer) throws(FatalStorageError) {
         failure = nil
         repairMessage = nil
@@ -285,13 +287,14 @@ package final class SimulatedMember {
         storage.append(forced.snapshot, forced.entries, leadingTo: forced.persistentState)
     }
 
+    /// Returns the cluster's membership as of the stored snapshot.
     private static func membership(
         in storage: borrowing MemberStorage<SimulatedDisk>, announces: Bool
     ) throws(StorageError) -> Membership {
         do {
             var membership = try Membership(of: storage.owner, storage.snapshot)
 
-            // Without announcements the version is never proposed.
+            // Members that don't announce themselves never propose a cluster version, so we preset it.
             if !announces, membership.version == nil { try membership.apply(ClusterVersionSetRequest(ver: "3.5.0")) }
             return membership
         } catch {
@@ -320,6 +323,7 @@ package final class SimulatedMember {
         disk = disk.afterCrash(mode, random: &random)
     }
 
+    // MARK: The data directory
 
     var directory: DataDirectory<SimulatedDisk> { Self.directory(on: disk) }
 
@@ -348,8 +352,9 @@ package final class SimulatedMember {
         }
     }
 
-    // MARK: The log
+    // MARK: The WAL
 
+    /// Queues one of Raft's writes for the next `writeLog`.
     func queueWrite(_ write: Raft.Write) {
         synced.add(write)
         var write = write
@@ -357,7 +362,7 @@ package final class SimulatedMember {
         writes.add(write)
     }
 
-    /// Writes what the turn has collected. A crash can still lose it.
+    /// Appends the queued records to the WAL if they're due. A crash can still lose them until `syncLog`.
     func writeLog() throws(FatalStorageError) {
         guard writes.isDue, !isLogStalled else { return }
         _ = try withStorage { () throws(StorageError) in try log?.write(&writes) }
@@ -365,7 +370,7 @@ package final class SimulatedMember {
 
     var needsSync: Bool { log?.needsSync ?? false }
 
-    /// Syncs the log, and informs the member.
+    /// Fsyncs the WAL and tells the member which writes are now durable.
     func syncLog(of member: inout Member, into output: inout Member.Output) throws(FatalStorageError) {
         let skipsSync = flaws.contains(.acknowledgesEarly)
         let durable = try withStorage(ignoringSyncsOf: skipsSync ? [".wal"] : []) { () throws(StorageError) in
@@ -381,12 +386,13 @@ package final class SimulatedMember {
         if let index = durable.ownSnapshot { member.snapshotStored(index, into: &output) }
     }
 
-    /// Records how far the database is durable. Call this after each turn, because the member learns of a durable batch
-    /// only when its serving half is here.
+    /// Records how much of the database the member believes is durable. Call this after every turn: during a background
+    /// job, the member only learns of a finished commit once the job returns.
     func recordDurablePages() {
         if let index = member?.summary.durableApplied { synced.databaseBecameDurable(index) }
     }
 
+    /// Deletes old WAL segments and snapshot files.
     func purge() throws(FatalStorageError) {
         let applied = member?.summary.durableApplied ?? .zero
         try withStorage { () throws(StorageError) in

@@ -15,12 +15,12 @@
 // We check invariants after every turn (ClusterChecks.swift) and compare every client response with what really
 // happened (ReferenceHistory.swift). The first violation ends the run.
 //
-//     the cluster    EventQueue, RandomGenerator, Network, SimulatedMember, Processes, Machines
-//     checks         SyncedState, ClusterChecks, DurabilityRules, RuleViolation
-//     random runs    Clients, Guests, Responses, LeaseClients, LockClients, Truth, RandomFaults, VersionChanges, Counts
-//     the disk       SimulatedDisk, SimulatedFile, FileImage, NameChanges, DiskFaults, ManualCorruption
-//     scripted runs  Scenario, ScenarioCommands, ScenarioReading, Transcript, KnownScenarios, ClusterTrace, WhatIf
-//     other clients  Visitors
+//     this directory   the event queue, the network, the members, their turns, and their starts and crashes
+//     Checks/          the invariants
+//     Clients/         clients that read, write, watch, and hold leases and locks
+//     Disk/            an in-memory disk that can lose unsynced data
+//     RandomRuns/      runs whose requests and faults are drawn from the seed
+//     Scenarios/       runs that follow a script
 //
 // COST       About 20 us per turn, including simulated disk I/O.
 // READ NEXT  EventQueue.swift
@@ -39,32 +39,30 @@ import Watch
 
 /// Simulated members, the network between them, and their clients.
 package final class Cluster {
+    /// The cluster's size, timing and member options.
     package struct Settings: Sendable {
-        /// The number of members at the start. Their IDs are counted from 1.
+        /// The initial number of members. Their IDs are 1, 2, 3 and so on.
         package var size = 3
         /// If not empty, the cluster begins with these members instead, on the machines n1, n2 and so on.
         package var foundingMembers: [Bootstrap] = []
-        /// The options of every member. The seed, the name, the addresses and the length of a tick are set for each
-        /// one.
+        /// The options shared by all members. Each start fills in the seed, name, client URLs and tick length.
         package var member = Member.Options()
         /// The network conditions at the start.
         package var conditions = NetworkConditions.reliable
-        /// Milliseconds between two ticks of a clock that does not drift.
+        /// The tick interval in milliseconds, before any clock drift.
         package var tickTime = 100
         /// The range of fsync latencies, in milliseconds.
         package var syncTime = 1...3
-        /// The names of some members. All others have the default name, the letter n followed by the ID.
+        /// Custom member names. The default is "n" followed by the ID.
         package var names: [MemberID: String] = [:]
-        /// Whether members publish their addresses and the cluster version after the first election, as in a real
-        /// cluster. Without these entries a scripted scenario is easier to read; the version is then known from the
-        /// start.
+        /// Whether members publish their client URLs and the cluster version after the first election, as real ones do.
+        /// Scenarios are easier to read without those log entries. If false, the version is known from the start.
         package var announces = true
         /// Whether members are restarted with other versions (VersionChanges.swift).
         var changesVersions = false
-        /// Deliberate bugs in the code around every member (SimulatedMember.swift), to test the checks. Those of Raft
-        /// are in `member.raft.flaws`.
+        /// Deliberate bugs in the simulated server, used to test the checks. Raft's are in `member.raft.flaws`.
         package var flaws: SimulatedMember.Flaws = []
-        /// Whether the first violation of a rule ends the run. Without the checks, its consequences can be watched.
+        /// Whether the first invariant violation ends the run. Turn this off to watch a bug's consequences play out.
         package var checksRules = true
 
         /// Three members on a reliable network, which save a snapshot every 40 entries.
@@ -78,10 +76,10 @@ package final class Cluster {
         }
     }
 
-    /// Events outside of the members, for the transcript of a scenario.
+    /// Something that the simulator observes from outside the members. Scenarios list these in their transcripts.
     enum ExternalEvent {
         case lost(Message)
-        /// A process crashed. `torn`: in the middle of a disk operation.
+        /// A process crashed. `torn` is true if that happened in the middle of a disk operation.
         case crashed(MemberID, torn: Bool)
         case started(MemberID)
         /// A member stopped because it was removed from the cluster.
@@ -101,6 +99,7 @@ package final class Cluster {
     struct QueuedEvent {
         /// The member to which the event happens, if any. While its process is paused, the event waits.
         var member: MemberID?
+        /// Whether the event delivers a message. Only these can be dropped when a paused member's buffer is full.
         var isMessage = false
         var handle: () -> Void
     }
@@ -118,17 +117,17 @@ package final class Cluster {
     package internal(set) var counts = Counts<ClusterEvent>()
     /// The first rule that was violated. It ends the run.
     package internal(set) var firstViolation: RuleViolation?
-    /// Receives the events of all members.
+    /// Receives every member's trace events. Nil if the run isn't traced.
     let traceSink: (any TraceSink)?
-    /// Identifies the messages, if a trace is recorded.
+    /// Matches sent messages with received ones in the trace, if there is one.
     var clusterTrace: ClusterTrace?
-    /// Called for each event outside of the members.
+    /// Called for each lost message, crash, start, removal and client response.
     var onExternalEvent: ((ExternalEvent) -> Void)?
     /// Called just before a member's Raft receives a leader's snapshot.
     var onSnapshot: ((SimulatedMember) -> Void)?
-    /// Decides whether to lose a message before it reaches the network. Used for a scenario's `lose`.
+    /// Returns true to drop a message before it reaches the network. Used for a scenario's `lose` command.
     var dropsOnSend: ((Message) -> Bool)?
-    /// Decides whether to lose a message at the moment when it would arrive.
+    /// Returns true to drop a message just as it's about to arrive.
     package var dropsOnDelivery: ((Link) -> Bool)?
     /// All members, including those that are down or were removed.
     package internal(set) var members: [MemberID: SimulatedMember] = [:]
@@ -138,29 +137,31 @@ package final class Cluster {
     /// The bytes received so far for each large response that's sent in partialResponses.
     var partialResponses: [RequestID: [UInt8]] = [:]
 
+    // MARK: State for the checks (ClusterChecks.swift)
 
-    // State of the checks (ClusterChecks.swift).
     var raftChecker = Raft.ClusterChecker()
     /// The state that members had after applying each log entry. They must all agree on it.
     var statesByIndex: [LogIndex: ReplicatedState] = [:]
-    /// The newest configuration that any member has applied, and the entry that it came from.
+    /// The newest configuration that any member has applied.
     package internal(set) var configuration = Raft.Configuration()
+    /// The highest applied index that the checks have seen. `configuration` is current as of this entry.
     var configurationIndex = LogIndex.zero
     var versions = VersionHistory()
     /// The most recent transfer request, kept so that we can count the transfers that succeed.
     var lastTransfer = LeadershipTransfer()
 
+    // MARK: State for the clients (Clients.swift)
 
-    // Clients (Clients.swift).
     var history = ReferenceHistory()
-    /// The requests that wait for a response.
+    /// The requests still waiting for a response, by request number.
     var openRequests: [UInt64: ClientRequest] = [:]
     /// The responses to check at the end of the run.
     var responses: [ClientResponse] = []
     /// The highest revision in any response so far (Simulation-K5).
     var highestRevision: Int64 = 1
+    /// Each member's latest response to a hash request.
     var hashes: [MemberID: HashKVResponse] = [:]
-    /// All leases that clients have requested (LeaseClients.swift). Their IDs are counted from 1.
+    /// Every lease that a client has requested (LeaseClients.swift), in ID order, starting with ID 1.
     var leases: [HeldLease] = []
     /// The leases that exist after the newest entry that any member has applied.
     var newestLeases: [LeaseID] = []
@@ -170,14 +171,16 @@ package final class Cluster {
     var lockClients: [LockClient] = []
     /// The clients that watch keys. The first one is the observer (ReferenceHistory.swift).
     var watchers: [WatchingClient] = []
-    /// The users that operators have created, and those whose requests each member has served (TemporaryUsers.swift).
+    /// The users that operators have created, indexed by user number (TemporaryUsers.swift).
     var temporaryUsers: [TemporaryUser] = []
+    /// The temporary users that each member has successfully served.
     var servedUsers: [MemberID: Set<Int>] = [:]
     /// Clients whose responses go straight to the caller, unchecked by the simulator (ExternalClients.swift).
     var externalClients = ExternalClients()
     private var nextRequestNumber: UInt64 = 1
     private var nextStreamNumber: UInt64 = 1
 
+    // MARK: Members
 
     /// Creates a cluster and starts its members. It has no leader yet.
     package init(
@@ -205,12 +208,13 @@ package final class Cluster {
     package var ids: [MemberID] { members.keys.sorted() }
     /// The simulated time in milliseconds.
     package var now: Int { eventQueue.now }
-    /// The leader with the highest term, if any leader runs.
+    /// The running leader with the highest term, or nil if there's none. A deposed leader may still think it leads.
     package var leader: MemberID? {
         let leaders = members.values.filter { $0.role == .leader && $0.isRunning }
         return leaders.max { $0.raft!.term < $1.raft!.term }?.id
     }
 
+    /// Returns the member with this ID, which must exist.
     package func member(_ id: MemberID) -> SimulatedMember {
         guard let member = members[id] else { preconditionFailure("there is no member \(id)") }
         return member
@@ -223,9 +227,10 @@ package final class Cluster {
         while firstViolation == nil, let event = eventQueue.popNext(until: time) { perform(event) }
     }
 
-    /// Executes all events of the next `duration` milliseconds.
+    /// Runs the simulation for `duration` milliseconds of simulated time.
     package func run(for duration: Int) { run(until: now + duration) }
 
+    /// Schedules a call for `delay` milliseconds from now. It runs regardless of crashes and pauses.
     package func schedule(after delay: Int, _ call: @escaping () -> Void) {
         eventQueue.schedule(QueuedEvent(handle: call), after: delay)
     }
@@ -239,7 +244,7 @@ package final class Cluster {
         eventQueue.schedule(event, after: delay)
     }
 
-    /// Plans the next tick of a member's clock, and all later ones.
+    /// Schedules a member's next clock tick. Each tick schedules another, until the process ends.
     func scheduleTick(of member: SimulatedMember, after delay: Int) {
         schedule(after: delay, of: member) { [unowned self] member in
             // Clocks drift, so a member with a fast clock ticks at shorter intervals.
@@ -252,6 +257,7 @@ package final class Cluster {
         }
     }
 
+    /// Handles an event now, or buffers it if its member is paused.
     func perform(_ event: QueuedEvent) {
         if let id = event.member, let member = members[id], member.isPaused {
             // The kernel buffers what arrives for a paused process, up to a limit.
@@ -262,9 +268,9 @@ package final class Cluster {
         }
     }
 
-    // MARK: Turns
+    // MARK: Violations
 
-    /// Reports a violated rule. Only the first one is stored.
+    /// Reports a violation, which ends the run. Only the first one is kept, and none if `checksRules` is off.
     func fail(_ violation: RuleViolation) {
         if firstViolation == nil, settings.checksRules { firstViolation = violation }
     }
@@ -291,6 +297,7 @@ package final class Cluster {
         sendRequest(.read(from: key, to: "", serializable: false), of: id)
     }
 
+    /// Returns a request number that's unique across the whole cluster.
     func allocateRequestNumber() -> UInt64 {
         defer { nextRequestNumber += 1 }
         return nextRequestNumber
@@ -302,6 +309,10 @@ package final class Cluster {
     }
 }
 
+/// Converts between the simulator's request numbers and a member's request IDs.
+///
+/// A member uses an ID's low 32 bits as a slot in its table of waiting requests. To keep that table small, we cycle
+/// through 4,096 slots and move the rest of the number into the ID's high 32 bits.
 extension RequestID {
     private static let slotBits: UInt64 = 12
     private static let slotMask: UInt64 = (1 << slotBits) - 1

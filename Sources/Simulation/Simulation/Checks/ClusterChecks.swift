@@ -1,15 +1,16 @@
-// ClusterChecks.swift: the rules that are checked after every turn.
+// ClusterChecks.swift: the invariants that the simulator checks after every turn of a member.
 //
-// Raft's own rules are in Raft/RaftInvariants.swift. They are checked here for each member after each of its turns, and
-// by a `ClusterChecker` that compares all members. Only the rules that compare a member's whole state before and after
-// a turn are checked less often, in every 16th turn. The cluster has more rules, which no single member could check. In
-// reports, their names begin with "Simulation-":
+// A bug can corrupt a member's state long before any client notices. Checking after each turn (the handling of one
+// event) stops the run close to the cause. And since the simulator sees every member and every disk, it can check
+// things that no real member could:
 //
-//     C2  a start finds what was synced              SyncedState.swift, after each restart
-//     C3  equal entries lead to equal states         revision, members, alarms and configuration, after each entry
-//     C4, C5, C8, C9  members rely on durable data   DurabilityRules.swift
-//     C11, C12  versions change safely               VersionChanges.swift
-//     C13  a refused start changes nothing           CorruptLogs.swift
+//     Raft's invariants hold, within each member and across them       RaftInvariants.swift
+//     Votes and commits only rely on data that has been fsynced        DurabilityRules.swift
+//     Members that have applied the same entries have the same state   `checkState` (Simulation-C3)
+//     The cluster version changes safely                               VersionChanges.swift
+//
+// RuleViolation.swift lists all the simulator's rules. Along the way, we also count elections and membership changes,
+// so tests can confirm that random runs exercise them.
 //
 // READ NEXT  DurabilityRules.swift
 
@@ -27,6 +28,7 @@ import StateMachine
 /// The state that must be equal on all members that have applied the same entries.
 struct ReplicatedState: Hashable {
     var revision: Revision
+    /// The revision that the store has been compacted up to.
     var compacted: Revision?
     var peers: [ClusterPeer]
     var version: ClusterVersion?
@@ -40,7 +42,7 @@ extension Cluster {
     /// We only compare Raft's whole state before and after a turn once in this many turns, because copying it is slow.
     private static let turnsPerFullCheck = 16
 
-    /// What the checks need to know about a member before its turn.
+    /// What the checks need to remember from before a member's turn.
     struct StateBeforeTurn {
         var durability: DurabilityRules.PreviousState
         /// A copy of the whole Raft state, or nil if this turn doesn't get a full check.
@@ -57,6 +59,7 @@ extension Cluster {
     func check(_ member: SimulatedMember, since before: StateBeforeTurn) {
         let raft = member.raft!
 
+        // Check Raft's state transition, its new state, and its consistency with the other members.
         do throws(Raft.Violation) {
             if let previous = before.raft { try Raft.check(from: previous, to: raft) }
             try raft.check()
@@ -80,6 +83,7 @@ extension Cluster {
 
     private var durability: DurabilityRules { DurabilityRules { self.members[$0]?.synced } }
 
+    /// Checks that an outgoing vote or acknowledgment is backed by the sender's disk (Simulation-C9).
     func checkDurability(of message: Message, by member: SimulatedMember) {
         do throws(RuleViolation) {
             try durability.check(message, by: member.id)
@@ -88,9 +92,7 @@ extension Cluster {
         }
     }
 
-    /// Simulation-C3. This skips a member while its state is a mixture of two entries. After a start, the database may
-    /// already contain entries after `applied`. After a snapshot from the leader, Raft has the snapshot's configuration
-    /// before the database is replaced.
+    /// Checks that the member's state matches what other members had at the same applied index (Simulation-C3).
     private func checkState(of member: SimulatedMember, _ configuration: Raft.Configuration) {
         guard member.member?.isBusyWithJob == false, member.member?.hasFailed == false else { return }
         guard let summary = member.member?.summary else { return }
@@ -115,6 +117,7 @@ extension Cluster {
         statesByIndex[applied] = state
         recordStorageVersion(of: member.id, summary)
 
+        // The first member to get this far updates the simulator's view of the cluster as a whole.
         if applied > configurationIndex {
             configurationIndex = applied
             recordLeaseRevocations(leases)
@@ -142,7 +145,7 @@ extension Cluster {
         configuration = new
         if new.voters.isJoint { counts[.joint] += 1 }
 
-        // The first configuration is not a change.
+        // The first configuration doesn't count as a change.
         guard !old.allMembers.isEmpty else { return }
         for id in new.allMembers where !old.contains(id) {
             counts[new.learners.contains(id) ? .learnersAdded : .votersAdded] += 1

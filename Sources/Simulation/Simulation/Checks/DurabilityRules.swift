@@ -1,12 +1,14 @@
-// DurabilityRules.swift: a member relies only on data that is on the disks.
+// DurabilityRules.swift: checks that members only rely on data that has been fsynced.
 //
-// A member that acknowledges data too early loses it only if it crashes at the wrong moment. These rules compare its
-// decisions and messages with what is really synced, so they find the mistake without such a crash.
+// A member that acknowledges data before its fsync usually gets away with it, because the data is only lost if the
+// power fails at just the wrong moment. Rather than wait for that, we compare each member's decisions and messages with
+// what has been fsynced so far (SyncedState.swift).
 //
-//     C4  a committed entry is durable on a quorum   when a leader commits
-//     C5  a leader has durable votes of a quorum     when a member becomes leader
-//     C8  a leader commits entries of its own term   when a leader commits (thesis 3.6.2)
-//     C9  a vote or an acknowledgement is durable    when the message is sent
+//     Rule                                                                   Checked when
+//     Simulation-C4  A committed entry is durable on a quorum.               a leader commits
+//     Simulation-C5  A leader's votes are durable on a quorum.               a member becomes leader
+//     Simulation-C8  A leader only commits up to an entry from its term.     a leader commits
+//     Simulation-C9  Votes and acknowledgments are durable when sent.        a message is sent
 //
 // READ NEXT  RuleViolation.swift
 
@@ -14,8 +16,9 @@ package import Identifiers
 package import Raft
 package import RaftMessages
 
+/// Checks Raft's decisions against the contents of all members' disks.
 package struct DurabilityRules {
-    /// What the rules need to know about a member before its turn.
+    /// A member's state before it handled an event, which lets us detect a won election or a new commit.
     package struct PreviousState {
         let role: Raft.Role
         let committed: LogIndex
@@ -28,10 +31,12 @@ package struct DurabilityRules {
         }
     }
 
+    /// Looks up what a member has fsynced. Returns nil for an unknown member.
     private let synced: (MemberID) -> SyncedState?
 
     package init(synced: @escaping (MemberID) -> SyncedState?) { self.synced = synced }
 
+    /// Checks any election that the member has won, and any commit it has made as leader, since `before`.
     package func check(_ raft: Raft, since before: PreviousState) throws(RuleViolation) {
         guard raft.role == .leader else { return }
         if before.role != .leader { try checkElection(of: raft, by: before.voters) }
@@ -53,6 +58,7 @@ package struct DurabilityRules {
         let committed = raft.log.committed
         guard let term = raft.log.term(at: committed) else { return }
 
+        // An entry from an earlier term can still be overwritten, even if a quorum has it (thesis 3.6.2).
         if term != raft.term {
             throw RuleViolation(
                 .leadersCommitTheirOwnTerm,
@@ -77,6 +83,8 @@ package struct DurabilityRules {
         }
     }
 
+    /// Checks that the sender has fsynced whatever its message implies: a candidate's vote for itself, a vote it
+    /// grants, or the entries it acknowledges (Simulation-C9).
     package func check(_ message: Message, by sender: MemberID) throws(RuleViolation) {
         let synced = synced(sender) ?? SyncedState()
         let isDurable =

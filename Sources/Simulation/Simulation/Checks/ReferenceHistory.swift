@@ -1,38 +1,37 @@
-// ReferenceHistory.swift: the real history of the keys, to which all responses are compared.
+// ReferenceHistory.swift: the complete history of the key-value store, which all responses are checked against.
 //
-// Each change of the store has its own revision, and a watcher that starts at the first revision receives all of them.
-// One such watcher, the observer, records the complete history. At the end of the run, everything that any client
-// received is compared with it:
+// etcd numbers its writes with consecutive revisions, and a watcher that starts from the beginning sees them all in
+// order. One such watcher, the observer, records them here. At the end of a run, we compare everything that any client
+// received with that history (ResponseChecks.swift):
 //
 //     revision     2      3        4       5           6
-//     history    a=1    b=7    delete a   a=2     {b=8, c=1}          as received by the observer
+//     history    a=1    b=7    delete a   a=2     {b=8, c=1}
 //
-//     response "put b=7 done, revision 3"                             revision 3 must consist of this change
-//     response "a does not exist at revision 4"                       must follow from the history
-//     events of b from revision 3 on: b=7, b=8                        must be all changes of b, each once
-//
-// If an acknowledged write was lost, its revision contains another change, or does not exist. If an entry was applied
-// twice, a key's version is higher than it should be.
+//     "put b=7 succeeded at revision 3"      Revision 3 must be exactly that change, or the write was lost.
+//     "a doesn't exist at revision 4"        That must be true after replaying revisions 2 to 4.
+//     a watch on b delivers b=7, b=8         Those must be all the changes to b, once each.
 //
 // RULES, whose full names are Simulation-K1 to K10:
-//          K1  revisions have no gaps, and each change continues the key's version and creation revision.
-//          K2  an acknowledged write is in the history, at its revision.
-//          K3  a read returns the state of its revision.
-//          K4  a watcher receives exactly the changes of its range between its first and last revision, except
-//              those that were compacted before it could receive them.
-//          K5  a linearizable response is never older than one that was received before the request.
-//          K6  all members have the same hash at the same revision.
-//          K7  a request is applied at most once.
-//          K8  after a user was deleted, none of its requests takes effect (TemporaryUsers.swift).
-//          K9  a lease exists as long as its client can rely on it (LeaseClients.swift).
-//          K10 a lock has at most one owner (LockClients.swift).
-// READ NEXT  RandomFaults.swift
+//          K1  Revisions have no gaps, and a key's version and creation revision follow from its previous state.
+//          K2  An acknowledged write is in the history, at the revision it reported.
+//          K3  A read returns the keys as they were at the revision it reported.
+//          K4  A watcher receives exactly the changes in its range, except those compacted before it got to them.
+//          K5  A linearizable response is never older than one received before its request was sent.
+//          K6  All members have the same hash at the same revision.
+//          K7  A request is applied at most once.
+//          K8  Once a user has been deleted, none of their requests take effect (TemporaryUsers.swift).
+//          K9  A lease never ends while its client can still rely on it (LeaseClients.swift).
+//          K10 A lock has at most one owner (LockClients.swift).
+// READ NEXT  ResponseChecks.swift
 
-/// The state of a key after a change. Revisions are in `created` and `modified`.
+/// A key's value and metadata.
 package struct KeyState: Hashable, Sendable {
     var value: [UInt8]
+    /// The revision that created the key.
     package var created: Int64
+    /// The revision that last wrote it.
     package var modified: Int64
+    /// The number of puts since its creation, starting at 1.
     package var version: Int64
 
     package init(value: [UInt8], created: Int64, modified: Int64, version: Int64) {
@@ -60,9 +59,9 @@ package struct ReferenceHistory {
     static let emptyRevision: Int64 = 1
     private static let firstWriteRevision: Int64 = 2
 
-    /// The changes of each revision. The first one is revision 2, because an empty store has revision 1.
+    /// The changes made by each revision, starting at `firstWriteRevision`.
     private(set) var changes: [[KeyChange]] = []
-    /// All keys after each revision.
+    /// The whole store at each revision, starting at `emptyRevision`.
     private var states: [[String: KeyState]] = [[:]]
     private var writtenValues: Set<[UInt8]> = []
 
@@ -71,13 +70,13 @@ package struct ReferenceHistory {
     /// The latest revision recorded.
     package var revision: Int64 { Self.emptyRevision + Int64(changes.count) }
 
-    /// All keys at a revision.
+    /// Returns all keys as of a revision, or nil if it hasn't been recorded.
     package func state(at revision: Int64) -> [String: KeyState]? {
         guard revision >= Self.emptyRevision, revision <= self.revision else { return nil }
         return states[Int(revision - Self.emptyRevision)]
     }
 
-    /// The changes of a revision.
+    /// Returns the changes that a revision made, or nil if no recorded write has that revision.
     package func changes(at revision: Int64) -> [KeyChange]? {
         guard revision >= Self.firstWriteRevision, revision <= self.revision else { return nil }
         return changes[Int(revision - Self.firstWriteRevision)]

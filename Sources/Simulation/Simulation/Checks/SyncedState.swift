@@ -1,15 +1,14 @@
-// SyncedState.swift: the data that a member must find after a crash.
+// SyncedState.swift: tracks the data that a member must still have after a crash.
 //
-// If a member acknowledges data before it is durable, the cluster loses the data only if the power fails at that moment
-// and other members lose it too. Since that is too rare to wait for, this file records which data was reported to
-// each member as durable, and compares it with the data that the member finds at its next start (Simulation-C2). From
-// then on, the data that it found must be durable too, because the member acts on it immediately.
+// If a member loses data that it believed was durable, replication usually hides the bug, because other members still
+// have a copy. So we check each member on its own. We record everything it's told is durable, and compare that with
+// what it recovers from disk at its next start (Simulation-C2).
 //
-// ENTRIES THAT ARE BEING REPLACED need care. A crash may keep any part of a write that was not synced:
+// The subtle case is a new leader overwriting entries, because a crash may keep any part of an unsynced write:
 //
-//     entries 1 to 7 are durable                                 a start must find at least entries 1 to 7
-//     a new leader replaces 6 and 7 by 6', 7' and 8' (unsynced)  a start must find at least entries 1 to 5. It may find
-//                                                                1 to 5 and 6', because 6' removes the old 6 and 7
+//     Entries 1 to 7 are durable.                 A restart must find at least entries 1 to 7.
+//     A new leader replaces 6 and 7 with          A restart must find at least entries 1 to 5. It may find 1 to 5 and
+//     6', 7' and 8', which aren't fsynced yet.    6', because writing 6' discards the old 6 and 7.
 //
 // READ NEXT  ClusterChecks.swift
 
@@ -17,30 +16,34 @@ import Identifiers
 package import Raft
 package import RaftMessages
 
-/// The data of one member that must survive any crash.
+/// The part of one member's Raft state, log and database that must survive any crash.
 package struct SyncedState {
-    /// The durable term and vote, and the last durable entry.
+    /// The durable term and vote.
     private(set) var state = HardState()
+    /// The last durable log entry.
     package var last = Raft.Position(index: .zero, term: .zero)
     /// All votes that were ever durable, by term.
     private(set) var votes: [Term: MemberID] = [:]
+    /// The last entry whose changes are durable in the database.
     private var applied = LogIndex.zero
     /// Oldest first.
     private var unsyncedWrites: [UnsyncedWrite] = []
 
     /// A write to the write-ahead log (WAL) that's still waiting for its fsync.
     private struct UnsyncedWrite {
+        /// The write's sequence number.
         let ticket: Raft.Ticket
         /// The write replaces all entries after this index. Nil if it has no entries or snapshot.
         var replacesAfter: LogIndex?
         /// Where the log ends after the write. Nil if it has no entries or snapshot.
         var last: Raft.Position?
+        /// The term and vote, if the write includes them.
         let state: HardState?
     }
 
     package init() {}
 
-    /// Records a write that was passed to the log.
+    /// Records a write that Raft has issued but that isn't durable yet.
     mutating func add(_ write: Raft.Write) {
         var unsynced = UnsyncedWrite(ticket: write.ticket, state: write.hardState)
         if let snapshot = write.snapshot?.metadata {
@@ -53,7 +56,7 @@ package struct SyncedState {
         unsyncedWrites.append(unsynced)
     }
 
-    /// Records that the log was reported durable up to this write.
+    /// Records that all WAL writes up to and including `ticket` were reported as durable.
     mutating func logBecameDurable(_ ticket: Raft.Ticket) {
         while let write = unsyncedWrites.first, write.ticket <= ticket {
             last = write.last ?? last
@@ -62,6 +65,7 @@ package struct SyncedState {
         }
     }
 
+    /// Records a durable term and vote.
     package mutating func recordDurable(_ state: HardState) {
         self.state = state
         if state.vote != .none { votes[state.term] = state.vote }

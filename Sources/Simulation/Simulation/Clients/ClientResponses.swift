@@ -1,9 +1,13 @@
-// ClientResponses.swift: receiving the responses to requests, and the events of watches.
+// ClientResponses.swift: handles the responses and errors that members send to simulated clients.
 //
-// The revision of a linearizable response is checked immediately. The content of every response is stored and checked
-// at the end of the run (Clients.swift).
+// A response is matched to its request (Clients.swift) by number, and then checked in two stages. We can tell right
+// away whether it's stale: a linearizable response must be at least as recent as every response received before its
+// request was sent (Simulation-K5). Checking its contents takes the store's complete history, so we save those as a
+// `ClientResponse` until the end of the run (ResponseChecks.swift).
 //
-// READ NEXT  LeaseClients.swift
+// Forwarded lease renewals and external clients use the same request numbers, so their responses are routed here too.
+//
+// READ NEXT  WatchingClients.swift
 
 import Bytes
 import EtcdAPI

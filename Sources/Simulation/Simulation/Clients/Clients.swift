@@ -1,16 +1,12 @@
-// Clients.swift: the clients of a simulated cluster, and the checks of what they received.
+// Clients.swift: the requests that simulated clients send to the cluster.
 //
-// Clients send puts, deletions of ranges, writes that depend on an earlier read (transactions), linearizable reads,
-// serializable reads, and compactions. At the end of a random run, they also request the hash of each member's data.
+// Simulated clients use the real etcd API, encoded as protobuf, but skip the network: sending a request hands it
+// straight to the member. They only send requests whose outcome the simulator knows how to check, which
+// `ClientRequest.Kind` lists.
 //
-// In random runs there are also clients that watch a range and receive its events. The first of them, the observer,
-// watches all keys and records their real history (ReferenceHistory.swift).
-//
-// If a member crashes, its clients never learn what happened to their requests, as with a real server. A client that
-// watches keys continues at another member, after the last revision that it received.
-//
-// One check happens at once: a linearizable response must not be older than one that was received before the request
-// (Simulation-K5). The content of every response is checked at the end of the run, when the history is complete.
+// Each request waits in `openRequests`, along with what the clients knew when it was sent, until the member responds
+// (ClientResponses.swift). If the member crashes first, the client never learns whether its request took effect, just
+// as with a real server.
 //
 // READ NEXT  TemporaryUsers.swift
 
@@ -21,43 +17,49 @@ import Member
 import Protobuf
 import StateMachine
 
+/// A request that has been sent, with the context we need to check its response.
 struct ClientRequest {
+    /// The operation and its arguments. Key ranges include `from` and exclude `to`.
     enum Kind {
         case put(key: String, value: [UInt8], lease: LeaseID = .none)
         case delete(from: String, to: String)
-        /// Writes the key if it still has this modification revision, and reads it otherwise.
+        /// Writes the key if it was last modified at revision `ifModified`, and reads it otherwise.
         case compareAndSwap(key: String, ifModified: Int64, value: [UInt8])
+        /// Reads a range, or one key if `to` is empty. A serializable read uses local data, which may be stale.
         case read(from: String, to: String, serializable: Bool)
+        /// Discards the history before this revision.
         case compact(Int64)
+        /// Asks for a hash of the member's keys up to this revision.
         case hash(Int64)
         /// Gives the temporary user with this number access to the keys (TemporaryUsers.swift).
         case grantRole(Int)
         /// Deletes the temporary user with this number.
         case deleteUser(Int)
+        /// Creates a lease, with a time to live in seconds (LeaseClients.swift).
         case grant(LeaseID, ttl: Int64)
         case renew(LeaseID)
-        /// A step of a client that shares a lock (LockClients.swift).
+        /// One step in acquiring or releasing a lock (LockClients.swift).
         case lock(LockClient, LockClient.Step)
     }
 
     var kind: Kind
-    /// The member that received the request.
+    /// The member it was sent to.
     var member: MemberID
-    /// When the client sent it.
+    /// When it was sent, in milliseconds.
     var sentAt: Int
-    /// The highest revision in all responses that were received before this request. The response to a linearizable
-    /// request must not be older (Simulation-K5).
+    /// The highest revision that any client had seen in a response by then. A linearizable response must be at least
+    /// this recent (Simulation-K5).
     var minimumRevision: Int64
-    /// The user, if it is a guest.
+    /// The number of the temporary user who sent it, or nil for a client with full permissions.
     var user: Int?
-    /// Whether the guest was already deleted, and the response must not be older.
+    /// Whether the request must be rejected, because it's linearizable and its user had already been deleted.
     var isForbidden = false
 
-    /// Whether the response must contain everything that was acknowledged before.
+    /// Whether the response must reflect everything that was acknowledged before the request was sent.
     var isLinearizable: Bool {
         switch kind {
         case .read(_, _, let serializable): !serializable
-        // The leader answers a renewal, but its header is that of the member that received it.
+        // The leader handles a renewal, but the revision in the response comes from the member that the client called.
         case .hash, .renew, .lock(_, .poll(serializable: true)): false
         case .put, .delete, .compareAndSwap, .compact, .grant, .lock, .grantRole, .deleteUser: true
         }

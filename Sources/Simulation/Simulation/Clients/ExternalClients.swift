@@ -1,27 +1,31 @@
-// ExternalClients.swift: clients that can send any request, such as a person at the prompt of the sandbox.
+// ExternalClients.swift: lets code outside the simulator send arbitrary requests to a simulated member.
 //
-// The clients of Clients.swift send only what the simulator can check. A visitor receives the bytes of its response,
-// and judges them itself. If its member crashes, it receives nothing.
+// The simulator's own clients (Clients.swift) only send requests that it knows how to check. Someone typing commands
+// into the sandbox needs more than that. So an external client passes in an encoded request and a callback, and gets
+// the encoded response back unchecked. If the member crashes before responding, the callback is never called.
 
 package import Bytes
 package import Identifiers
 package import Member
 package import Watch
 
-/// What a member replies to a visitor.
+/// The outcome of an external client's request: a protobuf-encoded response or an error message.
 package enum ExternalClientReply {
     case response(ByteSlice)
     case error(String)
 }
 
+/// The callbacks that external clients have registered.
 struct ExternalClients {
+    /// One for each pending request, by request number. It's removed when the reply arrives.
     var calls: [UInt64: (ExternalClientReply) -> Void] = [:]
+    /// One for each open watch stream.
     var watches: [WatchStreamID: (ByteSlice) -> Void] = [:]
 }
 
 extension Cluster {
-    /// Passes an encoded request to a member, if it runs. Returns the ID that the request has in the trace. The
-    /// response to a request for a snapshot is the whole database.
+    /// Sends an encoded request to a member with full permissions, and returns the ID it has in the trace. If the
+    /// member is down or paused, the request is lost. A snapshot request gets the whole database file as its response.
     package func call(
         _ method: Member.Method, _ request: ByteSlice, at id: MemberID, reply: @escaping (ExternalClientReply) -> Void
     ) -> RequestID {
@@ -36,7 +40,9 @@ extension Cluster {
         return requestID
     }
 
-    /// Opens a stream with an encoded `WatchRequest`. `receive` must not start a turn.
+    /// Opens a watch stream with an encoded `WatchRequest`, and calls `receive` with each encoded response. That
+    /// happens in the middle of the member's turn, so `receive` must not start another, for example by sending a
+    /// request.
     package func watch(_ request: ByteSlice, at id: MemberID, receive: @escaping (ByteSlice) -> Void) -> WatchStreamID {
         let stream = allocateStreamID()
         externalClients.watches[stream] = receive
@@ -47,6 +53,7 @@ extension Cluster {
         return stream
     }
 
+    /// Closes a watch stream. Its callback won't be called again.
     package func endWatch(_ stream: WatchStreamID, at id: MemberID) {
         externalClients.watches[stream] = nil
         turn(member(id)) { process, _ in process.closeWatch(stream) }

@@ -1,18 +1,16 @@
-// LeaseClients.swift: clients that renew leases, and the check that no lease ends too early.
+// LeaseClients.swift: simulated clients that renew leases, and the check that no lease expires early.
 //
-// Each client has one lease with a key. It renews the lease at random members for a while and then stops, as if it had
-// crashed. After every response, it can rely on the lease until the TTL (time to live) has passed since it sent the
-// request.
+// A lease is revoked, along with its keys, unless its client renews it within its time to live (TTL). Each client here
+// holds one lease, renews it through random members for a while, and then stops as if it had crashed. Every successful
+// response guarantees the lease for one TTL, counted from when the request was sent:
 //
-//     client     grant, 3 s     renew     renew               stops
-//     relies on the lease ------------------------------------------|
-//     lease      exists --------------------------------------------| revoked here or later: correct
+//     client        grant     renew     renew     (stops)
+//     guarantee     |-------------------|------ TTL ------|
+//     revocation    too early ............................| allowed from here on
 //
-// THE CHECK (Simulation-K9) compares two facts: until when the client relies on the lease, and when the first member
-// applied its revocation. They may become known in any order, because a response can be late.
-//
-// Pauses, partitions and clocks that run too fast or too slow test what LeaseClock.swift promises about new and deposed
-// leaders.
+// Simulation-K9 compares the end of that guarantee with the time when the first member applied the revocation.
+// Responses can be late, so we may learn these in either order, and we check whenever one of them changes. Together
+// with pauses, partitions and clock drift, this tests how new and deposed leaders handle leases (LeaseClock.swift).
 //
 // READ NEXT  LockClients.swift
 
@@ -24,18 +22,18 @@ import Protobuf
 import Raft
 import RandomGenerator
 
-/// A lease and what its client knows.
+/// A lease that a client has requested. All times are in simulated milliseconds.
 struct HeldLease {
     let id: LeaseID
     /// The time to live, in milliseconds.
     let ttl: Int
     /// Whether the client still renews it.
     var isActive = true
-    /// When the client learned that it was granted.
+    /// When the client first learned that the lease exists, or `Int.max` if it hasn't yet.
     var grantedAt = Int.max
-    /// Until when the client relies on it.
+    /// When the client's guarantee runs out, or 0 before the first successful response.
     var aliveUntil = 0
-    /// When the first member applied its revocation.
+    /// When the first member applied the revocation, or nil if none has.
     var revokedAt: Int?
 }
 
@@ -43,7 +41,7 @@ extension Cluster {
     /// Returns a lease's index in `leases`. Clients number their leases from 1.
     func leaseIndex(of lease: LeaseID) -> Int { Int(lease.rawValue) - 1 }
 
-    /// Grants a new lease, with a TTL in seconds.
+    /// Asks member `id` for a new lease, with a TTL in seconds.
     func grantLease(ttl: Int, at id: MemberID) {
         let lease = LeaseID(rawValue: Int64(leases.count + 1))
         leases.append(HeldLease(id: lease, ttl: ttl * 1000))
@@ -71,7 +69,7 @@ extension Cluster {
                 + "\(held.aliveUntil) ms")
     }
 
-    /// Finds the leases that the newest applied entries have revoked. `current` contains those that still exist.
+    /// Marks the leases that have disappeared since the last call as revoked. `current` lists those that still exist.
     func recordLeaseRevocations(_ current: [LeaseID]) {
         for lease in newestLeases where !current.contains(lease) {
             counts[.expirations] += 1
@@ -105,6 +103,7 @@ extension Cluster {
                 return deliverRenewalResponse(request, status: .noResponse, ByteSlice(), to: follower)
             }
 
+            // Once the leader responds, the response takes the same time to travel back.
             let number = allocateRequestNumber()
             forwardedRenewals[number] = { [unowned self] status, response in
                 schedule(after: oneWayDelay) { [unowned self] in
@@ -137,7 +136,8 @@ extension Cluster {
         }
     }
 
-    /// Returns whether this was the response to a forwarded renewal.
+    /// If request `number` is a forwarded renewal, sends the leader's response back and returns true. `bytes` is nil if
+    /// the leader rejected the request.
     func completeForwardedRenewal(_ bytes: ByteView?, for number: UInt64) -> Bool {
         guard let complete = forwardedRenewals.removeValue(forKey: number) else { return false }
         guard let bytes else {
@@ -145,6 +145,7 @@ extension Cluster {
             return true
         }
 
+        // A TTL of 0 means that the lease doesn't exist.
         let body = ByteSlice(copying: bytes)
         let response = try? LeaseKeepAliveResponse(decoding: body)
         complete(response?.ttl == 0 ? .notFound : .ok, body)

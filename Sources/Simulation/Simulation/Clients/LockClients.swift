@@ -1,20 +1,19 @@
-// LockClients.swift: clients that share a lock, and the check that it never has two owners.
+// LockClients.swift: simulated clients that compete for a lock, and the check that it never has two owners.
 //
-// Each client has a lease of its own (LeaseClients.swift) and joins the queue of the lock with a key (LockQueue.swift
-// in EtcdAPI). Then it asks again and again whether another key is before its own. If not, it is the owner, until it
-// leaves or its lease ends:
+// An etcd lock is a queue of keys (LockQueue.swift). A client joins the queue by creating a key attached to its lease
+// (LeaseClients.swift), then polls until there's no key ahead of its own. At that point it owns the lock, until it
+// deletes the key or its lease expires:
 //
-//     client 1   joins   asks: owner ---------------------| can no longer rely on its lease
-//     client 2       joins   asks: waits   asks: waits          asks: owner --------| leaves
+//     client 1   join   poll: owner ----------------------| lease expires
+//     client 2       join   poll: wait     poll: wait           poll: owner --------| leave
 //
-// Each step may go to another member, and its response may be lost. The client then repeats the step.
+// Each request may go to a different member. If the response is lost, the client retries.
 //
-// THE CHECK (Simulation-K10): when a client becomes the owner, no other client may believe that it is. Between members
-// that crash, pause and lag behind, this needs three things at once: an order of all keys, reads that are current, and
-// leases that do not end too early.
+// When a client acquires the lock, no other client may still believe it's the owner (Simulation-K10). This tests three
+// guarantees at once: all members order the keys the same way, reads aren't stale, and leases don't expire early.
 //
-// A client joins only once. If it joined again with the same lease, its earlier request to leave could still be in the
-// log of a deposed leader, and delete the new key.
+// A client never rejoins after leaving. It would get the same key, and a delayed request to leave, still sitting in a
+// deposed leader's log, could delete it.
 //
 // READ NEXT  ReferenceHistory.swift
 
@@ -24,13 +23,16 @@ import Identifiers
 import Member
 import Protobuf
 
-/// A client that wants to own the lock once.
+/// A client that acquires the lock once and then releases it.
 final class LockClient {
+    /// A request in the locking protocol.
     enum Step {
-        /// The value must be different each time (Simulation-K7).
+        /// Creates the client's key. Each attempt needs a unique value, or it could look like a request that was
+        /// applied twice (Simulation-K7).
         case join(value: String)
-        /// Asks which key is before its own.
+        /// Reads the key just ahead of the client's in the queue.
         case poll(serializable: Bool)
+        /// Deletes the client's key.
         case leave
     }
 
@@ -57,7 +59,8 @@ final class LockClient {
 }
 
 extension Cluster {
-    /// The clients whose leases are renewed. A lease that has no client yet gets one.
+    /// Creates a lock client for each new lease, then returns the unfinished clients whose leases have been granted and
+    /// are still being renewed.
     func activeLockClients() -> [LockClient] {
         for lease in leases.dropFirst(lockClients.count) { lockClients.append(LockClient(lease: lease.id)) }
         return lockClients.filter { client in
@@ -69,12 +72,12 @@ extension Cluster {
 
     private func lease(of client: LockClient) -> HeldLease { leases[leaseIndex(of: client.queueEntry.lease)] }
 
-    /// Sends the next request of a client. An owner leaves only if it `isDone`.
+    /// Sends a client's next request to member `id`. An owner keeps the lock unless `isDone` is true.
     func advanceLockClient(_ client: LockClient, isDone: Bool, at id: MemberID) {
         let step: LockClient.Step
         switch client.state {
         case .joining: step = .join(value: "\(client.queueEntry.lease) at \(now)")
-        // The deliberate bug: the member does not check whether its data is current.
+        // A deliberate bug for tests can make this read serializable, so that it may see a stale queue.
         case .waiting: step = .poll(serializable: settings.flaws.contains(.asksForLockLocally))
         case .owner where !isDone, .finished: return
         case .owner, .leaving:
@@ -113,7 +116,7 @@ extension Cluster {
 
     /// Makes a waiting client the owner, and checks that it's the only one (Simulation-K10).
     private func acquireLock(for client: LockClient) {
-        // The client knows that its lease may have ended while it waited.
+        // If the client's lease may have expired while it waited, its key may be gone, so it can't claim the lock.
         guard client.state == .waiting, now < lease(of: client).aliveUntil else { return }
         client.state = .owner
         counts[.locks] += 1

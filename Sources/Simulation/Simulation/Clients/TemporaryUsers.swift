@@ -1,17 +1,15 @@
-// TemporaryUsers.swift: users who are removed while their requests are in progress.
+// TemporaryUsers.swift: checks that deleting a user also blocks the requests they have in flight.
 //
-// In some runs, the cluster has users. Its operators create guests and later delete them. Until then, the guests write
-// and read keys like the other clients. A deleted user must not be able to do anything:
+// Some random runs enable authentication. A simulated operator keeps adding users and deleting them again, and in
+// between they read and write like any other client. Nothing a user sends may take effect after the deletion
+// (Simulation-K8):
 //
-//     operator   UserAdd guest 4     UserGrantRole            UserDelete, acknowledged at revision 80
-//     guest 4                            put at 71    put ------------------------------> rejected, or applied at <= 80
-//                                                                     put, read --------> rejected
+//     operator   add user 4    grant role                delete user 4, acknowledged at revision 80
+//     user 4                      put at 71    put ------------------------------> rejected, or applied at <= 80
+//                                                              put, read --------> rejected
 //
-// The second put is the interesting one. It may be delayed in the log of a deposed leader, and applied much later, so
-// each member must check that the user still exists when it applies the put.
-//
-// The request that creates a guest is sent only once. If it were repeated, the second one could be delayed, and create
-// the guest again after its deletion.
+// The second put is the interesting one. It could sit in a deposed leader's log and be applied much later. So checking
+// permissions when a request arrives isn't enough: each member has to check when it applies the entry.
 //
 // READ NEXT  ClientResponses.swift
 
@@ -22,12 +20,13 @@ import Member
 import Protobuf
 import StateMachine
 
-/// What the operators know about a guest. Its number is its index in `guests`.
+/// What the operator knows about a user. Users are identified by their index in `Cluster.temporaryUsers`.
 enum TemporaryUser {
-    /// The requests that create it and grant its role were sent, but no response has confirmed the role.
+    /// The requests to add the user and grant the role have been sent, but the grant hasn't been acknowledged.
     case pending
+    /// The user has the role, and can read and write.
     case active
-    /// Deleted when a member was at this revision, or before.
+    /// The user was deleted at or before this revision.
     case deleted(Int64)
 
     /// The role that all temporary users share.
@@ -37,7 +36,8 @@ enum TemporaryUser {
 }
 
 extension Cluster {
-    /// Enables auth. Repeat it until it has succeeded.
+    /// Asks member `id` to set up and enable authentication, unless it's already enabled there. Any of the requests can
+    /// be lost, so call this repeatedly.
     func enableAuth(at id: MemberID) {
         guard member(id).member?.summary.isAuthEnabled == false else { return }
 
@@ -55,6 +55,7 @@ extension Cluster {
         request(.command(.authEnable), AuthEnableRequest(), of: id)
     }
 
+    /// Asks member `id` to add a new user and grant them the shared role.
     func addTemporaryUser(at id: MemberID) {
         let number = temporaryUsers.count
         temporaryUsers.append(.pending)
