@@ -19,8 +19,8 @@ final class Player {
     func perform(_ command: String) throws -> [String] {
         let words = Words(command)
         if words[0] == "chaos" {
-            let chaos = try Chaos(seed: UInt64(words.number(1)), requests: words.number(2))
-            if let violation = chaos.run() { throw Broken("\(violation)") }
+            let randomRun = try RandomRun(seed: UInt64(words.number(1)), requests: words.number(2))
+            if let violation = randomRun.run() { throw Broken("\(violation)") }
             return []
         }
         if cluster == nil, member == nil {
