@@ -43,14 +43,14 @@ struct Adversary {
 
     private mutating func tryRun() -> Disaster? {
         let beginning = search.randomPrefix(using: &random)
-        let cluster = SteppedCluster(rule, isKept: false, size: size, after: beginning)
+        let cluster = SteppedCluster(rule, keepingRule: false, size: size, after: beginning)
         var episodeEnds: [Int] = []
         for _ in 0..<random.roll(beginning.isEmpty ? 2...5 : 1...3) {
             playEpisode(in: cluster)
             episodeEnds.append(cluster.steps.count)
         }
         if beginning.isEmpty {
-            let correct = SteppedCluster(rule, isKept: true, size: size, after: cluster.steps)
+            let correct = SteppedCluster(rule, keepingRule: true, size: size, after: cluster.steps)
             guard let fork = cluster.firstDifference(from: correct) else { return nil }
             search.addPrefix(Array(cluster.steps.prefix(episodeEnds.first { $0 > fork } ?? 0)))
         }
@@ -118,8 +118,8 @@ struct Adversary {
         }
     }
 
-    private mutating func chooses(_ ingredient: SafetyRule.SearchFeature, perMille: Int) -> Bool {
-        rule.allows(ingredient) && random.happens(perMille: perMille)
+    private mutating func chooses(_ feature: SafetyRule.SearchFeature, perMille: Int) -> Bool {
+        rule.allows(feature) && random.happens(perMille: perMille)
     }
 }
 

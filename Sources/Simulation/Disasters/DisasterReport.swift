@@ -74,7 +74,7 @@ package struct DisasterReport {
         package var actingMember: Int?
         /// The member whose message arrives.
         package var sender: Int?
-        package var isAboutVotes = false
+        package var isVoteMessage = false
         package var isFault = false
         package var happened = true
         package var text = ""
@@ -96,20 +96,20 @@ package struct DisasterReport {
 }
 
 extension Disaster {
-    package func report(_ wording: @escaping DisasterReport.EventDescriber) -> DisasterReport {
-        let flawed = SteppedCluster(rule, isKept: false, size: size, after: steps)
-        let correct = SteppedCluster(rule, isKept: true, size: size, after: steps)
+    package func report(_ describeEvent: @escaping DisasterReport.EventDescriber) -> DisasterReport {
+        let flawed = SteppedCluster(rule, keepingRule: false, size: size, after: steps)
+        let correct = SteppedCluster(rule, keepingRule: true, size: size, after: steps)
         return DisasterReport(
             initialCards: flawed.initialStates.map { DisasterReport.MemberCard($0, start: flawed.lastSetupIndex) },
-            withoutRule: rows(keepingRule: false, wording), withRule: rows(keepingRule: true, wording),
+            withoutRule: rows(keepingRule: false, describeEvent), withRule: rows(keepingRule: true, describeEvent),
             expectation: expectation, actualOutcome: actualOutcome(in: flawed),
             outcomeWithRule: outcomeWithRule(in: correct), headlines: headlines(flawed, correct),
             detectedAt: anomaly.detectedAt)
     }
 
-    private func rows(keepingRule: Bool, _ wording: @escaping DisasterReport.EventDescriber) -> [DisasterReport.Row] {
+    private func rows(keepingRule: Bool, _ describeEvent: @escaping DisasterReport.EventDescriber) -> [DisasterReport.Row] {
         let trace = ClusterTrace()
-        let cluster = SteppedCluster(rule, isKept: keepingRule, size: size, after: [], tracingTo: trace)
+        let cluster = SteppedCluster(rule, keepingRule: keepingRule, size: size, after: [], tracingTo: trace)
         return steps.enumerated().map { position, step in
             let before = cluster.states
             let firstEvent = trace.records.count
@@ -117,13 +117,13 @@ extension Disaster {
             let result = cluster.results[position]
             let words = StepDescription(
                 result: result, before: before, history: cluster.results[..<position],
-                events: trace.records[firstEvent...], wording: wording)
+                events: trace.records[firstEvent...], describeEvent: describeEvent)
             var row = DisasterReport.Row(isFault: step.isFault, happened: result.happened, text: words.text)
             row.replies = words.replies
             row.cards = result.members.map { DisasterReport.MemberCard($0, start: cluster.lastSetupIndex) }
-            row.actingMember = words.actingMember?.column
+            row.actingMember = words.actingMember?.position
             if row.actingMember != nil, let message = result.arrived {
-                (row.sender, row.isAboutVotes) = (message.from.column, [.vote, .voteResp].contains(message.type))
+                (row.sender, row.isVoteMessage) = (message.from.position, [.vote, .voteResp].contains(message.type))
             }
             return row
         }
@@ -131,7 +131,7 @@ extension Disaster {
 
     private var expectation: String {
         let key = anomaly.key
-        let step = "step \(anomaly.promisedAt + 1)"
+        let step = "step \(anomaly.guaranteedAt + 1)"
         return switch anomaly.kind {
         case .missing: "\(key) is stored, because its put got OK in \(step)."
         case .writtenTwice: "\(key) is written once, because it sent one put."

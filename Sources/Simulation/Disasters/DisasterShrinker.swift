@@ -32,7 +32,7 @@ extension Disaster {
     /// Simplifies the run in all the ways that this file knows. That takes many runs, so only the best disaster is
     /// polished.
     func minimized() -> Disaster {
-        let simpler = withoutPause() ?? withoutDetour() ?? withShortcut() ?? shrinker.removingPair(self)
+        let simpler = withoutPause() ?? withoutElection() ?? withShortcut() ?? shrinker.removingPair(self)
         return simpler?.shrunk().minimized() ?? self
     }
 
@@ -45,7 +45,7 @@ extension Disaster {
     }
 
     private func withShortcut() -> Disaster? {
-        let cluster = SteppedCluster(rule, isKept: false, size: size, after: [])
+        let cluster = SteppedCluster(rule, keepingRule: false, size: size, after: [])
         for first in steps.indices.dropLast(2) {
             for position in cluster.inFlight.indices.suffix(5) {
                 for end in (first + 2)...min(first + 4, steps.count - 1) {
@@ -57,12 +57,12 @@ extension Disaster {
         return nil
     }
 
-    private func withoutDetour() -> Disaster? {
+    private func withoutElection() -> Disaster? {
         for first in steps.indices {
             guard case .timeout(let elected) = steps[first] else { continue }
             for other in (1...UInt64(size)).map(MemberID.init(rawValue:)) where other != elected {
                 for end in (first + 1)..<steps.count {
-                    let rest = steps[end...].map { $0.exchanging(elected, other) }
+                    let rest = steps[end...].map { $0.swappingMembers(elected, other) }
                     if let shorter = Disaster(rule, size: size, steps: steps[..<first] + rest) { return shorter }
                 }
             }
@@ -77,17 +77,17 @@ extension Disaster {
 
 extension RunStep {
     /// The same step after two members have changed places.
-    fileprivate func exchanging(_ one: MemberID, _ other: MemberID) -> RunStep {
-        func new(_ id: MemberID) -> MemberID { id == one ? other : id == other ? one : id }
+    fileprivate func swappingMembers(_ one: MemberID, _ other: MemberID) -> RunStep {
+        func swapped(_ id: MemberID) -> MemberID { id == one ? other : id == other ? one : id }
         return switch self {
-        case .timeout(let id): .timeout(new(id))
-        case .heartbeat(let id): .heartbeat(new(id))
-        case .deliver(let type, let from, let to, let age): .deliver(type, from: new(from), to: new(to), age: age)
-        case .request(.remove(let removed), let id): .request(.remove(new(removed)), at: new(id))
-        case .request(let call, let id): .request(call, at: new(id))
-        case .hang(let id): .hang(new(id))
-        case .crash(let id): .crash(new(id))
-        case .wait(let paused): .wait(paused: paused.map(new))
+        case .timeout(let id): .timeout(swapped(id))
+        case .heartbeat(let id): .heartbeat(swapped(id))
+        case .deliver(let type, let from, let to, let age): .deliver(type, from: swapped(from), to: swapped(to), age: age)
+        case .request(.remove(let removed), let id): .request(.remove(swapped(removed)), at: swapped(id))
+        case .request(let call, let id): .request(call, at: swapped(id))
+        case .hang(let id): .hang(swapped(id))
+        case .crash(let id): .crash(swapped(id))
+        case .wait(let paused): .wait(paused: paused.map(swapped))
         case .repeatSnapshot, .end: self
         }
     }

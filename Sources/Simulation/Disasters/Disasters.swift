@@ -37,10 +37,10 @@ package struct Disaster {
     /// messages, so the key moments must come before it: the reply that later proves false, the point where the runs
     /// with and without the rule diverge, and every election.
     init?(_ rule: SafetyRule, size: Int, steps: [RunStep]) {
-        let flawed = SteppedCluster(rule, isKept: false, size: size, after: steps)
-        guard let harm = flawed.client.anomaly, harm.promisedAt < steps.count - 1, !flawed.hasJustElected
+        let flawed = SteppedCluster(rule, keepingRule: false, size: size, after: steps)
+        guard let harm = flawed.client.anomaly, harm.guaranteedAt < steps.count - 1, !flawed.hasJustElected
         else { return nil }
-        let correct = SteppedCluster(rule, isKept: true, size: size, after: steps)
+        let correct = SteppedCluster(rule, keepingRule: true, size: size, after: steps)
         if correct.client.anomaly != nil {
             fatalError("these steps deceive the client although all rules are on: \(steps)")
         }
@@ -74,7 +74,7 @@ package struct Disaster {
     /// Repeats the run, and records the events of its members.
     package func trace(keepingRule: Bool) -> ClusterTrace {
         let trace = ClusterTrace()
-        _ = SteppedCluster(rule, isKept: keepingRule, size: size, after: steps, tracingTo: trace)
+        _ = SteppedCluster(rule, keepingRule: keepingRule, size: size, after: steps, tracingTo: trace)
         return trace
     }
 }

@@ -25,73 +25,73 @@ package struct SafetyRule: Sendable {
     /// For the command line.
     package let name: String
     package let sentence: String
-    let ingredients: [SearchFeature]
+    let features: [SearchFeature]
     package private(set) var raftFlaws: Raft.Flaws = []
     private(set) var memberFlaws: Member.Flaws = []
 
-    func allows(_ ingredient: SearchFeature) -> Bool { ingredients.contains(ingredient) }
+    func allows(_ feature: SearchFeature) -> Bool { features.contains(feature) }
 
     package static let all = [
         SafetyRule(
             name: "majority", sentence: "It takes a majority of the members to elect a leader or commit an entry.",
-            ingredients: [], raftFlaws: .quorumOffByOne),
+            features: [], raftFlaws: .quorumOffByOne),
         SafetyRule(
             name: "compare-logs",
             sentence: "A member votes only for a candidate whose log is at least as up to date as its own.",
-            ingredients: [], raftFlaws: .votesWithoutComparingLogs),
+            features: [], raftFlaws: .votesWithoutComparingLogs),
         SafetyRule(
             name: "replace-conflicts", sentence: "A follower replaces entries that conflict with the leader's.",
-            ingredients: [], raftFlaws: .losesTruncation),
+            features: [], raftFlaws: .losesTruncation),
         SafetyRule(
             name: "commit-own-term", sentence: "A leader counts replicas only for entries from its own term.",
-            ingredients: [.smallMessages], raftFlaws: .commitsOldTerms),
+            features: [.smallMessages], raftFlaws: .commitsOldTerms),
         SafetyRule(
             name: "persist-vote", sentence: "A member writes its vote to disk, so the vote survives a crash.",
-            ingredients: [.crashes], raftFlaws: .voteNotPersisted),
+            features: [.crashes], raftFlaws: .voteNotPersisted),
         SafetyRule(
             name: "sync-before-reply",
             sentence: "A member acknowledges an entry or grants a vote only once it is on disk.",
-            ingredients: [.crashes, .hangingDisks], raftFlaws: .repliesBeforeSync),
+            features: [.crashes, .hangingDisks], raftFlaws: .repliesBeforeSync),
         SafetyRule(
             name: "sync-before-commit", sentence: "A leader counts its own copy of an entry only when it is on disk.",
-            ingredients: [.crashes, .hangingDisks], raftFlaws: .countsOwnCopyEarly),
+            features: [.crashes, .hangingDisks], raftFlaws: .countsOwnCopyEarly),
         SafetyRule(
             name: "sync-before-campaign",
             sentence: "A candidate asks for votes only when its new term and its own vote are on disk.",
-            ingredients: [.crashes, .hangingDisks], raftFlaws: .countsOwnVoteEarly),
+            features: [.crashes, .hangingDisks], raftFlaws: .countsOwnVoteEarly),
         SafetyRule(
             name: "yield-without-disk", sentence: "A leader whose disk hangs hands leadership to another member.",
-            ingredients: [.hangingDisks, .time, .deadDisk], raftFlaws: .leadsWithoutDisk),
+            features: [.hangingDisks, .time, .deadDisk], raftFlaws: .leadsWithoutDisk),
         SafetyRule(
             name: "confirm-reads",
             sentence: "Before it answers a read, a leader asks a majority whether it is still the leader.",
-            ingredients: [.gets], raftFlaws: .readsWithoutQuorum),
+            features: [.gets], raftFlaws: .readsWithoutQuorum),
         SafetyRule(
             name: "one-change",
             sentence: "A leader accepts a membership change only after the previous one is applied.",
-            ingredients: [.removals], raftFlaws: .acceptsTwoChanges),
+            features: [.removals], raftFlaws: .acceptsTwoChanges),
         SafetyRule(
             name: "inherited-change",
             sentence: "A new leader accepts a membership change only when it has applied the log that it inherited.",
-            ingredients: [.removals], raftFlaws: .forgetsInheritedChange),
+            features: [.removals], raftFlaws: .forgetsInheritedChange),
         SafetyRule(
             name: "joint-majorities",
             sentence:
                 "While several members change at once, a decision needs a majority of both old and new members.",
-            ingredients: [.jointChanges], raftFlaws: .jointQuorumOfOneHalf),
+            features: [.jointChanges], raftFlaws: .jointQuorumOfOneHalf),
         SafetyRule(
             name: "ignore-old-snapshots", sentence: "A follower ignores a snapshot that its log already contains.",
-            ingredients: [.snapshots], raftFlaws: .installsOldSnapshots),
+            features: [.snapshots], raftFlaws: .installsOldSnapshots),
         SafetyRule(
             name: "revoke-as-leader",
             sentence: "A deposed leader forgets which leases have expired by its clock.",
-            ingredients: [.leases, .time], memberFlaws: .revokesWhenDeposed),
+            features: [.leases, .time], memberFlaws: .revokesWhenDeposed),
         SafetyRule(
             name: "resume-watches", sentence: "A watch resumes at the revision that its client asks for.",
-            ingredients: [.crashes, .watches], memberFlaws: .watchesFromNow),
+            features: [.crashes, .watches], memberFlaws: .watchesFromNow),
         SafetyRule(
             name: "apply-once",
             sentence: "After a restart, a member skips the entries that its database already contains.",
-            ingredients: [.crashes, .time], memberFlaws: .forgetsAppliedIndex),
+            features: [.crashes, .time], memberFlaws: .forgetsAppliedIndex),
     ]
 }

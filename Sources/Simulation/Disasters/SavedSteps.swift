@@ -26,7 +26,7 @@ extension Disaster {
         guard steps.count == lines.count - 1, steps.firstIndex(of: .end) == steps.count - 1 else { return nil }
 
         // The search treats harm with every rule on as a bug in the server. For an edited file, it's just bad input.
-        guard SteppedCluster(rule, isKept: true, size: size, after: steps).client.anomaly == nil else { return nil }
+        guard SteppedCluster(rule, keepingRule: true, size: size, after: steps).client.anomaly == nil else { return nil }
         self.init(rule, size: size, steps: steps)
     }
 }

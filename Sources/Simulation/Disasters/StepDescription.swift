@@ -26,14 +26,14 @@ struct StepDescription {
     let history: ArraySlice<StepResult>
     /// What the members have recorded during the step.
     let events: ArraySlice<TraceRecord>
-    let wording: DisasterReport.EventDescriber
+    let describeEvent: DisasterReport.EventDescriber
 
     private var step: RunStep { result.step }
     private var isRepeated: Bool { history.contains { $0.step == step } }
 
     /// The words for the last event of this kind at a member. Empty without such an event.
     private func told(_ kind: EventKind, at member: MemberID) -> [String] {
-        events.last { $0.member == member && $0.event.kind.number == kind.number }.map { [wording($0)] } ?? []
+        events.last { $0.member == member && $0.event.kind.number == kind.number }.map { [describeEvent($0)] } ?? []
     }
 
     /// Nil if the step concerns all members, or is impossible.
@@ -57,8 +57,8 @@ struct StepDescription {
     var text: String {
         guard result.happened else { return impossibility }
         guard let actingMember else { return passage }
-        let old = before[actingMember.column]
-        let new = result.members[actingMember.column]
+        let old = before[actingMember.position]
+        let new = result.members[actingMember.position]
         let effects = changes(at: actingMember, from: old, to: new) + reactions(from: old, to: new)
         let cause = cause(at: actingMember, old)
         let remark = remark(about: actingMember, from: old, to: new)
@@ -157,7 +157,7 @@ struct StepDescription {
         case .appResp where message.reject: return "\(sender) asks for earlier entries."
         case .appResp:
             let ours = receiver.entry(at: message.index)
-            let theirs = before[message.from.column].entry(at: message.index)
+            let theirs = before[message.from.position].entry(at: message.index)
             if let ours, let theirs, ours != theirs, receiver.role == .leader, message.term == receiver.term {
                 return
                     "\(sender) acknowledged \(theirs.name). That reply arrives now, and counts for "
@@ -217,7 +217,7 @@ struct StepDescription {
             return "The watch is interrupted"
         }
         guard new.role == .leader, let voters = new.voters else { return nil }
-        let others = result.members.indices.filter { $0 != acting.column }.map { result.members[$0] }
+        let others = result.members.indices.filter { $0 != acting.position }.map { result.members[$0] }
         if voters != old.voters, voters.isJoint {
             return "It starts the change from \(voters.outgoing.text) to \(voters.incoming.text)"
         }
@@ -226,7 +226,7 @@ struct StepDescription {
             let earlier = history.flatMap { $0.members.enumerated() }.first {
                 $1.role == .leader && $1.term == new.term
             }
-            if earlier?.offset == acting.column { return "It wins this term for the second time" }
+            if earlier?.offset == acting.position { return "It wins this term for the second time" }
             if let earlier {
                 let other = result.members[earlier.offset]
                 let verb = other.role == .leader && other.term == new.term ? "is the leader in" : "was the leader in"
@@ -322,7 +322,7 @@ extension Raft.Majority {
 
 extension MemberID {
     var name: String { "n\(rawValue)" }
-    var column: Int { Int(rawValue) - 1 }
+    var position: Int { Int(rawValue) - 1 }
 }
 
 extension Entry {

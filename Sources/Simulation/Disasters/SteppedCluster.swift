@@ -49,9 +49,9 @@ final class SteppedCluster {
     }
 
     /// Starts a cluster, with the rule or without it, and performs the steps.
-    init(_ rule: SafetyRule, isKept: Bool, size: Int, after steps: [RunStep], tracingTo trace: ClusterTrace? = nil) {
+    init(_ rule: SafetyRule, keepingRule: Bool, size: Int, after steps: [RunStep], tracingTo trace: ClusterTrace? = nil) {
         var (options, limits) = Self.settings(for: rule)
-        if !isKept {
+        if !keepingRule {
             options.raft.flaws = rule.raftFlaws
             options.flaws = rule.memberFlaws
         }
@@ -68,7 +68,7 @@ final class SteppedCluster {
         self.client = client
         self.trace = trace
         for member in members { member.start(at: now) }
-        turn(members[0]) { $0.operate(.campaign, into: &$1) }
+        runTurn(members[0]) { $0.operate(.campaign, into: &$1) }
         deliverAll(since: 0)
         initialStates = states
         for step in steps { perform(step) }
@@ -134,10 +134,10 @@ final class SteppedCluster {
         switch step {
         case .timeout(let id):
             guard let role = self[id].role, role != .leader else { return false }
-            turn(self[id]) { $0.operate(.campaign, into: &$1) }
+            runTurn(self[id]) { $0.operate(.campaign, into: &$1) }
         case .heartbeat(let id):
             guard self[id].role == .leader else { return false }
-            turn(self[id]) { $0.tick(into: &$1) }
+            runTurn(self[id]) { $0.tick(into: &$1) }
         case .deliver(let type, let from, let to, let age):
             let positions = positions(of: type, from: from, to: to)
             guard let oldest = positions.first else { return false }
@@ -152,15 +152,15 @@ final class SteppedCluster {
             guard self[id].role != nil else { return false }
             if client.watchedMember == id { client.watchedMember = nil }
             self[id].start(at: now)
-            turn(self[id]) { _, _ in }
+            runTurn(self[id]) { _, _ in }
         case .wait(let paused): wait(paused: paused)
         case .end: end()
         }
         return true
     }
 
-    private func turn(_ member: SteppedMember, _ input: (inout Member, inout Member.Output) -> Void) {
-        member.turn(at: now, input)
+    private func runTurn(_ member: SteppedMember, _ input: (inout Member, inout Member.Output) -> Void) {
+        member.runTurn(at: now, input)
         for var envelope in member.outbox {
             envelope.name = trace?.assignName(envelope.message)
             envelope.number = sentCount
@@ -196,7 +196,7 @@ final class SteppedCluster {
         }
         result.arrived = message
         trace?.incomingMessage = envelope.name
-        turn(receiver) { $0.received(message, into: &$1) }
+        runTurn(receiver) { $0.received(message, into: &$1) }
         trace?.incomingMessage = nil
         return true
     }
@@ -220,13 +220,13 @@ final class SteppedCluster {
         switch call {
         case .lease where client.hasLease, .renew where !client.hasLease: return false
         case .put, .get, .lease, .renew:
-            turn(member) { client.send(call, key: key, to: &$0, into: &$1) }
+            runTurn(member) { client.send(call, key: key, to: &$0, into: &$1) }
         case .watch:
             guard client.watchedMember == nil else { return false }
             client.watchedMember = member.id
             let stream = WatchStreamID(rawValue: 1)
             let request = client.watchRequest
-            turn(member) {
+            runTurn(member) {
                 $0.openWatch(stream)
                 $0.watchRequest(stream, request.view, from: .server, into: &$1)
             }
@@ -245,7 +245,7 @@ final class SteppedCluster {
     }
 
     private func propose(_ change: Raft.Change, at member: SteppedMember) {
-        turn(member) { $0.operate(.proposeChange(change), into: &$1) }
+        runTurn(member) { $0.operate(.proposeChange(change), into: &$1) }
     }
 
     // MARK: Time
@@ -261,7 +261,7 @@ final class SteppedCluster {
     private func tick(deliveringSince first: Int, except paused: MemberID? = nil) {
         now += 100
         for member in members.sorted(by: { ($1.term, $0.id) < ($0.term, $1.id) }) where member.id != paused {
-            turn(member) { $0.tick(into: &$1) }
+            runTurn(member) { $0.tick(into: &$1) }
             deliverAll(since: first, except: paused)
         }
     }
@@ -272,7 +272,7 @@ final class SteppedCluster {
         for member in members where member.diskHangs {
             member.diskHangs = false
             member.traceFault(.diskNormal)
-            turn(member) { _, _ in }
+            runTurn(member) { _, _ in }
         }
         // Until there is a leader that has not been removed, and its heartbeats change nothing.
         for _ in 0..<300 {
@@ -297,7 +297,7 @@ final class SteppedCluster {
         let key = takeKey()
         for attempt in 1...2 where !client.wasAcknowledged(key) {
             guard let leader else { return }
-            turn(leader) { client.send(.put, key: key, to: &$0, into: &$1) }
+            runTurn(leader) { client.send(.put, key: key, to: &$0, into: &$1) }
             wait(paused: nil)
             if attempt == 2 { client.expectReply(for: key, from: leader.id) }
         }

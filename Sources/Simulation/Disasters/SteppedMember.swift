@@ -39,7 +39,7 @@ final class SteppedMember {
     /// The messages that the cluster has not taken yet.
     var outbox: [Envelope] = []
     private var wasRemoved = false
-    private var starts: UInt64 = 0
+    private var bootCount: UInt64 = 0
     private let options: Member.Options
     private let limits: Backend.Limits
     private let client: VerifyingClient
@@ -94,24 +94,24 @@ final class SteppedMember {
         traceFault(.crash)
         shell = nil
         diskHangs = false
-        starts += 1
-        let origin = TraceOrigin(member: id, epoch: BootEpoch(rawValue: starts))
+        bootCount += 1
+        let origin = TraceOrigin(member: id, epoch: BootEpoch(rawValue: bootCount))
         let tracer = trace.map { Tracer(to: TraceRecorder(origin, sink: $0)) } ?? .off
         do {
             shell = try MemoryShell(
-                disks, id: id, options: options, limits: limits, requestSeed: starts << 16, trace: tracer
+                disks, id: id, options: options, limits: limits, requestSeed: bootCount << 16, trace: tracer
             ) { membership in
                 // Otherwise the first leader would propose the version, with an entry that explains nothing.
                 if membership.version == nil { try membership.apply(ClusterVersionSetRequest(ver: "3.5.0")) }
             }
         } catch { preconditionFailure("member \(id) cannot start: \(error)") }
-        turn(at: now) { $0.start(into: &$1) }
+        runTurn(at: now) { $0.start(into: &$1) }
     }
 
     // MARK: Turns
 
     /// Passes an input to the member, and then the results of all disk work that follows from it.
-    func turn(at now: Int, _ input: (inout Member, inout Member.Output) -> Void) {
+    func runTurn(at now: Int, _ input: (inout Member, inout Member.Output) -> Void) {
         guard let shell else { return }
         shell.member.advance(toMilliseconds: Int64(now), into: &shell.output)
         input(&shell.member, &shell.output)

@@ -46,7 +46,7 @@ struct ClientAnomaly: Equatable {
     /// The member whose reply, or lack of one, is the proof.
     let member: MemberID
     /// The steps of the promise and of the proof.
-    let promisedAt: Int
+    let guaranteedAt: Int
     let detectedAt: Int
 }
 
@@ -63,33 +63,33 @@ final class VerifyingClient {
     /// The member that has the client's watch.
     var watchedMember: MemberID?
 
-    private struct Promise {
+    private struct Guarantee {
         let key: String
         let step: Int
         /// For a key with a lease: until when it must exist.
-        let until: Int?
+        let expiresAt: Int?
     }
 
-    private struct OpenRequest {
+    private struct PendingRequest {
         let call: RunStep.Call
         let key: String
         let member: MemberID
         let time: Int
         /// What the client had been promised when it sent the request.
-        let promises: [Promise]
+        let guarantees: [Guarantee]
     }
 
-    private var promises: [Promise] = []
-    private var requests: [RequestID: OpenRequest] = [:]
+    private var guarantees: [Guarantee] = []
+    private var pendingRequests: [RequestID: PendingRequest] = [:]
     private var requestCount: UInt64 = 0
     private var leasedKey: String?
     /// The revision up to which the watch is complete, and the step in which it began.
     private var watch: (revision: Revision, since: Int)?
 
-    var hasAcknowledgedWrite: Bool { !promises.isEmpty }
+    var hasAcknowledgedWrite: Bool { !guarantees.isEmpty }
     var hasLease: Bool { leasedKey != nil }
 
-    func wasAcknowledged(_ key: String) -> Bool { promises.contains { $0.key == key } }
+    func wasAcknowledged(_ key: String) -> Bool { guarantees.contains { $0.key == key } }
 
     // MARK: Requests
 
@@ -113,7 +113,7 @@ final class VerifyingClient {
         case .renew: id = request(.leaseKeepAlive, LeaseKeepAliveRequest(id: 1))
         default: id = request(.range, RangeRequest(key: [0], rangeEnd: [0]))
         }
-        requests[id] = OpenRequest(call: call, key: key, member: member.id, time: now, promises: promises)
+        pendingRequests[id] = PendingRequest(call: call, key: key, member: member.id, time: now, guarantees: guarantees)
     }
 
     /// The request that begins the watch, or continues it after its last event.
@@ -125,26 +125,26 @@ final class VerifyingClient {
     // MARK: Replies
 
     func receive(_ bytes: ByteView, for id: RequestID) {
-        guard let request = requests.removeValue(forKey: id) else { return }
+        guard let request = pendingRequests.removeValue(forKey: id) else { return }
         let leaseEnd = request.time + Self.leaseSeconds * 1000
         switch request.call {
         case .put, .lease:
-            promises.append(Promise(key: request.key, step: step, until: request.call == .lease ? leaseEnd : nil))
+            guarantees.append(Guarantee(key: request.key, step: step, expiresAt: request.call == .lease ? leaseEnd : nil))
             replies.append(ClientReply(member: request.member, content: .written(request.key)))
         case .renew:
             guard (try? LeaseKeepAliveResponse(decoding: bytes))?.ttl ?? 0 > 0, let key = leasedKey,
-                let position = promises.firstIndex(where: { $0.key == key })
+                let position = guarantees.firstIndex(where: { $0.key == key })
             else { return }
-            promises[position] = Promise(key: key, step: step, until: leaseEnd)
+            guarantees[position] = Guarantee(key: key, step: step, expiresAt: leaseEnd)
             replies.append(ClientReply(member: request.member, content: .renewed(key)))
         default:
             let keyValues = (try? RangeResponse(decoding: bytes))?.kvs ?? []
             let versions = Dictionary(uniqueKeysWithValues: keyValues.map { ($0.key.lossyText, $0.version) })
             replies.append(ClientReply(member: request.member, content: .found(versions)))
-            for promise in request.promises where now < promise.until ?? .max && versions[promise.key] != 1 {
-                let absence: ClientAnomaly.Kind = promise.until == nil ? .missing : .leaseEnded
-                let kind = versions[promise.key] == nil ? absence : .writtenTwice
-                note(kind, promise.key, by: request.member, promisedAt: promise.step)
+            for guarantee in request.guarantees where now < guarantee.expiresAt ?? .max && versions[guarantee.key] != 1 {
+                let absence: ClientAnomaly.Kind = guarantee.expiresAt == nil ? .missing : .leaseEnded
+                let kind = versions[guarantee.key] == nil ? absence : .writtenTwice
+                recordAnomaly(kind, guarantee.key, by: request.member, guaranteedAt: guarantee.step)
             }
         }
     }
@@ -156,7 +156,7 @@ final class VerifyingClient {
             let key = keyValue.key.lossyText
             replies.append(ClientReply(member: member, content: .event(key, revision: keyValue.modRevision)))
             if keyValue.modRevision > current.revision.next {
-                note(.skipped(current.revision.next), key, by: member, promisedAt: current.since)
+                recordAnomaly(.skipped(current.revision.next), key, by: member, guaranteedAt: current.since)
             }
             current.revision = keyValue.modRevision
         }
@@ -165,11 +165,11 @@ final class VerifyingClient {
 
     /// The put of this key should have its reply by now.
     func expectReply(for key: String, from member: MemberID) {
-        if !wasAcknowledged(key) { note(.unanswered, key, by: member, promisedAt: 0) }
+        if !wasAcknowledged(key) { recordAnomaly(.unanswered, key, by: member, guaranteedAt: 0) }
     }
 
-    private func note(_ kind: ClientAnomaly.Kind, _ key: String, by member: MemberID, promisedAt: Int) {
+    private func recordAnomaly(_ kind: ClientAnomaly.Kind, _ key: String, by member: MemberID, guaranteedAt: Int) {
         anomaly =
-            anomaly ?? ClientAnomaly(kind: kind, key: key, member: member, promisedAt: promisedAt, detectedAt: step)
+            anomaly ?? ClientAnomaly(kind: kind, key: key, member: member, guaranteedAt: guaranteedAt, detectedAt: step)
     }
 }

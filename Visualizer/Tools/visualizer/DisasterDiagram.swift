@@ -200,7 +200,7 @@ struct DisasterDiagram {
             let side = sender < acting ? 1.0 : -1
             let start = canvas.mark(.dot, at: showsAll ? edge(sender, side) : centers[sender], Palette.text)
             let end = canvas.addAnchor(at: edge(acting, -side))
-            canvas.arrow(from: start, to: end, row.isAboutVotes ? Palette.voteRequest : Palette.append)
+            canvas.arrow(from: start, to: end, row.isVoteMessage ? Palette.voteRequest : Palette.append)
         } else if row.isFault {
             canvas.mark(.cross, at: edge(acting, -1, beyond: 8), Palette.failure)
         }

@@ -36,22 +36,22 @@ extension Visualizer {
         switch command.subcommand {
         case .diagram(let kind): try draw(kind, command)
         case .replay:
-            try replay(DiagramRequest(try load(command.sources), filter: command.filter, title: command.title), command)
+            try replay(DiagramRequest(try loadHistory(command.sources), filter: command.filter, title: command.title), command)
         case .explain where command.has(.list): StandardStream.output.write(Catalogue.referencePage)
         case .explain: try explain(command)
         case .kubernetes: try drawKubernetes(command)
         case .storage: try drawStorage(command)
-        case .export: try export(try load(command.sources), command.format ?? .ndjson, command)
+        case .export: try export(try loadHistory(command.sources), command.format ?? .ndjson, command)
         case .demo where command.has(.list): listScenarios()
         case .demo where command.has(.listRules): listRules()
-        case .demo: try simulate(command)
+        case .demo: try runDemo(command)
         }
     }
 
-    private static func simulate(_ command: DrawCommand) throws(Failure) {
+    private static func runDemo(_ command: DrawCommand) throws(Failure) {
         switch (command.subject, command[.withoutRule]) {
-        case (let name?, nil): try show(demo: name, command)
-        case (nil, let rule?): try show(without: rule, command)
+        case (let name?, nil): try showScenario(named: name, command)
+        case (nil, let rule?): try showDisaster(without: rule, command)
         case (let name?, _): throw Failure(reason: "--without-rule finds its own run; leave out `\(name)`", code: 2)
         case (nil, nil): throw Failure(reason: "demo needs a scenario; `demo --list` lists them", code: 2)
         }

@@ -21,7 +21,7 @@ extension Visualizer {
     }
 
     /// `timeline`, when the sources are server logs. If they aren't logs either, fails with `failure`.
-    static func drawLogs(_ command: DrawCommand, else failure: Failure) throws(Failure) {
+    static func drawServerLogs(_ command: DrawCommand, else failure: Failure) throws(Failure) {
         guard let evidence = try? evidence(command), evidence.hasTimeline else { throw failure }
         // Logs have no keys, so the subject can only be a member.
         var filter = command.filter

@@ -48,7 +48,7 @@ enum Visualizer {
     // MARK: Input
 
     /// With `outlinesLongTraces`, reads them as a playground does (RunReader.swift), so that both number the episodes alike.
-    static func load(_ sources: [String], outlinesLongTraces: Bool = false) throws(Failure) -> CausalHistory {
+    static func loadHistory(_ sources: [String], outlinesLongTraces: Bool = false) throws(Failure) -> CausalHistory {
         let disk = FileSystem()
         // A playground's directory has its traces one level down.
         let playground = sources.first { source in
@@ -80,7 +80,7 @@ enum Visualizer {
         return history
     }
 
-    static func show(demo name: String, _ command: DrawCommand) throws(Failure) {
+    static func showScenario(named name: String, _ command: DrawCommand) throws(Failure) {
         guard let demo = BuiltInScenario.named(name) else {
             let names = BuiltInScenario.all.map(\.name).joined(separator: ", ")
             throw Failure(reason: "unknown scenario `\(name)`; use \(names)", code: 2)
@@ -122,9 +122,9 @@ enum Visualizer {
             kind == .timeline && command.episode == nil && command.level != .details
             && !kind.needsDetails(for: command.filter)
         let history: CausalHistory
-        do { history = try load(command.sources, outlinesLongTraces: isOverview || command.episode != nil) } catch {
+        do { history = try loadHistory(command.sources, outlinesLongTraces: isOverview || command.episode != nil) } catch {
             guard isOverview else { throw error }
-            return try drawLogs(command, else: error)
+            return try drawServerLogs(command, else: error)
         }
         var request = DiagramRequest(history, filter: command.filter, title: command.title)
         if kind != .mvcc, kind != .timeline || command.episode != nil, command.filter.request == nil {
@@ -137,7 +137,7 @@ enum Visualizer {
         var request = request
         let kind = try mappingDiagramErrors { try command.choose(in: &request, as: named) }
         // These traces may come from machines whose clocks disagree, so we can't cut out the episode by time.
-        if command.episode != nil, request.history.isExcerpt { request.history = try load(command.sources) }
+        if command.episode != nil, request.history.isExcerpt { request.history = try loadHistory(command.sources) }
         do { try command.setLevel(of: &request, for: kind) } catch { throw Failure(reason: error.description, code: 2) }
         // A scenario's title is about its whole run. A short diagram or a single request begins with its own answer.
         if request.level != .details || kind == .write || kind == .read { request.title = command.title }

@@ -21,7 +21,7 @@ extension Visualizer {
         StandardStream.output.write(SafetyRule.all.map { TextPage.fitted($0.name, 22) + "\($0.sentence)\n" }.joined())
     }
 
-    static func show(without name: String, _ command: DrawCommand) throws(Failure) {
+    static func showDisaster(without name: String, _ command: DrawCommand) throws(Failure) {
         guard let rule = SafetyRule.all.first(where: { $0.name == name }) else {
             throw Failure(reason: "unknown rule `\(name)`; `visualizer demo --list-rules` lists them", code: 2)
         }
