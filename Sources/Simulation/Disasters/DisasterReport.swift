@@ -48,8 +48,11 @@ package struct DisasterReport {
             }
         }
 
-        /// The label, and below it the term.
-        package var lines: [String] { [label, term.map { "t\($0)" } ?? "snap"].filter { !$0.isEmpty } }
+        /// The text in the box: the label, if there is one, above the term.
+        package var lines: [String] {
+            let termLine = if let term { "t\(term)" } else { "snap" }
+            return label.isEmpty ? [termLine] : [label, termLine]
+        }
 
         package init(content: Content, term: UInt64?, isCommitted: Bool, isDurable: Bool) {
             self.content = content
@@ -84,13 +87,22 @@ package struct DisasterReport {
         package var cards: [MemberCard] = []
     }
 
+    /// How each run ends for the client, in a few words.
+    package struct Headlines {
+        package let withoutRule: String
+        package let withRule: String
+    }
+
     package let initialCards: [MemberCard]
-    /// The same number of rows in both.
-    package let withoutRule: [Row], withRule: [Row]
-    /// What the client believed, what is true, and what the client finds with the rule.
-    package let expectation: String, actualOutcome: String, outcomeWithRule: String
-    /// How each future ends for the client, in a few words.
-    package let headlines: (withoutRule: String, withRule: String)
+    /// The two runs, each with one row per step.
+    package let withoutRule: [Row]
+    package let withRule: [Row]
+    /// What the client believed when the rule was off, and why.
+    package let expectation: String
+    /// What it observed instead.
+    package let actualOutcome: String
+    package let outcomeWithRule: String
+    package let headlines: Headlines
     /// The row in which the client learns the truth.
     package let detectedAt: Int
 }
@@ -100,34 +112,50 @@ extension Disaster {
         let flawed = SteppedCluster(rule, keepingRule: false, size: size, after: steps)
         let correct = SteppedCluster(rule, keepingRule: true, size: size, after: steps)
         return DisasterReport(
-            initialCards: flawed.initialStates.map { DisasterReport.MemberCard($0, start: flawed.lastSetupIndex) },
-            withoutRule: rows(keepingRule: false, describeEvent), withRule: rows(keepingRule: true, describeEvent),
-            expectation: expectation, actualOutcome: actualOutcome(in: flawed),
-            outcomeWithRule: outcomeWithRule(in: correct), headlines: headlines(flawed, correct),
+            initialCards: flawed.cards(for: flawed.initialStates),
+            withoutRule: rows(keepingRule: false, describeEvent),
+            withRule: rows(keepingRule: true, describeEvent),
+            expectation: expectation,
+            actualOutcome: actualOutcome(in: flawed),
+            outcomeWithRule: outcomeWithRule(in: correct),
+            headlines: headlines(flawed: flawed, correct: correct),
             detectedAt: anomaly.detectedAt)
     }
 
-    private func rows(keepingRule: Bool, _ describeEvent: @escaping DisasterReport.EventDescriber) -> [DisasterReport.Row] {
+    private func rows(
+        keepingRule: Bool, _ describeEvent: @escaping DisasterReport.EventDescriber
+    ) -> [DisasterReport.Row] {
         let trace = ClusterTrace()
         let cluster = SteppedCluster(rule, keepingRule: keepingRule, size: size, after: [], tracingTo: trace)
-        return steps.enumerated().map { position, step in
-            let before = cluster.states
+        var rows: [DisasterReport.Row] = []
+        for (position, step) in steps.enumerated() {
+            // Perform one step at a time, so we can tell which state changes and trace events belong to it.
+            let statesBefore = cluster.states
             let firstEvent = trace.records.count
             cluster.perform(step)
             let result = cluster.results[position]
-            let words = StepDescription(
-                result: result, before: before, history: cluster.results[..<position],
+            let description = StepDescription(
+                result: result, statesBefore: statesBefore, history: cluster.results[..<position],
                 events: trace.records[firstEvent...], describeEvent: describeEvent)
-            var row = DisasterReport.Row(isFault: step.isFault, happened: result.happened, text: words.text)
-            row.replies = words.replies
-            row.cards = result.members.map { DisasterReport.MemberCard($0, start: cluster.lastSetupIndex) }
-            row.actingMember = words.actingMember?.position
+
+            var row = DisasterReport.Row(isFault: step.isFault, happened: result.happened, text: description.text)
+            row.replies = description.replies
+            row.cards = cluster.cards(for: result.members)
+            row.actingMember = description.actingMember?.position
             if row.actingMember != nil, let message = result.arrived {
-                (row.sender, row.isVoteMessage) = (message.from.position, [.vote, .voteResp].contains(message.type))
+                row.sender = message.from.position
+                row.isVoteMessage = message.type == .vote || message.type == .voteResp
             }
-            return row
+            rows.append(row)
         }
+        return rows
     }
+
+    // MARK: The summary
+
+    /// Whether the anomaly showed up in the final step, after the cluster recovered. A key that's missing any earlier
+    /// may only be a stale read, so we don't call it lost.
+    private var isDetectedAtEnd: Bool { anomaly.detectedAt == steps.count - 1 }
 
     private var expectation: String {
         let key = anomaly.key
@@ -151,35 +179,31 @@ extension Disaster {
         case .skipped(let revision): return "\(step), the watch has skipped revision \(revision)."
         case .unanswered: return "\(step), the leader \(member) does not answer a put. No data is lost."
         case .missing:
+            guard isDetectedAtEnd else { return "\(step), a get at \(member) does not find \(key)." }
             let holders = cluster.holders(of: key).map(\.name)
-            guard anomaly.detectedAt == steps.count - 1 else {
-                return "\(step), a get at \(member) does not find \(key)."
-            }
             if holders.isEmpty { return "\(step), no get finds \(key). The write is lost." }
             return
                 "\(step), a get finds \(key) at \(holders.joinedWithAnd), but not at \(member). The members disagree."
         }
     }
 
-    /// How the run ends for the client, without the rule and with it. The last get may find the same keys in both
-    /// cases, so the words also name the earlier reply to the client.
-    private func headlines(_ flawed: SteppedCluster, _ correct: SteppedCluster) -> (
-        withoutRule: String, withRule: String
-    ) {
+    private func headlines(flawed: SteppedCluster, correct: SteppedCluster) -> DisasterReport.Headlines {
         switch anomaly.kind {
         case .missing:
-            let isAtEnd = anomaly.detectedAt == steps.count - 1
             let loss =
-                !isAtEnd
-                ? "then not found" : flawed.holders(of: anomaly.key).isEmpty ? "then lost" : "but not everywhere"
-            return (
-                "Told OK, \(loss)",
-                correct.client.wasAcknowledged(anomaly.key) ? "Told OK, never missing" : "Never told OK"
-            )
-        case .writtenTwice: return ("One put, written twice", "One put, written once")
-        case .leaseEnded: return ("Key gone too early", "Key kept as promised")
-        case .skipped: return ("The watch skips a change", "The watch skips nothing")
-        case .unanswered: return ("A majority works, but no reply", "Told OK")
+                if !isDetectedAtEnd {
+                    "then not found"
+                } else if flawed.holders(of: anomaly.key).isEmpty {
+                    "then lost"
+                } else {
+                    "but not everywhere"
+                }
+            let withRule = correct.client.wasAcknowledged(anomaly.key) ? "Told OK, never missing" : "Never told OK"
+            return .init(withoutRule: "Told OK, \(loss)", withRule: withRule)
+        case .writtenTwice: return .init(withoutRule: "One put, written twice", withRule: "One put, written once")
+        case .leaseEnded: return .init(withoutRule: "Key gone too early", withRule: "Key kept as promised")
+        case .skipped: return .init(withoutRule: "The watch skips a change", withRule: "The watch skips nothing")
+        case .unanswered: return .init(withoutRule: "A majority works, but no reply", withRule: "Told OK")
         }
     }
 
@@ -199,14 +223,20 @@ extension Disaster {
 extension SteppedCluster {
     /// The members at which the gets of the last step have found a key.
     fileprivate func holders(of key: String) -> [MemberID] {
-        (results.last?.replies ?? []).compactMap { reply in
-            if case .found(let keys) = reply.content, keys[key] != nil { reply.member } else { nil }
+        var holders: [MemberID] = []
+        for reply in results.last?.replies ?? [] {
+            if case .found(let versions) = reply.content, versions[key] != nil { holders.append(reply.member) }
         }
+        return holders
+    }
+
+    fileprivate func cards(for states: [MemberState]) -> [DisasterReport.MemberCard] {
+        states.map { DisasterReport.MemberCard($0, lastSetupIndex: lastSetupIndex) }
     }
 }
 
 extension DisasterReport.MemberCard {
-    fileprivate init(_ state: MemberState, start: LogIndex) {
+    fileprivate init(_ state: MemberState, lastSetupIndex: LogIndex) {
         switch state.role {
         case .leader: role = .leader
         case .candidate, .preCandidate: role = .candidate
@@ -214,14 +244,18 @@ extension DisasterReport.MemberCard {
         case nil: role = state.wasRemoved ? .removed : .stopped
         }
         term = state.term.rawValue
-        let snapshot = DisasterReport.EntryBox(
-            content: .snapshot(keys: state.snapshotKeys), term: nil, isCommitted: true, isDurable: true)
-        log =
-            (state.base > start ? [snapshot] : [])
-            + state.entries.map { entry in
-                DisasterReport.EntryBox(
-                    content: entry.content, term: entry.term.rawValue, isCommitted: entry.index <= state.committed,
-                    isDurable: entry.index <= state.durable)
-            }
+
+        // The entries from cluster setup are hidden, and so is a snapshot that contains nothing else.
+        var boxes: [DisasterReport.EntryBox] = []
+        if state.base > lastSetupIndex {
+            let snapshot = DisasterReport.Content.snapshot(keys: state.snapshotKeys)
+            boxes.append(DisasterReport.EntryBox(content: snapshot, term: nil, isCommitted: true, isDurable: true))
+        }
+        boxes += state.entries.map { entry in
+            DisasterReport.EntryBox(
+                content: entry.content, term: entry.term.rawValue, isCommitted: entry.index <= state.committed,
+                isDurable: entry.index <= state.durable)
+        }
+        log = boxes
     }
 }

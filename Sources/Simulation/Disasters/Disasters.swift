@@ -38,33 +38,46 @@ package struct Disaster {
     /// with and without the rule diverge, and every election.
     init?(_ rule: SafetyRule, size: Int, steps: [RunStep]) {
         let flawed = SteppedCluster(rule, keepingRule: false, size: size, after: steps)
-        guard let harm = flawed.client.anomaly, harm.guaranteedAt < steps.count - 1, !flawed.hasJustElected
-        else { return nil }
+        let lastStep = steps.count - 1
+        guard let anomaly = flawed.client.anomaly else { return nil }
+        guard anomaly.guaranteedAt < lastStep, !flawed.hasJustElected else { return nil }
+
         let correct = SteppedCluster(rule, keepingRule: true, size: size, after: steps)
         if correct.client.anomaly != nil {
             fatalError("these steps deceive the client although all rules are on: \(steps)")
         }
-        guard let fork = flawed.firstDifference(from: correct), fork < steps.count - 1 else { return nil }
+        guard let divergenceStep = flawed.firstDifference(from: correct), divergenceStep < lastStep else { return nil }
+
         self.rule = rule
         self.size = size
         self.steps = steps
-        self.divergenceStep = fork
-        self.anomaly = harm
+        self.divergenceStep = divergenceStep
+        self.anomaly = anomaly
     }
+
+    /// How many runs to try at each cluster size. Small clusters come first because they're easier to follow. They get
+    /// few runs, since those are wasted on a rule that only matters with three members.
+    private static let searchBudgets = [(size: 1, maxRuns: 40), (size: 2, maxRuns: 150), (size: 3, maxRuns: 20_000)]
+    /// How many runs each attempt to find a shorter disaster may take.
+    private static let maxRunsPerAlternative = 120
+    /// A disaster with this many steps is short enough that we don't look for alternatives.
+    private static let shortEnoughStepCount = 4
 
     /// Searches clusters of one, two and three members, in this order. Nil if no run harms the client.
     package static func search(without rule: SafetyRule, seed: UInt64) -> Disaster? {
-        for (size, maxRuns) in [(1, 40), (2, 150), (3, 20_000)] {
+        for (size, maxRuns) in searchBudgets {
             var adversary = Adversary(rule, size: size, seed: seed)
             guard var best = adversary.findDisaster(within: maxRuns)?.shrunk() else { continue }
 
             // Shrinking only finds a local minimum, so try other disasters too. The more steps our best one has, the
             // more attempts we make.
             var attempts = 0
-            while attempts < best.stepCount - 4 {
+            while attempts < best.stepCount - shortEnoughStepCount {
                 attempts += 1
-                guard let other = adversary.findDisaster(within: 120)?.shrunk() else { continue }
-                if other.cost < best.cost { best = other }
+                guard let alternative = adversary.findDisaster(within: maxRunsPerAlternative)?.shrunk() else {
+                    continue
+                }
+                if alternative.cost < best.cost { best = alternative }
             }
             return best.minimized()
         }

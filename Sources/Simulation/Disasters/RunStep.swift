@@ -31,8 +31,9 @@ enum RunStep: Hashable {
 
     var isFault: Bool {
         switch self {
-        case .crash, .hang, .repeatSnapshot, .wait(paused: _?): true
-        default: false
+        case .crash, .hang, .repeatSnapshot: true
+        case .wait(let paused): paused != nil
+        case .timeout, .heartbeat, .deliver, .request, .end: false
         }
     }
 
@@ -93,4 +94,18 @@ struct MemberState: Equatable {
     var wasRemoved = false
 
     func entry(at index: LogIndex) -> Entry? { entries.first { $0.index == index } }
+
+    /// Whether `entry` is in the log, or its index is covered by the snapshot.
+    func holds(_ entry: Entry) -> Bool { entry.index <= base || entries.contains(entry) }
+
+    func isLeader(in term: Term) -> Bool { role == .leader && self.term == term }
+}
+
+/// The members of a stepped cluster have the IDs 1, 2 and 3, and are named n1, n2 and n3.
+extension MemberID {
+    init(position: Int) { self.init(rawValue: UInt64(position + 1)) }
+
+    /// The member's index in an array of all members.
+    var position: Int { Int(rawValue) - 1 }
+    var name: String { "n\(rawValue)" }
 }

@@ -13,7 +13,9 @@ package import Raft
 package struct SafetyRule: Sendable {
     /// What a run may contain.
     enum SearchFeature {
-        case crashes, hangingDisks, gets, removals, jointChanges, leases, watches, time
+        case crashes, hangingDisks, gets, removals, jointChanges, leases, watches
+        /// Time can pass (`RunStep.wait`), so that timers fire and leases expire.
+        case time
         /// A leader sends one entry per message, as it does with large values.
         case smallMessages
         /// Members delete each entry when they have applied it, and the network may deliver a snapshot twice.

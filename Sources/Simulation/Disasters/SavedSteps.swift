@@ -16,49 +16,68 @@ import Identifiers
 import RaftMessages
 
 extension Disaster {
-    package var savedSteps: String { "members \(size)\n" + steps.map { $0.line + "\n" }.joined() }
+    private static let supportedSizes = 1...3
+
+    /// The cluster size and the steps, in the format shown above.
+    package var savedSteps: String {
+        let lines = ["members \(size)"] + steps.map(\.line)
+        return lines.joined(separator: "\n") + "\n"
+    }
 
     /// Returns nil if the text is malformed, or if its steps aren't a disaster for this rule.
     package init?(_ rule: SafetyRule, savedSteps: String) {
         let lines = savedSteps.split(whereSeparator: \.isNewline).map(String.init)
-        guard let size = (1...3).first(where: { lines.first == "members \($0)" }) else { return nil }
+        guard let size = Self.supportedSizes.first(where: { lines.first == "members \($0)" }) else { return nil }
+
         let steps = lines.dropFirst().compactMap { RunStep(line: $0, size: size) }
         guard steps.count == lines.count - 1, steps.firstIndex(of: .end) == steps.count - 1 else { return nil }
 
-        // The search treats harm with every rule on as a bug in the server. For an edited file, it's just bad input.
-        guard SteppedCluster(rule, keepingRule: true, size: size, after: steps).client.anomaly == nil else { return nil }
+        // The search treats an anomaly with every rule on as a server bug. In an edited file, it's just bad input.
+        guard SteppedCluster(rule, keepingRule: true, size: size, after: steps).client.anomaly == nil else {
+            return nil
+        }
         self.init(rule, size: size, steps: steps)
     }
 }
 
 extension RunStep {
     fileprivate var line: String {
-        func name(_ id: MemberID) -> String { "n\(id.rawValue)" }
-        return switch self {
-        case .timeout(let id): "timeout \(name(id))"
-        case .heartbeat(let id): "heartbeat \(name(id))"
-        case .deliver(let type, let from, let to, let age): "deliver \(type) \(name(from)) \(name(to)) \(age)"
-        case .request(.remove(let removed), let id): "remove \(name(removed)) at \(name(id))"
-        case .request(let call, let id): "\(call) \(name(id))"
-        case .hang(let id): "hang \(name(id))"
-        case .crash(let id): "crash \(name(id))"
-        case .wait(let paused): "wait" + (paused.map { " without \(name($0))" } ?? "")
+        switch self {
+        case .timeout(let id): "timeout \(id.name)"
+        case .heartbeat(let id): "heartbeat \(id.name)"
+        case .deliver(let type, let from, let to, let age): "deliver \(type) \(from.name) \(to.name) \(age)"
+        case .request(.remove(let removed), let id): "remove \(removed.name) at \(id.name)"
+        case .request(let call, let id): "\(call) \(id.name)"
+        case .hang(let id): "hang \(id.name)"
+        case .crash(let id): "crash \(id.name)"
+        case .wait(paused: nil): "wait"
+        case .wait(paused: let id?): "wait without \(id.name)"
         case .repeatSnapshot, .end: "\(self)"
         }
     }
 
     /// A small cluster has few possible steps, so instead of parsing the line, we look for the step that prints it.
     fileprivate init?(line: String, size: Int) {
-        let members = (1...UInt64(size)).map(MemberID.init(rawValue:))
-        let calls = [.put, .get, .lease, .renew, .watch, .removeOthers] + members.map(Call.remove)
-        let age = Int(line.split(separator: " ").last.flatMap { UInt8($0) } ?? 0)
-        var candidates: [RunStep] = [.repeatSnapshot, .wait(paused: nil), .end]
-        for id in members {
-            candidates += [.timeout(id), .heartbeat(id), .hang(id), .crash(id), .wait(paused: id)]
-            candidates += calls.map { .request($0, at: id) }
-            for peer in members { candidates += MessageType.named.map { .deliver($0, from: id, to: peer, age: age) } }
-        }
+        // A delivery's age has too many values to try them all, so read it from the end of the line.
+        let lastWord = line.split(separator: " ").last ?? ""
+        let age = Int(UInt8(lastWord) ?? 0)
+
+        let candidates = Self.possibleSteps(size: size, deliveryAge: age)
         guard let step = candidates.first(where: { $0.line == line }) else { return nil }
         self = step
+    }
+
+    private static func possibleSteps(size: Int, deliveryAge: Int) -> [RunStep] {
+        let members = (0..<size).map(MemberID.init(position:))
+        let calls = [.put, .get, .lease, .renew, .watch, .removeOthers] + members.map(Call.remove)
+        var steps: [RunStep] = [.repeatSnapshot, .wait(paused: nil), .end]
+        for id in members {
+            steps += [.timeout(id), .heartbeat(id), .hang(id), .crash(id), .wait(paused: id)]
+            steps += calls.map { .request($0, at: id) }
+            for peer in members {
+                steps += MessageType.named.map { .deliver($0, from: id, to: peer, age: deliveryAge) }
+            }
+        }
+        return steps
     }
 }

@@ -20,8 +20,8 @@ import Trace
 
 struct StepDescription {
     let result: StepResult
-    /// All members before the step.
-    let before: [MemberState]
+    /// Every member's state before the step, in ID order.
+    let statesBefore: [MemberState]
     /// The earlier steps.
     let history: ArraySlice<StepResult>
     /// What the members have recorded during the step.
@@ -29,11 +29,14 @@ struct StepDescription {
     let describeEvent: DisasterReport.EventDescriber
 
     private var step: RunStep { result.step }
-    private var isRepeated: Bool { history.contains { $0.step == step } }
 
-    /// The words for the last event of this kind at a member. Empty without such an event.
-    private func told(_ kind: EventKind, at member: MemberID) -> [String] {
-        events.last { $0.member == member && $0.event.kind.number == kind.number }.map { [describeEvent($0)] } ?? []
+    /// Whether an identical step came earlier in the run.
+    var isRepeated: Bool { history.contains { $0.step == step } }
+
+    /// Returns a verb phrase for the member's last event of this kind during the step, or nil if there was none.
+    func phrase(for kind: EventKind, at member: MemberID) -> String? {
+        let event = events.last { $0.member == member && $0.event.kind.number == kind.number }
+        return event.map(describeEvent)
     }
 
     /// Nil if the step concerns all members, or is impossible.
@@ -55,46 +58,58 @@ struct StepDescription {
     }
 
     var text: String {
-        guard result.happened else { return impossibility }
-        guard let actingMember else { return passage }
-        let old = before[actingMember.position]
-        let new = result.members[actingMember.position]
-        let effects = changes(at: actingMember, from: old, to: new) + reactions(from: old, to: new)
-        let cause = cause(at: actingMember, old)
-        let remark = remark(about: actingMember, from: old, to: new)
-        let subject = isActingMemberTheSubject ? "It" : actingMember.name
-        return cause + (effects.isEmpty ? "" : " \(subject) \(effects.joinedWithAnd).")
-            + (remark.map { " \($0)." } ?? "")
-    }
+        guard result.happened else { return impossibleStepText }
+        guard let actingMember else { return clusterWideText }
 
-    var replies: [String] {
-        var lines: [(members: [String], text: String)] = []
-        for reply in result.replies {
-            switch reply.content {
-            case .written(let key): lines.append(([], "Client gets OK for \(key)"))
-            case .renewed(let key):
-                lines.append(([], "Client gets OK: \(key) stays for \(VerifyingClient.leaseSeconds) s"))
-            case .event(let key, let revision): lines.append(([], "Client gets the event \(key), revision \(revision)"))
-            case .noReply: lines.append(([reply.member.name], "has no reply"))
-            case .found(let versions):
-                let keys = versions.sorted { $0.key < $1.key }.map { $1 == 1 ? $0 : "\($0), written \($1) times" }
-                let text = "finds \(keys.isEmpty ? "no key" : keys.joinedWithAnd)"
-                if lines.last?.text != text { lines.append(([], text)) }
-                lines[lines.count - 1].members.append(reply.member.name)
-            }
+        var text = cause(at: actingMember)
+        let transition = MemberTransition(of: actingMember, in: self)
+        let effects = transition.effectsAsActingMember
+        if !effects.isEmpty {
+            let subject = isActingMemberTheSubject ? "It" : actingMember.name
+            text += " \(subject) \(effects.joinedWithAnd)."
         }
-        let isAnswered = result.replies.contains { reply in
-            if case .written(let key) = reply.content { key == result.key } else { false }
-        }
-        if step == .end, !result.key.isEmpty, !isAnswered {
-            lines.append(([], "Client never gets a reply for \(result.key)"))
-        }
-        return lines.map { $0.members.isEmpty ? $0.text : "A get at \($0.members.joined(separator: ", ")) \($0.text)" }
+        if let remark = transition.remark { text += " \(remark)." }
+        return text
     }
 
     // MARK: The step itself
 
-    private var impossibility: String {
+    /// The lines that say what the client received during the step.
+    var replies: [String] {
+        // Consecutive gets with the same result share a line.
+        var groups: [(content: ClientReply.Content, members: [MemberID])] = []
+        for reply in result.replies {
+            if reply.isForGet, groups.last?.content == reply.content {
+                groups[groups.count - 1].members.append(reply.member)
+            } else {
+                groups.append((content: reply.content, members: [reply.member]))
+            }
+        }
+        var lines = groups.map { replyText($0.content, from: $0.members) }
+
+        let isFinalPut = step == .end && !result.key.isEmpty
+        let isAcknowledged = result.replies.contains { $0.content == .written(result.key) }
+        if isFinalPut, !isAcknowledged { lines.append("Client never gets a reply for \(result.key)") }
+        return lines
+    }
+
+    private func replyText(_ content: ClientReply.Content, from members: [MemberID]) -> String {
+        let memberNames = members.map(\.name).joined(separator: ", ")
+        switch content {
+        case .written(let key): return "Client gets OK for \(key)"
+        case .renewed(let key): return "Client gets OK: \(key) stays for \(VerifyingClient.leaseSeconds) s"
+        case .event(let key, let revision): return "Client gets the event \(key), revision \(revision)"
+        case .noReply: return "A get at \(memberNames) has no reply"
+        case .found(let versions):
+            let sortedVersions = versions.sorted { $0.key < $1.key }
+            let keys = sortedVersions.map { key, version in version == 1 ? key : "\(key), written \(version) times" }
+            return "A get at \(memberNames) finds \(keys.isEmpty ? "no key" : keys.joinedWithAnd)"
+        }
+    }
+
+    // MARK: Causes
+
+    private var impossibleStepText: String {
         switch step {
         case .deliver(_, let from, let to, _): "\(from.name) has no such message for \(to.name)."
         case .heartbeat(let id): "\(id.name) is not the leader."
@@ -103,37 +118,34 @@ struct StepDescription {
         }
     }
 
-    /// The sentence for a step in which time passes.
-    private var passage: String {
-        var text =
-            result.key.isEmpty
-            ? "All faults end" : "Client: put \(result.key), at the leader, and again if there is no reply"
-        if case .wait(let paused) = step {
-            text = "\(SteppedCluster.waitSeconds) seconds pass" + (paused.map { " while \($0.name) is paused" } ?? "")
-        }
-        text += result.arrivals == 0 ? "." : ". \(result.arrivals) messages arrive."
-        for (column, (old, new)) in zip(before, result.members).enumerated() {
-            let member = MemberID(rawValue: UInt64(column + 1))
-            var effects = removedEntries(from: old, to: new)
-            if new.role == .leader { effects += told(RoleChanged.kind, at: member) }
-            if new.diskHangs, new.role == .leader { effects.append("is still the leader") }
-            if new.isCongested, new.role == .leader {
-                effects.append("cannot apply entries: its memory is full of unsaved changes")
-            }
-            // With several members, this would be in most rows, and explain nothing.
-            if before.count == 1, step != .end, new.saved > old.saved { effects.append("writes its database to disk") }
-            if new.role == nil, old.role != nil { effects = stopping(member) }
+    /// The text for a wait or the final step, in which time passes and any member can change.
+    private var clusterWideText: String {
+        var text = clusterWideCause
+        if result.arrivals > 0 { text += " \(result.arrivals) messages arrive." }
+        for position in statesBefore.indices {
+            let member = MemberID(position: position)
+            let effects = MemberTransition(of: member, in: self).effectsOverTime
             if !effects.isEmpty { text += " \(member.name) \(effects.joinedWithAnd)." }
         }
         return text
     }
 
-    private func cause(at acting: MemberID, _ state: MemberState) -> String {
+    private var clusterWideCause: String {
+        if case .wait(let paused) = step {
+            guard let paused else { return "\(SteppedCluster.waitSeconds) seconds pass." }
+            return "\(SteppedCluster.waitSeconds) seconds pass while \(paused.name) is paused."
+        }
+        if result.key.isEmpty { return "All faults end." }
+        return "Client: put \(result.key), at the leader, and again if there is no reply."
+    }
+
+    /// Returns the opening sentence for a step that one member handles.
+    private func cause(at member: MemberID) -> String {
         switch step {
-        case .timeout: "\(acting.name) times out."
-        case .heartbeat: "\(acting.name) sends heartbeats."
-        case .hang: "\(acting.name) \(told(FaultInjected.kind, at: acting).joinedWithAnd)."
-        case .crash: "\(acting.name) crashes and restarts."
+        case .timeout: "\(member.name) times out."
+        case .heartbeat: "\(member.name) sends heartbeats."
+        case .hang: "\(member.name) \(phrase(for: FaultInjected.kind, at: member) ?? "")."
+        case .crash: "\(member.name) crashes and restarts."
         case .repeatSnapshot: "The earlier snapshot arrives again."
         case .request(.put, _): "Client: put \(result.key)."
         case .request(.get, _): "Client: get."
@@ -143,187 +155,46 @@ struct StepDescription {
             isRepeated
                 ? "Client: resume the watch after its last revision." : "Client: watch all keys."
         case .request(.remove(let id), _): "Operator: remove \(id.name)."
-        case .request(.removeOthers, _): "Operator: remove all but \(acting.name)."
-        case .deliver, .wait, .end: result.arrived.map { arrival(of: $0, at: state) } ?? ""
+        case .request(.removeOthers, _): "Operator: remove all but \(member.name)."
+        case .deliver, .wait, .end: deliveryText
         }
     }
 
-    private func arrival(of message: Message, at receiver: MemberState) -> String {
+    /// The opening sentence for a delivered message.
+    private var deliveryText: String {
+        guard let message = result.arrived else { return "" }
         let sender = message.from.name
         switch message.type {
         case .app where message.entries.isEmpty: return "\(sender) sends its commit index."
         case .app: return "\(sender) sends \(message.entries.names)."
-        case .appResp where message.term > receiver.term: return "\(sender) replies from term \(message.term)."
-        case .appResp where message.reject: return "\(sender) asks for earlier entries."
-        case .appResp:
-            let ours = receiver.entry(at: message.index)
-            let theirs = before[message.from.position].entry(at: message.index)
-            if let ours, let theirs, ours != theirs, receiver.role == .leader, message.term == receiver.term {
-                return
-                    "\(sender) acknowledged \(theirs.name). That reply arrives now, and counts for "
-                    + "\(ours.name)."
-            }
-            return "The reply from \(sender) about \((theirs ?? ours)?.name ?? "its log") arrives."
+        case .appResp: return appendResponseText(message)
         case .snap: return "\(sender) sends a snapshot."
         case .prop: return "\(sender) forwards \(message.entries.names)."
-        default: return "\(sender) \(told(RaftMessageReceived.kind, at: message.to).joinedWithAnd)."
+        default: return "\(sender) \(phrase(for: RaftMessageReceived.kind, at: message.to) ?? "")."
         }
     }
 
+    private func appendResponseText(_ response: Message) -> String {
+        let sender = response.from.name
+        let receiver = statesBefore[response.to.position]
+        if response.term > receiver.term { return "\(sender) replies from term \(response.term)." }
+        if response.reject { return "\(sender) asks for earlier entries." }
     // MARK: What changed at the member
 
-    private func removedEntries(from old: MemberState, to new: MemberState) -> [String] {
-        let gone = old.entries.filter { $0.index > new.base && !new.entries.contains($0) }
-        let verb = actingMember != nil && result.arrived?.type == .app ? "deletes" : "loses"
-        return gone.isEmpty ? [] : ["\(verb) \(gone.names)"]
-    }
+        // An acknowledgment identifies its entry by index. With a rule off, the leader can have a different entry at
+        // that index, and then credits the follower with an entry it doesn't have.
+        let receiverEntry = receiver.entry(at: response.index)
+        let senderEntry = statesBefore[response.from.position].entry(at: response.index)
+        if receiver.isLeader(in: response.term), let receiverEntry, let senderEntry, receiverEntry != senderEntry {
+            return "\(sender) acknowledged \(senderEntry.name). "
+                + "That reply arrives now, and counts for \(receiverEntry.name)."
+        }
 
-    /// The words for a member that has stopped. If it has recorded no reason, it has failed with an error.
-    private func stopping(_ member: MemberID) -> [String] {
-        [told(MemberStopped.kind, at: member).first ?? "stops with an error"]
-    }
-
-    private func changes(at acting: MemberID, from old: MemberState, to new: MemberState) -> [String] {
-        guard new.role != nil else { return stopping(acting) }
-        var effects = removedEntries(from: old, to: new)
-        if case .crash = step { return effects + restart(from: old, to: new) }
-        if old.role == .leader || new.role != .follower { effects += told(RoleChanged.kind, at: acting) }
-        let committed = (old.entries + new.entries.filter { !old.entries.contains($0) }).filter {
-            $0.index > old.committed && $0.index <= new.committed && ($0.index <= new.base || new.entries.contains($0))
-        }
-        if committed.contains(where: { !$0.data.isEmpty }) {
-            effects.append("commits \(committed.names)")
-        } else if !committed.isEmpty, new.role == .leader, result.arrived?.type == .appResp {
-            effects.append("commits its empty entry")
-        }
-        if new.base > old.base, result.arrived?.type != .snap { effects.append("saves a snapshot") }
-        return effects
-    }
-
-    /// A sentence that points out what a reader could overlook in the logs.
-    private func remark(about acting: MemberID, from old: MemberState, to new: MemberState) -> String? {
-        if result.sent.contains(where: { $0.type == .prop && $0.entries.contains { $0.content == .leaseRevocation } }) {
-            return "By its clock, the lease has expired"
-        }
-        if let request = result.arrived, request.type == .vote, new.vote == request.from, let last = new.entries.last {
-            if request.logTerm > last.term {
-                return "\(request.from.name)'s log ends in a later term than its own"
-            }
-        }
-        if case .timeout = step, new.diskHangs {
-            return result.sent.isEmpty ? "It waits for its disk" : "It asks for votes without waiting for its disk"
-        }
-        if case .crash = step, history.contains(where: { $0.step == .request(.watch, at: acting) }) {
-            return "The watch is interrupted"
-        }
-        guard new.role == .leader, let voters = new.voters else { return nil }
-        let others = result.members.indices.filter { $0 != acting.position }.map { result.members[$0] }
-        if voters != old.voters, voters.isJoint {
-            return "It starts the change from \(voters.outgoing.text) to \(voters.incoming.text)"
-        }
-        if voters != old.voters { return "It now counts \(voters.incoming.text) as the cluster" }
-        if old.role != .leader {
-            let earlier = history.flatMap { $0.members.enumerated() }.first {
-                $1.role == .leader && $1.term == new.term
-            }
-            if earlier?.offset == acting.position { return "It wins this term for the second time" }
-            if let earlier {
-                let other = result.members[earlier.offset]
-                let verb = other.role == .leader && other.term == new.term ? "is the leader in" : "was the leader in"
-                return "n\(earlier.offset + 1) \(verb) the same term"
-            }
-            return others.contains { $0.voters != voters }
-                ? "It still counts \(voters.incoming.text) as the cluster" : nil
-        }
-        // The entry that has just been committed or confirmed.
-        let index =
-            new.committed > old.committed
-            ? new.committed : result.arrived?.type == .appResp ? result.arrived?.index : nil
-        guard let entry = index.flatMap(new.entry(at:)), result.arrived?.reject != true else {
-            return nil
-        }
-        if entry.term < new.term {
-            return "The entry is from term \(entry.term), and \(acting.name) is the leader in term \(new.term)"
-        }
-        if entry.index > new.durable { return "Its own copy is not on disk" }
-        if others.isEmpty || others.contains(where: { $0.entries.contains(entry) || $0.base >= entry.index }) {
-            return nil
-        }
-        return voters.isJoint ? "It does not wait for the old members" : "No other member has it"
-    }
-
-    private func restart(from old: MemberState, to new: MemberState) -> [String] {
-        if new.revision > old.revision {
-            return ["applies \(old.entries.names) to its database again"]
-        }
-        if new.term < old.term { return ["is back in term \(new.term)"] }
-        guard new.term == old.term, old.vote != .none, !old.diskHangs else { return [] }
-        return ["\(new.vote == .none ? "forgets" : "remembers") its vote for \(old.vote.name) in term \(old.term)"]
-    }
-
-    /// How the member responds, or why it does not.
-    private func reactions(from old: MemberState, to new: MemberState) -> [String] {
-        if let forwarded = result.sent.first(where: { $0.type == .prop }) {
-            return ["forwards \(forwarded.entries.names) to \(forwarded.to.name)"]
-        }
-        let early = new.diskHangs ? " without waiting for its disk" : ""
-        switch step {
-        case .request(.get, _):
-            return [
-                result.replies.isEmpty ? "first asks the others whether it is still the leader" : "answers immediately"
-            ]
-        case .request(.remove, _), .request(.removeOthers, _):
-            return [
-                new.entries.last?.type == .normal
-                    ? "rejects the change, and appends an empty entry" : "appends the change"
-            ]
-        case .request(.watch, _) where result.replies.isEmpty && isRepeated: return ["sends no event"]
-        case .request(.put, _) where new.committed == old.committed:
-            return [new.role == .leader ? "appends it" : "is not the leader"]
-        default: break
-        }
-        guard let message = result.arrived, new.role != nil else { return [] }
-        if message.term < new.term, message.type != .prop { return ["is already in term \(new.term)"] }
-        let reply = result.sent.first { $0.to == message.from && [.appResp, .voteResp].contains($0.type) }
-        let decision = told(VoteDecided.kind, at: message.to)
-        switch message.type {
-        case .vote where new.vote == message.from && isOlder(message, than: new):
-            return decision.map { $0 + ", although its own log is more recent" }
-        case .vote where new.vote == message.from:
-            return reply == nil ? ["waits for its disk"] : decision.map { $0 + early }
-        case .vote where new.vote != .none: return decision
-        case .vote:
-            return [
-                "rejects \(message.from.name)" + (isOlder(message, than: new) ? ": its own log is more recent" : "")
-            ]
-        case .app where reply == nil: return ["waits for its disk"]
-        case .app where reply?.reject == true: return ["lacks the previous entry"]
-        case .app where !message.entries.isEmpty:
-            let hasAll = message.entries.allSatisfy { $0.index <= new.base || new.entries.contains($0) }
-            return [hasAll ? "confirms" + early : "acknowledges, but keeps its own entry at that index"]
-        case .appResp
-        where !message.reject && new.role == .leader && new.committed == old.committed && message.index > new.committed:
-            return ["commits nothing yet"]
-        case .prop where new.role == .leader: return ["appends it"]
-        case .snap:
-            return [new.entries == old.entries && new.base == old.base ? "keeps its log" : "has only the snapshot now"]
-        default: return []
-        }
-    }
-
-    private func isOlder(_ request: Message, than voter: MemberState) -> Bool {
-        voter.entries.last.map { (request.logTerm, request.index) < ($0.term, $0.index) } ?? false
+        let entry = senderEntry ?? receiverEntry
+        return "The reply from \(sender) about \(entry?.name ?? "its log") arrives."
     }
 }
 
-extension Raft.Majority {
-    fileprivate var text: String { (members.count == 1 ? "only " : "") + members.map(\.name).joinedWithAnd }
-}
-
-extension MemberID {
-    var name: String { "n\(rawValue)" }
-    var position: Int { Int(rawValue) - 1 }
-}
 
 extension Entry {
     var content: DisasterReport.Content {
@@ -354,14 +225,18 @@ extension Entry {
 }
 
 extension [Entry] {
-    /// Empty entries are named only if there are no others.
-    fileprivate var names: String {
+    /// Lists the entries that carry a command. If they're all empty, names just the last one.
+    var names: String {
         let commands = filter { !$0.data.isEmpty }
-        return (commands.isEmpty ? Array(suffix(1)) : commands).map(\.name).joinedWithAnd
+        if commands.isEmpty { return last?.name ?? "" }
+        return commands.map(\.name).joinedWithAnd
     }
 }
 
 extension [String] {
-    /// "a, b and c".
-    var joinedWithAnd: String { count < 2 ? joined() : dropLast().joined(separator: ", ") + " and " + self[count - 1] }
+    /// The strings as an English list: "a, b and c".
+    var joinedWithAnd: String {
+        guard count > 1, let last else { return joined() }
+        return dropLast().joined(separator: ", ") + " and " + last
+    }
 }

@@ -24,6 +24,14 @@ import Watch
 
 final class SteppedCluster {
     static let waitSeconds = 3
+    private static let tickMilliseconds = 100
+    private static let ticksPerWait = waitSeconds * 1000 / tickMilliseconds
+    /// How long the final step waits for a stable leader. A flawed cluster may never get one.
+    private static let maxTicksToStabilize = 300
+    /// The limit for one call to `deliverAll`. Flawed members may reject each other's messages forever.
+    private static let maxConsecutiveDeliveries = 40
+    /// The names of the first keys written. Later ones are numbered.
+    private static let keyNames = ["x", "y", "z", "w"]
 
     let members: [SteppedMember]
     let client: VerifyingClient
@@ -48,13 +56,15 @@ final class SteppedCluster {
         }
     }
 
-    /// Starts a cluster, with the rule or without it, and performs the steps.
-    init(_ rule: SafetyRule, keepingRule: Bool, size: Int, after steps: [RunStep], tracingTo trace: ClusterTrace? = nil) {
+    /// Starts `size` members with the rule on or off, and performs `steps`.
+    init(_ rule: SafetyRule, keepingRule: Bool, size: Int, after steps: [RunStep], tracingTo trace: ClusterTrace? = nil)
+    {
         var (options, limits) = Self.settings(for: rule)
         if !keepingRule {
             options.raft.flaws = rule.raftFlaws
             options.flaws = rule.memberFlaws
         }
+
         let peers = (1...UInt64(size)).map {
             ClusterPeer(id: MemberID(rawValue: $0), name: "n\($0)", peerURLs: ["http://10.0.0.\($0):2380"])
         }
@@ -67,14 +77,17 @@ final class SteppedCluster {
         self.rule = rule
         self.client = client
         self.trace = trace
+
         for member in members { member.start(at: now) }
         runTurn(members[0]) { $0.operate(.campaign, into: &$1) }
         deliverAll(since: 0)
         initialStates = states
+
         for step in steps { perform(step) }
     }
 
-    private static func settings(for rule: SafetyRule) -> (Member.Options, Backend.Limits) {
+    /// Returns the member configuration for the rule's search features. It's the same with the rule on and off.
+    private static func settings(for rule: SafetyRule) -> (options: Member.Options, limits: Backend.Limits) {
         var options = Member.Options()
         var limits = Backend.Limits()
         options.raft.preVote = false
@@ -82,6 +95,7 @@ final class SteppedCluster {
         options.appliesJointChanges = true
         options.checksReconfiguration = false
         limits.intervalMilliseconds = 1000
+
         if rule.allows(.smallMessages) { options.raft.maxMessageBytes = 1 }
         if rule.allows(.snapshots) {
             options.snapshotCount = 0
@@ -94,7 +108,7 @@ final class SteppedCluster {
         return (options, limits)
     }
 
-    subscript(id: MemberID) -> SteppedMember { members[Int(id.rawValue) - 1] }
+    subscript(id: MemberID) -> SteppedMember { members[id.position] }
 
     var steps: [RunStep] { results.map(\.step) }
 
@@ -108,8 +122,9 @@ final class SteppedCluster {
 
     /// Whether a member became a leader in the last step.
     var hasJustElected: Bool {
-        zip(results.dropLast().last?.members ?? initialStates, states).contains { old, new in
-            new.role == .leader && (old.role != .leader || old.term != new.term)
+        let previousStates = results.dropLast().last?.members ?? initialStates
+        return zip(previousStates, states).contains { old, new in
+            new.role == .leader && !old.isLeader(in: new.term)
         }
     }
 
@@ -123,6 +138,7 @@ final class SteppedCluster {
         result = StepResult(step: step)
         client.step = results.count
         now += 1
+
         let happened = attempt(step)
         result.happened = happened
         result.members = states
@@ -141,8 +157,13 @@ final class SteppedCluster {
         case .deliver(let type, let from, let to, let age):
             let positions = positions(of: type, from: from, to: to)
             guard let oldest = positions.first else { return false }
-            return deliver(inFlight.remove(at: positions.dropLast(age).last ?? oldest))
-        case .repeatSnapshot: return lastSnapshot.map(deliver) ?? false
+
+            // Skip the `age` newest matches. If there aren't that many, fall back to the oldest.
+            let position = positions.dropLast(age).last ?? oldest
+            return deliver(inFlight.remove(at: position))
+        case .repeatSnapshot:
+            guard let lastSnapshot else { return false }
+            return deliver(lastSnapshot)
         case .request(let call, let id): return request(call, at: self[id])
         case .hang(let id):
             guard !members.contains(where: \.diskHangs) else { return false }
@@ -152,14 +173,15 @@ final class SteppedCluster {
             guard self[id].role != nil else { return false }
             if client.watchedMember == id { client.watchedMember = nil }
             self[id].start(at: now)
-            runTurn(self[id]) { _, _ in }
+            runTurn(self[id])
         case .wait(let paused): wait(paused: paused)
         case .end: end()
         }
         return true
     }
 
-    private func runTurn(_ member: SteppedMember, _ input: (inout Member, inout Member.Output) -> Void) {
+    /// Lets a member process `input` and any pending work, then puts the messages it sent in flight.
+    private func runTurn(_ member: SteppedMember, _ input: (inout Member, inout Member.Output) -> Void = { _, _ in }) {
         member.runTurn(at: now, input)
         for var envelope in member.outbox {
             envelope.name = trace?.assignName(envelope.message)
@@ -194,6 +216,7 @@ final class SteppedCluster {
             receiver.disks.receivedDatabase = database
             lastSnapshot = envelope
         }
+
         result.arrived = message
         trace?.incomingMessage = envelope.name
         runTurn(receiver) { $0.received(message, into: &$1) }
@@ -201,22 +224,26 @@ final class SteppedCluster {
         return true
     }
 
-    /// Delivers the messages from the `first`-th on, and their consequences. There is a limit, because members with a
-    /// flaw may reject each other's messages forever.
-    private func deliverAll(since first: Int, except paused: MemberID? = nil) {
-        for _ in 0..<40 {
-            guard let position = inFlight.firstIndex(where: { $0.number >= first }) else { return }
+    /// Delivers the messages numbered `firstNumber` and up, including any sent in response. Drops those addressed to
+    /// the paused member, and whatever is left after `maxConsecutiveDeliveries`.
+    private func deliverAll(since firstNumber: Int, except paused: MemberID? = nil) {
+        for _ in 0..<Self.maxConsecutiveDeliveries {
+            guard let position = inFlight.firstIndex(where: { $0.number >= firstNumber }) else { return }
             let envelope = inFlight.remove(at: position)
-            if envelope.message.to != paused, deliver(envelope) { result.arrivals += 1 }
+            guard envelope.message.to != paused else { continue }
+            if deliver(envelope) { result.arrivals += 1 }
         }
-        inFlight.removeAll { $0.number >= first }
+        inFlight.removeAll { $0.number >= firstNumber }
     }
 
     // MARK: Requests
 
     private func request(_ call: RunStep.Call, at member: SteppedMember) -> Bool {
-        let key = call == .put || call == .lease ? takeKey() : ""
+        // Even an impossible write uses up a key, so later steps write the same keys with the rule on and off.
+        let isWrite = call == .put || call == .lease
+        let key = isWrite ? takeKey() : ""
         guard member.role != nil else { return false }
+
         switch call {
         case .lease where client.hasLease, .renew where !client.hasLease: return false
         case .put, .get, .lease, .renew:
@@ -239,7 +266,7 @@ final class SteppedCluster {
     }
 
     private func takeKey() -> String {
-        result.key = keyCount < 4 ? ["x", "y", "z", "w"][keyCount] : "k\(keyCount + 1)"
+        result.key = keyCount < Self.keyNames.count ? Self.keyNames[keyCount] : "k\(keyCount + 1)"
         keyCount += 1
         return result.key
     }
@@ -252,54 +279,76 @@ final class SteppedCluster {
 
     private func wait(paused: MemberID?) {
         if let paused { self[paused].traceFault(.pause) }
-        let first = sentCount
-        for _ in 0..<Self.waitSeconds * 10 { tick(deliveringSince: first, except: paused) }
+        let firstNumber = sentCount
+        for _ in 0..<Self.ticksPerWait { tick(deliveringSince: firstNumber, except: paused) }
         if let paused { self[paused].traceFault(.resume) }
     }
 
-    /// Lets 100 ms pass. The member with the highest term ticks first.
-    private func tick(deliveringSince first: Int, except paused: MemberID? = nil) {
-        now += 100
-        for member in members.sorted(by: { ($1.term, $0.id) < ($0.term, $1.id) }) where member.id != paused {
+    /// Advances the clock by one tick, then ticks each member and delivers the resulting messages.
+    private func tick(deliveringSince firstNumber: Int, except paused: MemberID? = nil) {
+        now += Self.tickMilliseconds
+        let highestTermFirst = members.sorted { left, right in
+            left.term == right.term ? left.id < right.id : left.term > right.term
+        }
+        for member in highestTermFirst where member.id != paused {
             runTurn(member) { $0.tick(into: &$1) }
-            deliverAll(since: first, except: paused)
+            deliverAll(since: firstNumber, except: paused)
         }
     }
+
+    // MARK: The final step
 
     private func end() {
         inFlight = []
-        if rule.allows(.deadDisk) { return endWithPut() }
-        for member in members where member.diskHangs {
-            member.diskHangs = false
-            member.traceFault(.diskNormal)
-            runTurn(member) { _, _ in }
-        }
-        // Until there is a leader that has not been removed, and its heartbeats change nothing.
-        for _ in 0..<300 {
-            let before = states
-            tick(deliveringSince: 0)
-            if members.contains(where: { $0.role == .leader && $0.voters.contains($0.id) }), states == before { break }
-        }
-        for member in members where member.voters.contains(member.id) {
-            _ = request(.get, at: member)
-            deliverAll(since: 0)
-            if !client.replies.contains(where: { $0.member == member.id && $0.isForGet }) {
-                client.replies.append(ClientReply(member: member.id, content: .noReply))
-            }
+        if rule.allows(.deadDisk) {
+            checkAvailability()
+        } else {
+            healDisks()
+            waitUntilStable()
+            readFromEveryVoter()
         }
     }
 
-    /// Ends the run with a put. The client tries a second time, because a leader may notice only through this put that
-    /// its disk hangs.
-    private func endWithPut() {
+    private func healDisks() {
+        for member in members where member.diskHangs {
+            member.diskHangs = false
+            member.traceFault(.diskNormal)
+            runTurn(member)
+        }
+    }
+
+    /// Ticks until there's a leader that hasn't been removed and its heartbeats no longer change anything.
+    private func waitUntilStable() {
+        for _ in 0..<Self.maxTicksToStabilize {
+            let previousStates = states
+            tick(deliveringSince: 0)
+            let hasLeader = members.contains { $0.role == .leader && $0.isVoter }
+            if hasLeader, states == previousStates { return }
+        }
+    }
+
+    private func readFromEveryVoter() {
+        for member in members where member.isVoter {
+            _ = request(.get, at: member)
+            deliverAll(since: 0)
+            let hasReplied = client.replies.contains { $0.member == member.id && $0.isForGet }
+            if !hasReplied { client.replies.append(ClientReply(member: member.id, content: .noReply)) }
+        }
+    }
+
+    /// Checks that the cluster still acknowledges a put even though one disk may be dead.
+    private func checkAvailability() {
         guard members.count > 2 else { return }
         wait(paused: nil)
+
+        // Retry once, because it may take the first put for the leader to notice that its disk hangs.
+        let maxAttempts = 2
         let key = takeKey()
-        for attempt in 1...2 where !client.wasAcknowledged(key) {
+        for attempt in 1...maxAttempts where !client.wasAcknowledged(key) {
             guard let leader else { return }
             runTurn(leader) { client.send(.put, key: key, to: &$0, into: &$1) }
             wait(paused: nil)
-            if attempt == 2 { client.expectReply(for: key, from: leader.id) }
+            if attempt == maxAttempts { client.expectReply(for: key, from: leader.id) }
         }
     }
 }

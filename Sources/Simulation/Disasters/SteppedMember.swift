@@ -31,6 +31,12 @@ struct Envelope {
 }
 
 final class SteppedMember {
+    /// The database's page size and maximum size in bytes. A run only writes a few keys, so both can be tiny.
+    private static let pageSize = 1024
+    private static let databaseCapacity = 64 << 10
+    /// The distance between the request ID seeds of consecutive boots, so that a restart doesn't reuse IDs.
+    private static let requestSeedSpacing: UInt64 = 1 << 16
+
     let id: MemberID
     /// Nil when the member has stopped for good.
     private var shell: MemoryShell?
@@ -50,7 +56,7 @@ final class SteppedMember {
         trace: ClusterTrace?
     ) {
         id = bootstrap.membership.ownID
-        disks = MemoryDisks(bootstrap, pageSize: 1024, capacity: 64 << 10)
+        disks = MemoryDisks(bootstrap, pageSize: Self.pageSize, capacity: Self.databaseCapacity)
         self.options = options
         self.limits = limits
         self.client = client
@@ -61,7 +67,7 @@ final class SteppedMember {
     var term: Term { shell?.member.term ?? .zero }
     var committed: LogIndex { shell?.member.committed ?? .zero }
     var voters: [MemberID] { shell?.member.raft.configuration.voters.all ?? [] }
-    var lastEntry: LogIndex { shell?.member.lastEntry ?? .zero }
+    var isVoter: Bool { voters.contains(id) }
 
     /// As in the server, a member does not accept the messages of one that it has removed.
     func accepts(_ message: Message) -> Bool {
@@ -72,19 +78,27 @@ final class SteppedMember {
     /// Records a fault in the trace.
     func traceFault(_ fault: TraceFault) { shell?.member.trace.emit(FaultInjected(fault)) }
 
-    /// `start` is the last entry that the diagram leaves out.
-    func state(after start: LogIndex) -> MemberState {
-        guard let raft = shell?.member.raft else { return MemberState(wasRemoved: wasRemoved) }
-        let isCongested = shell?.member.state.backend.isCongested ?? false
-        // A member that saves snapshots here saves one after each entry, so its snapshot has all of its keys.
-        let keys = raft.log.base.index > start ? shell?.member.storedWrites.map(\.key) ?? [] : []
-        let saved = shell?.member.durableApplied ?? .zero
+    /// Captures the member's current state, leaving out the log entries up to `lastSetupIndex`.
+    func state(after lastSetupIndex: LogIndex) -> MemberState {
+        guard let shell else { return MemberState(wasRemoved: wasRemoved) }
+        let raft = shell.member.raft
+
+        // In runs with snapshots, a member saves one after every entry, so its snapshot has all of its current keys.
+        let hasSnapshot = raft.log.base.index > lastSetupIndex
         return MemberState(
-            role: raft.role, term: raft.term, vote: raft.vote, base: raft.log.base.index, snapshotKeys: keys,
-            entries: raft.log.entries.filter { $0.index > start }, committed: raft.log.committed,
-            durable: raft.log.durable, saved: saved, voters: raft.configuration.voters,
-            revision: shell?.member.revision ?? .zero,
-            diskHangs: diskHangs, isCongested: isCongested)
+            role: raft.role,
+            term: raft.term,
+            vote: raft.vote,
+            base: raft.log.base.index,
+            snapshotKeys: hasSnapshot ? shell.member.storedWrites.map(\.key) : [],
+            entries: raft.log.entries.filter { $0.index > lastSetupIndex },
+            committed: raft.log.committed,
+            durable: raft.log.durable,
+            saved: shell.member.durableApplied,
+            voters: raft.configuration.voters,
+            revision: shell.member.revision,
+            diskHangs: diskHangs,
+            isCongested: shell.member.state.backend.isCongested)
     }
 
     // MARK: The process
@@ -94,17 +108,21 @@ final class SteppedMember {
         traceFault(.crash)
         shell = nil
         diskHangs = false
+
         bootCount += 1
         let origin = TraceOrigin(member: id, epoch: BootEpoch(rawValue: bootCount))
         let tracer = trace.map { Tracer(to: TraceRecorder(origin, sink: $0)) } ?? .off
+        let requestSeed = bootCount * Self.requestSeedSpacing
         do {
             shell = try MemoryShell(
-                disks, id: id, options: options, limits: limits, requestSeed: bootCount << 16, trace: tracer
+                disks, id: id, options: options, limits: limits, requestSeed: requestSeed, trace: tracer
             ) { membership in
                 // Otherwise the first leader would propose the version, with an entry that explains nothing.
                 if membership.version == nil { try membership.apply(ClusterVersionSetRequest(ver: "3.5.0")) }
             }
-        } catch { preconditionFailure("member \(id) cannot start: \(error)") }
+        } catch {
+            preconditionFailure("member \(id) cannot start: \(error)")
+        }
         runTurn(at: now) { $0.start(into: &$1) }
     }
 
@@ -116,8 +134,11 @@ final class SteppedMember {
         shell.member.advance(toMilliseconds: Int64(now), into: &shell.output)
         input(&shell.member, &shell.output)
         finishTurn(of: shell)
+
         while self.shell != nil, !diskHangs, !shell.backlog.isEmpty {
-            do { try shell.finish([shell.backlog.removeFirst()]) } catch {
+            do {
+                try shell.finish([shell.backlog.removeFirst()])
+            } catch {
                 preconditionFailure("member \(id): \(error)")
             }
             finishTurn(of: shell)
@@ -127,22 +148,28 @@ final class SteppedMember {
     private func finishTurn(of shell: MemoryShell) {
         shell.finishJob()
         shell.member.finishTurn(into: &shell.output)
+
         var offers: [Member.Output.Offer] = []
         shell.execute { effect in
             switch effect {
             case .send(let message, _): outbox.append(Envelope(message: message))
             case .sendSnapshot(let offer): offers.append(offer)
-            case .reply(let request, let from, let count):
-                client.receive(shell.output.bytes.view[from..<(from + count)], for: request)
+            case .reply(let request, let offset, let count):
+                client.receive(shell.output.bytes.view[offset..<(offset + count)], for: request)
             case .watch(_, let message): client.receiveEvents(message.takeWhole(), of: id)
             case .removed: wasRemoved = true
             // An error promises nothing, and the other effects are for operators.
             default: break
             }
         }
+
         for offer in offers { outbox.append(Envelope(message: offer.message, database: shell.database(for: offer))) }
+
         if wasRemoved { shell.member.trace.emit(MemberStopped.removal) }
-        if wasRemoved || shell.member.hasFailed { return self.shell = nil }
+        if wasRemoved || shell.member.hasFailed {
+            self.shell = nil
+            return
+        }
         if shell.member.hasWork || shell.job != nil || !offers.isEmpty { finishTurn(of: shell) }
     }
 }

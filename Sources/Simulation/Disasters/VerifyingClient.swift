@@ -31,13 +31,23 @@ struct ClientReply: Equatable {
     let member: MemberID
     let content: Content
 
-    var isForGet: Bool { if case .found = content { true } else { false } }
+    var isForGet: Bool {
+        guard case .found = content else { return false }
+        return true
+    }
 }
 
 /// The proof that a promise was false.
 struct ClientAnomaly: Equatable {
     enum Kind: Equatable {
-        case missing, leaseEnded, writtenTwice, unanswered
+        /// A get didn't find an acknowledged write.
+        case missing
+        /// A key disappeared before its lease expired.
+        case leaseEnded
+        /// A single put was applied more than once.
+        case writtenTwice
+        /// A put got no reply, although a majority was healthy.
+        case unanswered
         case skipped(Revision)
     }
 
@@ -52,6 +62,7 @@ struct ClientAnomaly: Equatable {
 
 final class VerifyingClient {
     static let leaseSeconds = 5
+    private static let leaseID: LeaseID = 1
 
     /// The current step, and the time in milliseconds.
     var step = 0
@@ -74,17 +85,23 @@ final class VerifyingClient {
         let call: RunStep.Call
         let key: String
         let member: MemberID
-        let time: Int
+        let sentAt: Int
         /// What the client had been promised when it sent the request.
         let guarantees: [Guarantee]
+    }
+
+    private struct WatchProgress {
+        /// The revision of the last event, or the store's revision when the watch was created.
+        var revision: Revision
+        let firstStep: Int
     }
 
     private var guarantees: [Guarantee] = []
     private var pendingRequests: [RequestID: PendingRequest] = [:]
     private var requestCount: UInt64 = 0
     private var leasedKey: String?
-    /// The revision up to which the watch is complete, and the step in which it began.
-    private var watch: (revision: Revision, since: Int)?
+    /// Nil until the first watch response arrives.
+    private var watch: WatchProgress?
 
     var hasAcknowledgedWrite: Bool { !guarantees.isEmpty }
     var hasLease: Bool { leasedKey != nil }
@@ -103,17 +120,21 @@ final class VerifyingClient {
             withExtendedLifetime(bytes) {}
             return id
         }
+
         let id: RequestID
         switch call {
         case .put: id = request(.put, PutRequest(key: ByteSlice(utf8: key)))
         case .lease:
             leasedKey = key
-            _ = request(.leaseGrant, LeaseGrantRequest(ttl: Int64(Self.leaseSeconds), id: 1))
-            id = request(.put, PutRequest(key: ByteSlice(utf8: key), lease: 1))
-        case .renew: id = request(.leaseKeepAlive, LeaseKeepAliveRequest(id: 1))
-        default: id = request(.range, RangeRequest(key: [0], rangeEnd: [0]))
+            _ = request(.leaseGrant, LeaseGrantRequest(ttl: Int64(Self.leaseSeconds), id: Self.leaseID))
+            id = request(.put, PutRequest(key: ByteSlice(utf8: key), lease: Self.leaseID))
+        case .renew: id = request(.leaseKeepAlive, LeaseKeepAliveRequest(id: Self.leaseID))
+        default:
+            // In etcd's API, a range with a zero byte at both ends means all keys.
+            id = request(.range, RangeRequest(key: [0], rangeEnd: [0]))
         }
-        pendingRequests[id] = PendingRequest(call: call, key: key, member: member.id, time: now, guarantees: guarantees)
+        pendingRequests[id] = PendingRequest(
+            call: call, key: key, member: member.id, sentAt: now, guarantees: guarantees)
     }
 
     /// The request that begins the watch, or continues it after its last event.
@@ -126,41 +147,58 @@ final class VerifyingClient {
 
     func receive(_ bytes: ByteView, for id: RequestID) {
         guard let request = pendingRequests.removeValue(forKey: id) else { return }
-        let leaseEnd = request.time + Self.leaseSeconds * 1000
+
+        // Count the TTL from when the request was sent. The server can't have started its timer any earlier.
+        let leaseExpiry = request.sentAt + Self.leaseSeconds * 1000
         switch request.call {
         case .put, .lease:
-            guarantees.append(Guarantee(key: request.key, step: step, expiresAt: request.call == .lease ? leaseEnd : nil))
+            let expiresAt = request.call == .lease ? leaseExpiry : nil
+            guarantees.append(Guarantee(key: request.key, step: step, expiresAt: expiresAt))
             replies.append(ClientReply(member: request.member, content: .written(request.key)))
         case .renew:
-            guard (try? LeaseKeepAliveResponse(decoding: bytes))?.ttl ?? 0 > 0, let key = leasedKey,
-                let position = guarantees.firstIndex(where: { $0.key == key })
-            else { return }
-            guarantees[position] = Guarantee(key: key, step: step, expiresAt: leaseEnd)
+            // A TTL of zero means the lease no longer exists.
+            guard let response = try? LeaseKeepAliveResponse(decoding: bytes), response.ttl > 0 else { return }
+            guard let key = leasedKey, let position = guarantees.firstIndex(where: { $0.key == key }) else { return }
+            guarantees[position] = Guarantee(key: key, step: step, expiresAt: leaseExpiry)
             replies.append(ClientReply(member: request.member, content: .renewed(key)))
         default:
             let keyValues = (try? RangeResponse(decoding: bytes))?.kvs ?? []
             let versions = Dictionary(uniqueKeysWithValues: keyValues.map { ($0.key.lossyText, $0.version) })
             replies.append(ClientReply(member: request.member, content: .found(versions)))
-            for guarantee in request.guarantees where now < guarantee.expiresAt ?? .max && versions[guarantee.key] != 1 {
-                let absence: ClientAnomaly.Kind = guarantee.expiresAt == nil ? .missing : .leaseEnded
-                let kind = versions[guarantee.key] == nil ? absence : .writtenTwice
-                recordAnomaly(kind, guarantee.key, by: request.member, guaranteedAt: guarantee.step)
+            checkGet(request, found: versions)
+        }
+    }
+
+    /// Checks that a get found every guaranteed key, written exactly once.
+    private func checkGet(_ request: PendingRequest, found versions: [String: Int64]) {
+        for guarantee in request.guarantees {
+            if let expiresAt = guarantee.expiresAt, now >= expiresAt { continue }
+
+            let kind: ClientAnomaly.Kind
+            if let version = versions[guarantee.key] {
+                if version == 1 { continue }
+                kind = .writtenTwice
+            } else {
+                kind = guarantee.expiresAt == nil ? .missing : .leaseEnded
             }
+            recordAnomaly(kind, guarantee.key, by: request.member, guaranteedAt: guarantee.step)
         }
     }
 
     func receiveEvents(_ bytes: ByteSlice, of member: MemberID) {
         guard let response = try? WatchResponse(decoding: bytes) else { return }
-        var current = watch ?? (revision: response.header?.revision ?? .zero, since: step)
+        let storeRevision = response.header?.revision ?? .zero
+        var progress = watch ?? WatchProgress(revision: storeRevision, firstStep: step)
+
         for keyValue in response.events.compactMap(\.kv) {
             let key = keyValue.key.lossyText
             replies.append(ClientReply(member: member, content: .event(key, revision: keyValue.modRevision)))
-            if keyValue.modRevision > current.revision.next {
-                recordAnomaly(.skipped(current.revision.next), key, by: member, guaranteedAt: current.since)
+            if keyValue.modRevision > progress.revision.next {
+                recordAnomaly(.skipped(progress.revision.next), key, by: member, guaranteedAt: progress.firstStep)
             }
-            current.revision = keyValue.modRevision
+            progress.revision = keyValue.modRevision
         }
-        watch = current
+        watch = progress
     }
 
     /// The put of this key should have its reply by now.
@@ -169,7 +207,7 @@ final class VerifyingClient {
     }
 
     private func recordAnomaly(_ kind: ClientAnomaly.Kind, _ key: String, by member: MemberID, guaranteedAt: Int) {
-        anomaly =
-            anomaly ?? ClientAnomaly(kind: kind, key: key, member: member, guaranteedAt: guaranteedAt, detectedAt: step)
+        guard anomaly == nil else { return }
+        anomaly = ClientAnomaly(kind: kind, key: key, member: member, guaranteedAt: guaranteedAt, detectedAt: step)
     }
 }

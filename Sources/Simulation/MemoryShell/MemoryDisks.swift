@@ -34,10 +34,12 @@ package final class MemoryDisks {
     // MARK: The log
 
     package func write(_ write: Raft.Write) {
-        if let new = write.snapshot {
-            snapshot = new
+        // A snapshot from the leader replaces the whole log.
+        if let newSnapshot = write.snapshot {
+            snapshot = newSnapshot
             entries = []
         }
+
         if let first = write.entries.first { entries.removeAll { $0.index >= first.index } }
         entries += write.entries
         hardState = write.hardState ?? hardState
@@ -68,9 +70,9 @@ package final class MemoryDisks {
 
     /// Returns the memory of the old database, which the member reads until it has adopted the new one.
     func replaceDatabase(by file: ByteSlice) -> StableBytes {
-        let old = exchange(&image, with: StableBytes(zeros: image.view.count))
+        let oldImage = exchange(&image, with: StableBytes(zeros: image.view.count))
         image.write(file.view, at: 0)
         length = file.count
-        return old
+        return oldImage
     }
 }

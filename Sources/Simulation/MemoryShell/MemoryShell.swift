@@ -35,6 +35,7 @@ package final class MemoryShell {
     }
 
     package static let cluster = ClusterID(rawValue: 0xC1)
+    private static let copyChunkBytes = 1 << 20
 
     package let disks: MemoryDisks
     package var member: Member
@@ -55,6 +56,7 @@ package final class MemoryShell {
             ? Membership(clusterID: Self.cluster, ownID: id)
             : try Membership(clusterID: Self.cluster, ownID: id, snapshot: disks.snapshot.data.view)
         try prepare(&membership)
+
         self.disks = disks
         self.limits = limits
         member = try Member(
@@ -71,7 +73,7 @@ package final class MemoryShell {
             case .pages(let batch): backlog.append(.pages(batch))
             case .saveSnapshot(let snapshot): backlog.append(.save(snapshot))
             case .restore(let snapshot): backlog.append(.restore(snapshot))
-            case .job(let new): job = new
+            case .job(let newJob): job = newJob
             default: break
             }
             observe(effect)
@@ -80,13 +82,13 @@ package final class MemoryShell {
     }
 
     /// Completes work taken from the backlog and notifies the member. Its WAL writes share one simulated fsync.
-    package func finish(_ works: [DiskWork]) throws {
-        var synced: Raft.Ticket?
-        for work in works {
+    package func finish(_ completed: [DiskWork]) throws {
+        var lastSynced: Raft.Ticket?
+        for work in completed {
             switch work {
             case .log(let write):
                 disks.write(write)
-                if write.mustSync { synced = write.ticket }
+                if write.mustSync { lastSynced = write.ticket }
             case .pages(let batch):
                 disks.write(batch)
                 member.pagesDurable(batch.transaction, into: &output)
@@ -95,12 +97,14 @@ package final class MemoryShell {
                 member.snapshotStored(snapshot.metadata.index, into: &output)
             case .restore(let snapshot):
                 guard let file = disks.receivedDatabase else { continue }
-                let old = disks.replaceDatabase(by: file)
+                let oldImage = disks.replaceDatabase(by: file)
                 let state = try member.restorer.restore(disks.openDatabase(limits), snapshot)
-                member.adopt(state, keeping: Retained(old), into: &output)
+                member.adopt(state, keeping: Retained(oldImage), into: &output)
             }
         }
-        if let synced { member.logDurable(synced, into: &output) }
+
+        // WAL writes become durable in order, so reporting the last one covers those before it.
+        if let lastSynced { member.logDurable(lastSynced, into: &output) }
     }
 
     /// Runs the pending job, then hands the serving half (the state machine that the job borrowed) back to the member.
@@ -114,7 +118,8 @@ package final class MemoryShell {
     package func database(for offer: Member.Output.Offer) -> ByteSlice {
         var copy = CopyStream(offer.version)
         var file = ByteBuffer(capacity: copy.byteCount)
-        while let piece = copy.next(upTo: 1 << 20) { file.append(piece) }
+        while let chunk = copy.next(upTo: Self.copyChunkBytes) { file.append(chunk) }
+
         member.unpin(offer.version)
         member.snapshotReported(to: offer.message.to, delivered: true, into: &output)
         return file.slice()

@@ -18,55 +18,293 @@ import Diagrams
 import Disasters
 
 struct DisasterDiagram {
-    private let disaster: Disaster
-    private let story: DisasterReport
+    private enum Panel { case withoutRule, withRule }
+
+    private enum Layout {
+        static let panelGap = 18.0
+        static let panelPadding = 8.0
+        static let numberColumnWidth = 22.0
+        static let captionColumnWidth = 240.0
+        static let captionWrapWidth = captionColumnWidth - 12
+        /// The space to the left of a step number or caption.
+        static let columnPadding = 4.0
+
+        static let minLaneWidth = 84.0
+        /// How much wider a lane is than the longest log's entries.
+        static let lanePadding = 20.0
+        static let laneHeaderRowHeight = 30.0
+        static let laneHeaderHeight = 28.0
+        static let laneHeaderGap = 4.0
+        static let leaderBarWidth = 9.0
+        static let barWidth = 4.0
+
+        static let minRowHeight = 36.0
+        static let rowPadding = 6.0
+        /// The top padding that centers a one-line caption in its row.
+        static let singleLinePadding = 12.0
+        /// The distance from a log to an arrow, or to the cross that marks a fault.
+        static let arrowGap = 1.0
+        static let faultMarkGap = 8.0
+        /// As a multiple of the font size.
+        static let lineHeight = 1.2
+    }
+
+    private enum FontSize {
+        static let headline = 24.0
+        static let summaryHeading = 12.0
+        static let summary = 11.0
+        static let stepNumber = 11.0
+        static let caption = 10.0
+        static let laneHeader = 9.5
+    }
+
+    private struct RowPosition {
+        let top: Double
+        /// The y coordinate of the row's logs and arrow.
+        let centerline: Double
+    }
+
     private(set) var canvas: Canvas
-    /// The upper edge of what is drawn next.
-    private var y = Canvas.top
-    /// The upper edge of each row, and the height at which its logs and its arrow are drawn.
-    private var rows: [(top: Double, middle: Double)] = []
-
+    private let disaster: Disaster
+    private let report: DisasterReport
     private let laneWidth: Double
-    private static let numberWidth = 22.0
-    private static let textWidth = 240.0
-    private static let gap = 18.0
-    private static let boxWidth = 23.0
-    private static let textSize = 10.0
-
-    private var lanesWidth: Double { laneWidth * Double(disaster.size) }
-    private var panelWidth: Double { Self.numberWidth + lanesWidth + Self.textWidth }
-    private var width: Double { 2 * panelWidth + Self.gap }
-    /// The left edge of the future with the rule.
-    private var right: Double { panelWidth + Self.gap }
+    /// The top of the next thing to draw.
+    private var cursorY = Canvas.top
+    private var rowPositions: [RowPosition] = []
 
     init(_ disaster: Disaster) {
         self.disaster = disaster
-        story = disaster.story
-        let longest = (story.withoutRule + story.withRule).flatMap(\.cards).map(\.log.count).max() ?? 0
-        laneWidth = max(84, Double(longest) * Self.boxWidth + 20)
-        canvas = Canvas(
-            title: disaster.title, subtitle: disaster.summary,
-            about:
-                "The client believed: \(story.expectation) The truth: \(story.actualOutcome) With the rule: \(story.outcomeWithRule)"
-        )
-        drawVerdicts()
-        let top = y
-        y += 30
-        drawHeads(story.initialCards, at: 0)
-        for position in story.withoutRule.indices { drawRow(position) }
-        drawLanes(story.withoutRule, from: 0, at: 0)
-        drawLanes(story.withRule, from: disaster.divergenceStep, at: right)
-        let same =
-            disaster.divergenceStep == 0 ? "" : "The same as on the left, until step \(disaster.divergenceStep + 1)."
-        canvas.text(RichText(same, size: Self.textSize, color: Palette.muted), at: Point(right + 8, top + 10))
-        drawPoints()
-        drawLegend()
+        report = disaster.makeReport()
+
+        let cards = (report.withoutRule + report.withRule).flatMap(\.cards)
+        let longestLog = cards.map(\.log.count).max() ?? 0
+        laneWidth = max(Layout.minLaneWidth, Double(longestLog) * DisasterLogCard.entryPitch + Layout.lanePadding)
+
+        let altText =
+            "The client believed: \(report.expectation) The truth: \(report.actualOutcome) "
+            + "With the rule: \(report.outcomeWithRule)"
+        canvas = Canvas(title: disaster.title, subtitle: disaster.summary, about: altText)
+
+        drawSummaries()
+        drawSteps()
+        drawHeadlines()
+        var legend = DisasterLegend(top: cursorY, width: totalWidth)
+        legend.draw(explaining: cards.flatMap(\.log), on: &canvas)
     }
 
     // MARK: Text
 
-    /// A sentence that does not fit into the rest of a line begins a new one.
-    private static func lines(of text: String, width: Double, size: Double, isBold: Bool = false) -> [String] {
+    private var lanesWidth: Double { laneWidth * Double(disaster.size) }
+    private var panelWidth: Double { Layout.numberColumnWidth + lanesWidth + Layout.captionColumnWidth }
+    private var totalWidth: Double { 2 * panelWidth + Layout.panelGap }
+    /// The y coordinate for the logs and arrow of the row being drawn.
+    private var centerline: Double { cursorY + Layout.minRowHeight / 2 }
+
+    private func left(of panel: Panel) -> Double { panel == .withoutRule ? 0 : panelWidth + Layout.panelGap }
+
+    private func laneCenter(of member: Int, in panel: Panel) -> Double {
+        left(of: panel) + Layout.numberColumnWidth + laneWidth * (Double(member) + 0.5)
+    }
+
+    private func captionLeft(in panel: Panel) -> Double {
+        left(of: panel) + Layout.numberColumnWidth + lanesWidth + Layout.columnPadding
+    }
+
+    // MARK: Summaries and headlines
+
+    /// Draws a box at the top of each panel that gives the decisive step and the outcome.
+    private mutating func drawSummaries() {
+        let marginBelow = 10.0
+        let failureHeight = drawSummaryText(
+            in: .withoutRule, heading: "Without the rule", color: Palette.failureText,
+            outcome: ["The client believed: \(report.expectation)", "The truth: \(report.actualOutcome)"])
+        let successHeight = drawSummaryText(
+            in: .withRule, heading: "With the rule", color: Palette.successText, outcome: [report.outcomeWithRule])
+
+        let height = max(failureHeight, successHeight)
+        drawBackground(Palette.badOutcome, x: left(of: .withoutRule), top: cursorY, width: panelWidth, height: height)
+        drawBackground(Palette.goodOutcome, x: left(of: .withRule), top: cursorY, width: panelWidth, height: height)
+        cursorY += height + marginBelow
+    }
+
+    /// Draws one summary's text, and returns the height that its box needs.
+    private mutating func drawSummaryText(in panel: Panel, heading: String, color: Color, outcome: [String]) -> Double {
+        let padding = (top: 6.0, bottom: 5.0, bothSides: 20.0)
+        let headingGap = 3.0
+        let paragraphGap = 2.0
+
+        let x = left(of: panel) + Layout.panelPadding
+        var top = cursorY + padding.top
+        let headingHeight = drawText(
+            heading, x: x, top: top, width: panelWidth, size: FontSize.summaryHeading, color: color, isBold: true)
+        top += headingHeight + headingGap
+
+        let decisiveStep = "Step \(disaster.divergenceStep + 1): \(rows(in: panel)[disaster.divergenceStep].text)"
+        let textWidth = panelWidth - padding.bothSides
+        for paragraph in [decisiveStep] + outcome {
+            top += drawText(paragraph, x: x, top: top, width: textWidth, size: FontSize.summary) + paragraphGap
+        }
+        return top + padding.bottom - cursorY
+    }
+
+    /// Draws each run's outcome in large type below its steps.
+    private mutating func drawHeadlines() {
+        let margin = (above: 12.0, below: 4.0)
+        let height = 52.0
+        func draw(_ headline: String, in panel: Panel, color: Color, style: BoxStyle) {
+            let text = RichText(headline, size: FontSize.headline, color: color, isBold: true)
+            let center = Point(left(of: panel) + panelWidth / 2, cursorY + height / 2)
+            canvas.box(at: center, width: panelWidth, height: height, style, words: text)
+        }
+
+        cursorY += margin.above
+        draw(report.headlines.withoutRule, in: .withoutRule, color: Palette.failureText, style: Palette.badOutcome)
+        draw(report.headlines.withRule, in: .withRule, color: Palette.successText, style: Palette.goodOutcome)
+        cursorY += height + margin.below
+    }
+
+    // MARK: Steps
+
+    private func rows(in panel: Panel) -> [DisasterReport.Row] {
+        panel == .withoutRule ? report.withoutRule : report.withRule
+    }
+
+    private func cards(before step: Int, in panel: Panel) -> [DisasterReport.MemberCard] {
+        step == 0 ? report.initialCards : rows(in: panel)[step - 1].cards
+    }
+
+    private mutating func drawSteps() {
+        let top = cursorY
+        cursorY += Layout.laneHeaderRowHeight
+        drawLaneHeaders(before: 0, in: .withoutRule)
+        for step in report.withoutRule.indices { drawStep(step) }
+
+        // The role bars span several rows, so they have to wait until every row's position is known.
+        let divergenceStep = disaster.divergenceStep
+        drawRoleBars(from: 0, in: .withoutRule)
+        drawRoleBars(from: divergenceStep, in: .withRule)
+
+        // Explain why the right panel is blank until the runs diverge.
+        let note = divergenceStep == 0 ? "" : "The same as on the left, until step \(divergenceStep + 1)."
+        let position = Point(left(of: .withRule) + Layout.panelPadding, top + FontSize.caption)
+        canvas.text(RichText(note, size: FontSize.caption, color: Palette.muted), at: position)
+    }
+
+    /// Draws each member's name, role and term just above the cursor.
+    private mutating func drawLaneHeaders(before step: Int, in panel: Panel) {
+        for (member, card) in cards(before: step, in: panel).enumerated() {
+            let label = "n\(member + 1)\n\(card.role.rawValue), term \(card.term)"
+            canvas.box(
+                at: Point(laneCenter(of: member, in: panel), cursorY - Layout.laneHeaderRowHeight / 2),
+                width: laneWidth - Layout.laneHeaderGap, height: Layout.laneHeaderHeight, Palette.laneHeader,
+                words: RichText(label, size: FontSize.laneHeader, isBold: true))
+        }
+    }
+
+    /// Draws a step in the left panel and, once the runs have diverged, in the right one. Advances the cursor.
+    private mutating func drawStep(_ step: Int) {
+        let isDivergence = step == disaster.divergenceStep
+        let top = cursorY
+        if isDivergence {
+            drawLaneHeaders(before: step, in: .withRule)
+            drawDivergenceLabel()
+        }
+
+        rowPositions.append(RowPosition(top: top, centerline: centerline))
+        var height = drawRow(step, in: .withoutRule)
+        if step >= disaster.divergenceStep { height = max(height, drawRow(step, in: .withRule)) }
+        cursorY += height
+
+        if isDivergence {
+            let inset = 1.0
+            let highlightHeight = cursorY - top - 2 * inset
+            drawBackground(Palette.divergence, x: 0, top: top + inset, width: totalWidth, height: highlightHeight)
+        }
+    }
+
+    private mutating func drawDivergenceLabel() {
+        let paddingAbove = 5.0
+        let height = drawText(
+            "Step \(disaster.divergenceStep + 1) is the first that the rule changes", x: captionLeft(in: .withoutRule),
+            top: cursorY + paddingAbove, width: Layout.captionColumnWidth, color: Palette.voteText, isBold: true)
+        cursorY += Layout.rowPadding + height
+    }
+
+    /// Draws a step's number, logs and caption in one panel, and returns the height they need.
+    private mutating func drawRow(_ step: Int, in panel: Panel) -> Double {
+        let row = rows(in: panel)[step]
+        let number = RichText("\(step + 1)", size: FontSize.stepNumber, color: Palette.muted, isBold: true)
+        canvas.text(number, at: Point(left(of: panel) + Layout.columnPadding, centerline))
+        if row.happened {
+            let showsAllLogs = row.actingMember == nil || step == disaster.divergenceStep
+            drawMembers(of: row, showsAllLogs: showsAllLogs, in: panel)
+        }
+
+        let x = captionLeft(in: panel)
+        let width = Layout.captionWrapWidth
+        let lineCount = Self.wrap(row.text, width: width, size: FontSize.caption).count + row.replies.count
+        var top = cursorY + (lineCount == 1 ? Layout.singleLinePadding : Layout.rowPadding)
+        top += drawText(row.text, x: x, top: top, width: width, color: Self.captionColor(for: row))
+
+        let revealsAnomaly = panel == .withoutRule && step == report.detectedAt
+        let replyColor = revealsAnomaly ? Palette.failureText : Palette.read
+        for reply in row.replies {
+            top += drawText(reply, x: x, top: top, width: width, color: replyColor, isBold: true)
+        }
+        return max(Layout.minRowHeight, top + Layout.rowPadding - cursorY)
+    }
+
+    private static func captionColor(for row: DisasterReport.Row) -> Color {
+        if row.isFault { return Palette.failureText }
+        return row.happened ? Palette.text : Palette.faint
+    }
+
+    /// Draws a row's logs, plus an arrow for a delivered message or a cross for a fault.
+    private mutating func drawMembers(of row: DisasterReport.Row, showsAllLogs: Bool, in panel: Panel) {
+        let logs = row.cards.enumerated().map { member, card in
+            DisasterLogCard(member: card, center: Point(laneCenter(of: member, in: panel), centerline))
+        }
+        for member in logs.indices where showsAllLogs || row.actingMember == member { logs[member].draw(on: &canvas) }
+
+        guard let actingMember = row.actingMember else { return }
+        if let sender = row.sender {
+            // The arrow connects the logs' facing edges. If the sender's log is hidden, it starts on the lane instead.
+            let pointsRight = sender < actingMember
+            let senderEdge = logs[sender].point(beside: pointsRight ? .right : .left, gap: Layout.arrowGap)
+            let receiverEdge = logs[actingMember].point(beside: pointsRight ? .left : .right, gap: Layout.arrowGap)
+            let start = canvas.mark(.dot, at: showsAllLogs ? senderEdge : logs[sender].center, Palette.text)
+            let end = canvas.addAnchor(at: receiverEdge)
+            canvas.arrow(from: start, to: end, row.isVoteMessage ? Palette.voteRequest : Palette.append)
+        } else if row.isFault {
+            canvas.mark(.cross, at: logs[actingMember].point(beside: .left, gap: Layout.faultMarkGap), Palette.failure)
+        }
+    }
+
+    /// Draws each lane as a series of vertical bars, one per role that the member holds. A bar ends on the centerline
+    /// of the step that changes the role.
+    private mutating func drawRoleBars(from firstStep: Int, in panel: Panel) {
+        let rows = rows(in: panel)
+        for member in 0..<disaster.size {
+            var role = cards(before: firstStep, in: panel)[member].role
+            var top = rowPositions[firstStep].top
+            for step in firstStep..<rows.count {
+                let nextRole = rows[step].cards[member].role
+                guard nextRole != role || step == rows.count - 1 else { continue }
+
+                let bottom = rowPositions[step].centerline
+                let width = role == .leader ? Layout.leaderBarWidth : Layout.barWidth
+                let x = laneCenter(of: member, in: panel) - width / 2
+                drawBackground(role.barStyle, x: x, top: top, width: width, height: bottom - top)
+                role = nextRole
+                top = bottom
+            }
+        }
+    }
+
+    // MARK: Text and backgrounds
+
+    /// Wraps text into lines. A sentence that doesn't fit on the rest of the current line starts a new one.
+    private static func wrap(_ text: String, width: Double, size: Double, isBold: Bool = false) -> [String] {
         var lines: [String] = []
         for sentence in text.replacing(". ", with: ".\n").split(separator: "\n") {
             if let last = lines.last, Typography.width("\(last) \(sentence)", size: size, isBold: isBold) <= width {
@@ -78,233 +316,19 @@ struct DisasterDiagram {
         return lines
     }
 
-    /// Draws a paragraph below `top`, and returns its height.
-    private mutating func write(
-        _ text: String, x: Double, top: Double, width: Double, size: Double = textSize, _ color: Color = Palette.text,
-        isBold: Bool = false
+    /// Draws a wrapped paragraph below `top`, and returns its height.
+    private mutating func drawText(
+        _ text: String, x: Double, top: Double, width: Double, size: Double = FontSize.caption,
+        color: Color = Palette.text, isBold: Bool = false
     ) -> Double {
-        let lines = Self.lines(of: text, width: width, size: size, isBold: isBold)
-        let height = Double(lines.count) * size * 1.2
-        let words = RichText(lines.joined(separator: "\n"), size: size, color: color, isBold: isBold)
-        canvas.text(words, at: Point(x, top + height / 2))
+        let lines = Self.wrap(text, width: width, size: size, isBold: isBold)
+        let height = Double(lines.count) * size * Layout.lineHeight
+        let paragraph = RichText(lines.joined(separator: "\n"), size: size, color: color, isBold: isBold)
+        canvas.text(paragraph, at: Point(x, top + height / 2))
         return height
     }
 
-    private mutating func frame(_ look: BoxStyle, x: Double, top: Double, width: Double, height: Double) {
-        canvas.box(at: Point(x + width / 2, top + height / 2), width: width, height: height, look, isGround: true)
-    }
-
-    private mutating func drawVerdicts() {
-        func column(_ x: Double, _ head: String, _ color: Color, _ lines: [String]) -> Double {
-            var top = y + 6
-            top += write(head, x: x + 8, top: top, width: panelWidth, size: 12, color, isBold: true) + 3
-            for line in lines { top += write(line, x: x + 8, top: top, width: panelWidth - 20, size: 11) + 2 }
-            return top + 5 - y
-        }
-        func decision(_ rows: [DisasterReport.Row]) -> String {
-            "Step \(disaster.divergenceStep + 1): \(rows[disaster.divergenceStep].text)"
-        }
-        let harm = [
-            decision(story.withoutRule), "The client believed: \(story.expectation)",
-            "The truth: \(story.actualOutcome)",
-        ]
-        let rescue = [decision(story.withRule), story.outcomeWithRule]
-        let height = max(
-            column(0, "Without the rule", Palette.failureText, harm),
-            column(right, "With the rule", Palette.successText, rescue))
-        frame(Palette.badOutcome, x: 0, top: y, width: panelWidth, height: height)
-        frame(Palette.goodOutcome, x: right, top: y, width: panelWidth, height: height)
-        y += height + 10
-    }
-
-    private mutating func drawPoints() {
-        let height = 52.0
-        y += 12
-        for (x, text, ink, look) in [
-            (0, story.headlines.withoutRule, Palette.failureText, Palette.badOutcome),
-            (right, story.headlines.withRule, Palette.successText, Palette.goodOutcome),
-        ] {
-            let words = RichText(text, size: 24, color: ink, isBold: true)
-            canvas.box(
-                at: Point(x + panelWidth / 2, y + height / 2), width: panelWidth, height: height, look, words: words)
-        }
-        y += height + 4
-    }
-
-    // MARK: Rows
-
-    private func lane(_ column: Int, in panel: Double) -> Double {
-        panel + Self.numberWidth + laneWidth * (Double(column) + 0.5)
-    }
-
-    /// Above the next row.
-    private mutating func drawHeads(_ cards: [DisasterReport.MemberCard], at panel: Double) {
-        for (column, card) in cards.enumerated() {
-            let words = RichText("n\(column + 1)\n\(card.role.rawValue), term \(card.term)", size: 9.5, isBold: true)
-            canvas.box(
-                at: Point(lane(column, in: panel), y - 15), width: laneWidth - 4, height: 28, Palette.laneHeader,
-                words: words
-            )
-        }
-    }
-
-    private mutating func drawRow(_ position: Int) {
-        let isFork = position == disaster.divergenceStep
-        let top = y
-        if isFork {
-            drawHeads(position == 0 ? story.initialCards : story.withRule[position - 1].cards, at: right)
-            let label = "Step \(position + 1) is the first that the rule changes"
-            y +=
-                6
-                + write(
-                    label, x: Self.numberWidth + lanesWidth + 4, top: y + 5, width: Self.textWidth, Palette.voteText,
-                    isBold: true)
-        }
-        rows.append((top, y + 18))
-        var height = draw(story.withoutRule[position], number: position + 1, at: 0)
-        if position >= disaster.divergenceStep {
-            height = max(height, draw(story.withRule[position], number: position + 1, at: right))
-        }
-        y += height
-        if isFork { frame(Palette.divergence, x: 0, top: top + 1, width: width, height: y - top - 2) }
-    }
-
-    /// Returns the height.
-    private mutating func draw(_ row: DisasterReport.Row, number: Int, at panel: Double) -> Double {
-        canvas.text(RichText("\(number)", size: 11, color: Palette.muted, isBold: true), at: Point(panel + 4, y + 18))
-        if row.happened {
-            drawMembers(of: row, showsAll: row.actingMember == nil || number - 1 == disaster.divergenceStep, at: panel)
-        }
-        let x = panel + Self.numberWidth + lanesWidth + 4
-        let textWidth = Self.textWidth - 12
-        let lineCount = Self.lines(of: row.text, width: textWidth, size: Self.textSize).count + row.replies.count
-        var top = y + (lineCount == 1 ? 12 : 6)
-        let color = row.isFault ? Palette.failureText : row.happened ? Palette.text : Palette.faint
-        top += write(row.text, x: x, top: top, width: textWidth, color)
-        let ink = panel == 0 && number - 1 == story.detectedAt ? Palette.failureText : Palette.read
-        for reply in row.replies { top += write(reply, x: x, top: top, width: textWidth, ink, isBold: true) }
-        return max(36, top + 6 - y)
-    }
-
-    private mutating func drawMembers(of row: DisasterReport.Row, showsAll: Bool, at panel: Double) {
-        let centers = row.cards.indices.map { Point(lane($0, in: panel), y + 18) }
-        for column in row.cards.indices where showsAll || row.actingMember == column {
-            drawLog(row.cards[column], at: centers[column])
-        }
-        /// The left (-1) or the right (1) edge of a log.
-        func edge(_ column: Int, _ side: Double, beyond: Double = 1) -> Point {
-            Point(centers[column].x + side * (Self.cardWidth(row.cards[column]) / 2 + beyond), centers[column].y)
-        }
-        guard let acting = row.actingMember else { return }
-        if let sender = row.sender {
-            let side = sender < acting ? 1.0 : -1
-            let start = canvas.mark(.dot, at: showsAll ? edge(sender, side) : centers[sender], Palette.text)
-            let end = canvas.addAnchor(at: edge(acting, -side))
-            canvas.arrow(from: start, to: end, row.isVoteMessage ? Palette.voteRequest : Palette.append)
-        } else if row.isFault {
-            canvas.mark(.cross, at: edge(acting, -1, beyond: 8), Palette.failure)
-        }
-    }
-
-    private static func cardWidth(_ card: DisasterReport.MemberCard) -> Double {
-        max(34, Double(card.log.count) * boxWidth + 7)
-    }
-
-    private static func look(of role: DisasterReport.MemberCard.Role) -> BoxStyle {
-        switch role {
-        case .leader: Palette.leader
-        case .candidate: Palette.candidate
-        case .follower: Palette.follower
-        case .removed, .stopped: Palette.down
-        }
-    }
-
-    /// A log, on a ground in the colour of the member's role.
-    private mutating func drawLog(_ card: DisasterReport.MemberCard, at center: Point) {
-        let isGone = card.role == .removed || card.role == .stopped
-        let look = card.role == .leader ? Palette.applying : Self.look(of: card.role)
-        let words = card.log.isEmpty ? RichText(isGone ? "gone" : "no entry", size: 7.5, color: Palette.text) : nil
-        canvas.box(at: center, width: Self.cardWidth(card), height: 30, look, words: words)
-        for (position, box) in card.log.enumerated() {
-            let x = center.x + (Double(position) - Double(card.log.count - 1) / 2) * Self.boxWidth
-            drawBox(box, at: Point(x, center.y))
-        }
-    }
-
-    private mutating func drawBox(_ box: DisasterReport.EntryBox, at center: Point) {
-        let look = Palette.entry(ofTerm: box.term ?? 0, isCommitted: box.isCommitted, isDurable: box.isDurable)
-        let size: Double = box.lines.contains { $0.count > 3 } ? 7.5 : 9
-        let words = RichText(box.lines.joined(separator: "\n"), size: size, isBold: !box.label.isEmpty)
-        canvas.box(at: center, width: Self.boxWidth - 2, height: 24, look, words: words)
-    }
-
-    /// One bar for each stretch of rows in which a member keeps its role. A role changes in the middle of its row.
-    private mutating func drawLanes(_ rows: [DisasterReport.Row], from first: Int, at panel: Double) {
-        for column in 0..<disaster.size {
-            var role = (first == 0 ? story.initialCards : rows[first - 1].cards)[column].role
-            var top = self.rows[first].top
-            for position in first..<rows.count
-            where rows[position].cards[column].role != role || position == rows.count - 1 {
-                let bottom = self.rows[position].middle
-                let width = role == .leader ? 9.0 : 4
-                frame(
-                    Self.look(of: role), x: lane(column, in: panel) - width / 2, top: top, width: width,
-                    height: bottom - top)
-                role = rows[position].cards[column].role
-                top = bottom
-            }
-        }
-    }
-
-    private mutating func drawLegend() {
-        y += 18
-        var x = 4.0
-        func explain(_ text: String) {
-            canvas.text(RichText(text, size: 9, color: Palette.muted), at: Point(x + 24, y))
-            x += 42 + Typography.width(text, size: 9)
-            if x > width - 190 {
-                x = 4
-                y = y + 28
-            }
-        }
-        for role in [DisasterReport.MemberCard.Role.leader, .candidate, .follower] {
-            canvas.box(
-                at: Point(x + 10, y), width: 20, height: 14, role == .leader ? Palette.applying : Self.look(of: role))
-            explain(role.rawValue)
-        }
-        let put = DisasterReport.Content.put(key: "x")
-        let samples = [
-            (put, false, true, "put x, written in term 2; each term has a color"),
-            (put, true, true, "committed, according to this member"),
-            (put, false, false, "white: not on disk"),
-            (.empty, false, true, "empty entry; a new leader starts with one"),
-        ]
-        let shown = (story.withoutRule + story.withRule).flatMap(\.cards).flatMap(\.log)
-        for (content, isCommitted, isDurable, text) in samples
-        where isDurable || shown.contains(where: { !$0.isDurable }) {
-            drawBox(
-                DisasterReport.EntryBox(content: content, term: 2, isCommitted: isCommitted, isDurable: isDurable),
-                at: Point(x + 10, y))
-            explain(text)
-        }
-        var explained: [String] = []
-        for box in shown {
-            guard let text = Self.legendText(for: box.content), !explained.contains(text) else { continue }
-            explained.append(text)
-            drawBox(box, at: Point(x + 10, y))
-            explain(text)
-        }
-    }
-
-    /// Nil for the boxes that every legend explains with a sample.
-    private static func legendText(for content: DisasterReport.Content) -> String? {
-        switch content {
-        case .empty, .put: nil
-        case .leaseGrant: "a lease"
-        case .leaseRevocation: "its revocation"
-        case .removal(let member): "remove \(member)"
-        case .jointChange: "a joint change of several members at once"
-        case .snapshot: "a snapshot with these keys"
-        }
+    private mutating func drawBackground(_ style: BoxStyle, x: Double, top: Double, width: Double, height: Double) {
+        canvas.box(at: Point(x + width / 2, top + height / 2), width: width, height: height, style, isGround: true)
     }
 }

@@ -11,14 +11,15 @@ import Disk
 import Files
 import ProjectVersion
 import Prompts
-import Simulation
 
 extension Visualizer {
     static func run(_ arguments: [String]) throws(Failure) {
-        if arguments.prefix(while: { $0 != "--" }).contains("--version") {
+        let argumentsBeforeSeparator = arguments.prefix(while: { $0 != "--" })
+        if argumentsBeforeSeparator.contains("--version") {
             StandardStream.output.write(ProjectVersion.line)
             return
         }
+
         switch try parse(arguments) {
         case .help(let text): StandardStream.output.write(text + "\n")
         case .run(var command):
@@ -29,14 +30,19 @@ extension Visualizer {
 
     private static func parse(_ arguments: [String]) throws(Failure) -> DrawGrammar.Action {
         let grammar = DrawGrammar(of: .visualizer, closest: closest, isPath: exists)
-        do { return try grammar.parse(arguments) } catch { throw Failure(reason: error.description, code: 2) }
+        do {
+            return try grammar.parse(arguments)
+        } catch {
+            throw Failure(reason: error.description, code: .usage)
+        }
     }
 
     private static func run(_ command: DrawCommand) throws(Failure) {
         switch command.subcommand {
         case .diagram(let kind): try draw(kind, command)
         case .replay:
-            try replay(DiagramRequest(try loadHistory(command.sources), filter: command.filter, title: command.title), command)
+            let history = try loadHistory(command.sources)
+            try replay(DiagramRequest(history, filter: command.filter, title: command.title), command)
         case .explain where command.has(.list): StandardStream.output.write(Catalogue.referencePage)
         case .explain: try explain(command)
         case .kubernetes: try drawKubernetes(command)
@@ -52,14 +58,9 @@ extension Visualizer {
         switch (command.subject, command[.withoutRule]) {
         case (let name?, nil): try showScenario(named: name, command)
         case (nil, let rule?): try showDisaster(without: rule, command)
-        case (let name?, _): throw Failure(reason: "--without-rule finds its own run; leave out `\(name)`", code: 2)
-        case (nil, nil): throw Failure(reason: "demo needs a scenario; `demo --list` lists them", code: 2)
-        }
-    }
-
-    private static func listScenarios() {
-        for demo in BuiltInScenario.all {
-            StandardStream.output.write(TextPage.fitted(demo.name, 21) + "\(demo.title) (\(demo.diagram))\n")
+        case (let name?, _):
+            throw Failure(reason: "--without-rule finds its own run; leave out `\(name)`", code: .usage)
+        case (nil, nil): throw Failure(reason: "demo needs a scenario; `demo --list` lists them", code: .usage)
         }
     }
 
@@ -69,9 +70,10 @@ extension Visualizer {
         guard exists(joinPath(directory, "flags")) else {
             throw Failure(reason: "there is no cluster `\(tag)`; `playground start --tag \(tag)` creates it")
         }
+
         guard command.subcommand == .storage else { return directory }
         guard let member = command.subject else {
-            throw Failure(reason: "name a member, such as `visualizer storage n1 --tag \(tag)`", code: 2)
+            throw Failure(reason: "name a member, such as `visualizer storage n1 --tag \(tag)`", code: .usage)
         }
         return joinPath(directory, "\(member)/data")
     }

@@ -14,44 +14,64 @@ import Prompts
 import TraceModel
 
 extension Visualizer {
-    private static func evidence(_ command: DrawCommand) throws(Failure) -> Evidence {
-        do { return try Evidence(paths: command.sources, endpoints: command.endpoints) } catch {
+    /// Limits on a text report's width, in columns. `--width` can override the maximum.
+    private static let minReportWidth = 40
+    private static let maxReportWidth = 120
+
+    private static func gatherEvidence(_ command: DrawCommand) throws(Failure) -> Evidence {
+        do {
+            return try Evidence(paths: command.sources, endpoints: command.endpoints)
+        } catch {
             throw Failure(reason: error.description)
         }
     }
 
-    /// `timeline`, when the sources are server logs. If they aren't logs either, fails with `failure`.
-    static func drawServerLogs(_ command: DrawCommand, else failure: Failure) throws(Failure) {
-        guard let evidence = try? evidence(command), evidence.hasTimeline else { throw failure }
+    /// Draws a timeline from server logs. If the sources aren't logs either, throws `traceFailure`, the error from
+    /// trying to read them as traces.
+    static func drawServerLogs(_ command: DrawCommand, else traceFailure: Failure) throws(Failure) {
+        guard let evidence = try? gatherEvidence(command), evidence.hasTimeline else { throw traceFailure }
+
         // Logs have no keys, so the subject can only be a member.
         var filter = command.filter
         if let member = command.subject { filter.members = [member] }
+
         var timeline = try mappingDiagramErrors { try evidence.timeline(filter) }
         timeline.title = command.title ?? timeline.title
         try write(timeline.diagram(width: textWidth(command), isFigureOnly: command.has(.figure)), command)
     }
 
     static func explain(_ command: DrawCommand) throws(Failure) {
-        let diagnosis = Diagnosis(try evidence(command))
-        let special = command[.key].map(diagnosis.keyReport(ofKey:)) ?? diagnosis.snapshotDiff
-        var output = ByteBuffer()
-        switch command.format ?? .txt {
-        case .txt:
-            let width = command.width ?? min(StandardStream.output.columns ?? 100, 120)
-            output.append((special ?? diagnosis.incidentReport).text(width: max(width, 40)))
-        case _ where special != nil:
-            throw Failure(reason: "a key history or snapshot diff is only available as text", code: 2)
-        case .html:
-            let diagram = try encoded(mappingDiagramErrors(diagnosis.diagram), as: .svg)
-            output.append(diagnosis.incidentReport.html(title: diagnosis.title, svg: diagram.view.lossyText))
-        case let format: output = try encoded(mappingDiagramErrors(diagnosis.diagram), as: format)
+        let diagnosis = Diagnosis(try gatherEvidence(command))
+        let format = command.format ?? .txt
+
+        // With `--key` or two snapshots, the user is asking about the data, so there's no health verdict to exit with.
+        let dataReport: IncidentReport? =
+            if let key = command[.key] { diagnosis.keyReport(ofKey: key) } else { diagnosis.snapshotDiff }
+        if let dataReport {
+            guard format == .txt else {
+                throw Failure(reason: "a key history or snapshot diff is only available as text", code: .usage)
+            }
+            return try write(text: dataReport.text(width: reportWidth(command)), command)
         }
-        try write(output.view, command)
-        guard special == nil else { return }
+
+        switch format {
+        case .txt: try write(text: diagnosis.incidentReport.text(width: reportWidth(command)), command)
+        case .html:
+            let svg = try encoded(mappingDiagramErrors(diagnosis.diagram), as: .svg)
+            try write(text: diagnosis.incidentReport.html(title: diagnosis.title, svg: svg.view.lossyText), command)
+        default: try write(mappingDiagramErrors(diagnosis.diagram), as: format, command)
+        }
+
         switch diagnosis.outcome {
         case .healthy: break
-        case .cause: ThisProcess.exit(4)
-        case .cannotTell: ThisProcess.exit(5)
+        case .cause: exit(.causeFound)
+        case .cannotTell: exit(.inconclusive)
         }
+    }
+
+    private static func reportWidth(_ command: DrawCommand) -> Int {
+        let terminalWidth = StandardStream.output.columns ?? defaultTextWidth
+        let width = command.width ?? min(terminalWidth, maxReportWidth)
+        return max(width, minReportWidth)
     }
 }

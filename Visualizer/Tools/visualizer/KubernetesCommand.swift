@@ -13,41 +13,55 @@ import TLS
 
 extension Visualizer {
     static func drawKubernetes(_ command: DrawCommand) throws(Failure) {
-        guard command.sources.count == (command.endpoints.isEmpty ? 1 : 0) else {
-            throw Failure(reason: "`kubernetes` needs one snapshot, one data directory, or --endpoints", code: 2)
+        let expectedSourceCount = command.endpoints.isEmpty ? 1 : 0
+        guard command.sources.count == expectedSourceCount else {
+            throw Failure(reason: "`kubernetes` needs one snapshot, one data directory, or --endpoints", code: .usage)
         }
-        let story: Story
-        do throws(StoryError) {
-            let wanted = command.revisions
-            let history =
-                if let path = command.sources.first {
-                    try KeyHistory(path: path, around: wanted)
-                } else {
-                    try KeyHistory(asking: clientSettings(command), around: wanted)
-                }
-            story = try Story(history, refusals: try WriteConflict.all(inTraces: command.traces), StoryOptions(command))
-        } catch { throw Failure(reason: error.description) }
-        var output = ByteBuffer()
+
+        let story = try loadStory(command)
         switch command.format ?? .txt {
-        case .txt: output.append(terminalText(story.text(width: textWidth(command)), command))
+        case .txt: try write(page: story.text(width: textWidth(command)), command)
         case .html:
             let svg = try encoded(story.diagram, as: .svg)
-            output.append(story.html(svg: svg.view.lossyText))
-        case let format: output = try encoded(story.diagram, as: format)
+            try write(text: story.html(svg: svg.view.lossyText), command)
+        case let format: try write(story.diagram, as: format, command)
         }
-        try write(output.view, command)
+    }
+
+    private static func loadStory(_ command: DrawCommand) throws(Failure) -> Story {
+        do throws(StoryError) {
+            let history =
+                if let path = command.sources.first {
+                    try KeyHistory(path: path, around: command.revisions)
+                } else {
+                    try KeyHistory(asking: clientSettings(command), around: command.revisions)
+                }
+            let conflicts = try WriteConflict.all(inTraces: command.traces)
+            return try Story(history, refusals: conflicts, StoryOptions(command))
+        } catch {
+            throw Failure(reason: error.description)
+        }
     }
 
     /// The options have the names of etcdctl's flags, and its variables are their defaults.
     private static func clientSettings(_ command: DrawCommand) -> ClientSettings {
-        func setting(_ name: String) -> String {
-            let variable = ThisProcess.environment.first { $0.name == "ETCDCTL_" + name.uppercased() }
-            return DrawOption(rawValue: name).flatMap { command[$0] } ?? variable?.value ?? ""
-        }
+        func setting(_ option: DrawOption) -> String { command[option] ?? etcdctlVariable(forFlag: option.rawValue) }
+
         var settings = ClientSettings(endpoints: command.endpoints)
-        settings.tls = TLSFiles(certificate: setting("cert"), key: setting("key"), trustedCA: setting("cacert"))
-        let login = setting("user").split(separator: ":", maxSplits: 1).map(String.init)
-        if let name = login.first { settings.user = (name, login.count > 1 ? login[1] : setting("password")) }
+        settings.tls = TLSFiles(certificate: setting(.cert), key: setting(.key), trustedCA: setting(.cacert))
+
+        // The user is given as "name:password", or as just a name with the password in the environment.
+        let credentials = setting(.user).split(separator: ":", maxSplits: 1).map(String.init)
+        if let name = credentials.first {
+            let password = credentials.count > 1 ? credentials[1] : etcdctlVariable(forFlag: "password")
+            settings.user = (name, password)
+        }
         return settings
+    }
+
+    /// Returns the environment variable for an etcdctl flag, or an empty string if it isn't set.
+    private static func etcdctlVariable(forFlag flag: String) -> String {
+        let name = "ETCDCTL_" + flag.uppercased()
+        return ThisProcess.environment.first { $0.name == name }?.value ?? ""
     }
 }

@@ -14,36 +14,44 @@ import StorageMap
 extension Visualizer {
     static func drawStorage(_ command: DrawCommand) throws(Failure) {
         guard command.sources.count == 1 else {
-            throw Failure(reason: "`storage` needs one data directory, or one snapshot", code: 2)
+            throw Failure(reason: "`storage` needs one data directory, or one snapshot", code: .usage)
         }
         let disk = FileSystem()
         let source = command.sources[0]
-        func exists(_ path: String) -> FileStatus? { (try? disk.status(of: path)) ?? nil }
-        guard let status = exists(source) else { throw Failure(reason: "\(source): no such file or directory") }
-        let logPath = joinPath(source, "member/wal")
-        let databasePath = status.isDirectory ? joinPath(source, "member/snap/db") : source
-        let size = exists(databasePath)?.size ?? 0
-        let mapping = size > 0 ? try mapDatabase(databasePath, size: size) : nil
-        let log = exists(logPath).map { _ in WALMap(logPath, on: disk) }
-        guard log != nil || mapping != nil else {
+        func status(of path: String) -> FileStatus? { try? disk.status(of: path) }
+        guard let sourceStatus = status(of: source) else {
+            throw Failure(reason: "\(source): no such file or directory")
+        }
+
+        // Open whichever of the database and the WAL exist. One is enough.
+        let databasePath = sourceStatus.isDirectory ? joinPath(source, "member/snap/db") : source
+        let databaseSize = status(of: databasePath)?.size ?? 0
+        let database = databaseSize > 0 ? try mapDatabase(databasePath, size: databaseSize) : nil
+        let walPath = joinPath(source, "member/wal")
+        let wal = status(of: walPath) != nil ? WALMap(walPath, on: disk) : nil
+        guard wal != nil || database != nil else {
             throw Failure(
                 reason: "\(source) is neither a snapshot nor a data directory with member/wal or member/snap/db")
         }
-        defer { withExtendedLifetime(mapping) {} }
-        let map = StorageMap(source, log: log, database: mapping.map { $0[0..<$0.count] })
-        var output = ByteBuffer()
+
+        // `databaseBytes` points into the memory mapping, so keep that alive until we're done.
+        defer { withExtendedLifetime(database) {} }
+        let databaseBytes = database.map { file in file[0..<file.count] }
+        let storage = StorageMap(source, log: wal, database: databaseBytes)
+
         switch command.format ?? .txt {
-        case .txt: output.append(terminalText(map.text(width: textWidth(command)), command))
-        case let format: output = try encoded(map.diagram, as: format)
+        case .txt: try write(page: storage.text(width: textWidth(command)), command)
+        case let format: try write(storage.diagram, as: format, command)
         }
-        try write(output.view, command)
     }
 
     private static func mapDatabase(_ path: String, size: Int) throws(Failure) -> MappedFile {
         do throws(DiskError) {
             let file = try FileSystem().open(path, .reading)
             if try file.tryLock(.shared) { return try file.map(reserving: size) }
-        } catch { throw Failure(reason: error.description) }
+        } catch {
+            throw Failure(reason: error.description)
+        }
         throw Failure(
             reason:
                 "\(path) is in use by a running server. Stop it, or draw a snapshot from `etcdctl snapshot save FILE`")

@@ -17,32 +17,35 @@ import Simulation
 import Trace
 
 extension Visualizer {
+    private static let maxStepsFileBytes = 4096
+
     static func listRules() {
-        StandardStream.output.write(SafetyRule.all.map { TextPage.fitted($0.name, 22) + "\($0.sentence)\n" }.joined())
+        let nameColumnWidth = 22
+        let lines = SafetyRule.all.map { TextPage.fitted($0.name, nameColumnWidth) + "\($0.sentence)\n" }
+        StandardStream.output.write(lines.joined())
     }
 
     static func showDisaster(without name: String, _ command: DrawCommand) throws(Failure) {
         guard let rule = SafetyRule.all.first(where: { $0.name == name }) else {
-            throw Failure(reason: "unknown rule `\(name)`; `visualizer demo --list-rules` lists them", code: 2)
+            throw Failure(reason: "unknown rule `\(name)`; `visualizer demo --list-rules` lists them", code: .usage)
         }
         let disaster =
-            if let path = command[.steps] { try loadDisaster(rule, from: path) } else {
+            if let path = command[.steps] {
+                try loadDisaster(rule, from: path)
+            } else {
                 try findDisaster(rule, command)
             }
-        func future(keepingRule: Bool) -> DiagramRequest {
+
+        func tracedRun(keepingRule: Bool) -> DiagramRequest {
             let title = "\(keepingRule ? "With" : "Without") the rule \(name)"
             return DiagramRequest(history(of: disaster.trace(keepingRule: keepingRule), named: name), title: title)
         }
+
         switch command.format ?? .txt {
-        case .txt:
-            var output = ByteBuffer()
-            output.append(disaster.text(width: command.width ?? 100))
-            try write(output.view, command)
-        case .html: try replay(future(keepingRule: false), otherFuture: future(keepingRule: true), command)
-        case let format where format.isDiagram:
-            let diagram = try encoded(DisasterDiagram(disaster).canvas, as: format)
-            try write(diagram.view, command)
-        case let format: try export(future(keepingRule: false).history, format, command)
+        case .txt: try write(text: DisasterText(disaster, width: command.width ?? defaultTextWidth).text, command)
+        case .html: try replay(tracedRun(keepingRule: false), alternative: tracedRun(keepingRule: true), command)
+        case let format where format.isDiagram: try write(DisasterDiagram(disaster).canvas, as: format, command)
+        case let format: try export(tracedRun(keepingRule: false).history, format, command)
         }
     }
 
@@ -61,7 +64,11 @@ extension Visualizer {
 
     private static func loadDisaster(_ rule: SafetyRule, from path: String) throws(Failure) -> Disaster {
         let steps: ByteSlice
-        do { steps = try FileSystem().contents(of: path, limit: 4096) } catch { throw Failure(reason: "\(error)") }
+        do {
+            steps = try FileSystem().contents(of: path, limit: maxStepsFileBytes)
+        } catch {
+            throw Failure(reason: "\(error)")
+        }
         guard let disaster = Disaster(rule, savedSteps: steps.view.lossyText) else {
             throw Failure(reason: "\(path) has no run that fails without `\(rule.name)`; find one with --save-steps")
         }
@@ -72,54 +79,75 @@ extension Visualizer {
 extension Disaster {
     var title: String { "The rule: \(rule.sentence)" }
 
-    var story: DisasterReport {
-        let names = (1...UInt64(size)).map { (MemberID(rawValue: $0), "n\($0)") }
-        return report { $0.text(naming: Dictionary(uniqueKeysWithValues: names)) }
-    }
-
     var summary: String {
         "\(stepCount) steps with \(size == 1 ? "one member" : "\(size) members"). "
             + "A message is lost unless a step shows that it arrives."
     }
 
-    /// The form for a terminal: both futures, one after the other.
-    fileprivate func text(width: Int) -> String {
-        let story = story
-        var lines: [String] = []
-        func paragraph(_ text: String, start: String = "") {
-            for (number, line) in TextPage.wrapped(text, width: width - start.count).enumerated() {
-                lines.append((number == 0 ? start : String(repeating: " ", count: start.count)) + line)
-            }
-        }
-        func list(_ rows: [DisasterReport.Row], from first: Int) {
-            for (position, row) in rows.enumerated().dropFirst(first) {
-                paragraph(
-                    row.text, start: (position == divergenceStep ? "> " : "  ") + TextPage.fitted("\(position + 1)", 4))
-                for reply in row.replies { paragraph(reply, start: "      * ") }
-            }
-            for (column, card) in (rows.last?.cards ?? []).enumerated() {
-                paragraph(card.text, start: "  n\(column + 1)  ")
-            }
-        }
-        paragraph(title)
-        paragraph("\(summary) n1 starts as leader in term 2.")
-        lines += ["", "WITHOUT THE RULE"]
-        list(story.withoutRule, from: 0)
-        paragraph("The client believed: \(story.expectation)")
-        paragraph("The truth: \(story.actualOutcome)")
-        paragraph(story.headlines.withoutRule.uppercased(), start: "==> ")
-        lines += ["", "WITH THE RULE, from step \(divergenceStep + 1), the first that it changes"]
-        list(story.withRule, from: divergenceStep)
-        paragraph(story.outcomeWithRule)
-        paragraph(story.headlines.withRule.uppercased(), start: "==> ")
-        return lines.joined(separator: "\n") + "\n"
+    /// Builds the report, describing trace events the same way as the visualizer's other output.
+    func makeReport() -> DisasterReport {
+        var memberNames: [MemberID: String] = [:]
+        for number in 1...UInt64(size) { memberNames[MemberID(rawValue: number)] = "n\(number)" }
+        return report { event in event.text(naming: memberNames) }
     }
 }
 
-extension DisasterReport.MemberCard {
-    fileprivate var text: String {
-        guard role != .removed, role != .stopped else { return "is \(role.rawValue)" }
-        let boxes = log.map { "[" + $0.lines.joined(separator: " ") + "]" }
-        return "ends as \(role.rawValue) in term \(term), with the log \(boxes.isEmpty ? "empty" : boxes.joined())"
+/// Formats a disaster for the terminal: first the run without the rule, then the part that differs with it.
+private struct DisasterText {
+    private static let stepNumberWidth = 4
+
+    private let width: Int
+    private let divergenceStep: Int
+    private var lines: [String] = []
+
+    var text: String { lines.joined(separator: "\n") + "\n" }
+
+    init(_ disaster: Disaster, width: Int) {
+        self.width = width
+        divergenceStep = disaster.divergenceStep
+        let report = disaster.makeReport()
+
+        addParagraph(disaster.title)
+        addParagraph("\(disaster.summary) n1 starts as leader in term 2.")
+
+        lines += ["", "WITHOUT THE RULE"]
+        addRun(report.withoutRule, from: 0)
+        addParagraph("The client believed: \(report.expectation)")
+        addParagraph("The truth: \(report.actualOutcome)")
+        addParagraph(report.headlines.withoutRule.uppercased(), prefix: "==> ")
+
+        lines += ["", "WITH THE RULE, from step \(divergenceStep + 1), the first that it changes"]
+        addRun(report.withRule, from: divergenceStep)
+        addParagraph(report.outcomeWithRule)
+        addParagraph(report.headlines.withRule.uppercased(), prefix: "==> ")
+    }
+
+    /// Adds the numbered steps from `firstStep` on, followed by each member's final state.
+    private mutating func addRun(_ rows: [DisasterReport.Row], from firstStep: Int) {
+        for (step, row) in rows.enumerated().dropFirst(firstStep) {
+            let marker = step == divergenceStep ? "> " : "  "
+            addParagraph(row.text, prefix: marker + TextPage.fitted("\(step + 1)", Self.stepNumberWidth))
+            for reply in row.replies { addParagraph(reply, prefix: "      * ") }
+        }
+
+        let finalCards = rows.last?.cards ?? []
+        for (member, card) in finalCards.enumerated() {
+            addParagraph(Self.finalState(of: card), prefix: "  n\(member + 1)  ")
+        }
+    }
+
+    /// Adds wrapped text. The first line starts with `prefix`, and the others are indented to match.
+    private mutating func addParagraph(_ text: String, prefix: String = "") {
+        let indentation = String(repeating: " ", count: prefix.count)
+        for (number, line) in TextPage.wrapped(text, width: width - prefix.count).enumerated() {
+            lines.append((number == 0 ? prefix : indentation) + line)
+        }
+    }
+
+    private static func finalState(of card: DisasterReport.MemberCard) -> String {
+        guard card.role.isRunning else { return "is \(card.role.rawValue)" }
+        let entries = card.log.map { "[" + $0.lines.joined(separator: " ") + "]" }
+        let log = entries.isEmpty ? "empty" : entries.joined()
+        return "ends as \(card.role.rawValue) in term \(card.term), with the log \(log)"
     }
 }

@@ -1,0 +1,78 @@
+// TraceLoading.swift: loads the traces that a subcommand works on.
+//
+// Each member records its events in its own trace. `HistoryLoader` merges them into one `CausalHistory`, and this file
+// supplies its input: trace files or directories named on the command line, a playground cluster's directory, or the
+// in-memory trace of a simulated run.
+//
+// READ NEXT  TraceSubcommands.swift
+
+import Bytes
+import Disk
+import Files
+import Simulation
+import TraceModel
+
+extension Visualizer {
+    private static let maxRequestsFileBytes = 4 << 20
+
+    /// Loads and merges the traces at the given paths, and fails if they contain no events.
+    ///
+    /// With `outlinesLongTraces`, a long trace is only read in part. The playground does the same (RunReader.swift), so
+    /// both tools give an episode, such as an election, the same number.
+    static func loadHistory(_ sources: [String], outlinesLongTraces: Bool = false) throws(Failure) -> CausalHistory {
+        let disk = FileSystem()
+        let playground = sources.first { isPlaygroundDirectory($0, on: disk) }
+
+        var history: CausalHistory
+        do throws(DiskError) {
+            var files: [String] = []
+            for source in sources {
+                let tracePath = source == playground ? joinPath(source, "trace") : source
+                files += try HistoryLoader.files(at: tracePath, on: disk)
+            }
+            if outlinesLongTraces {
+                history = try HistoryLoader.overview(of: files, on: disk)
+            } else {
+                history = try HistoryLoader.fullHistory(in: files, on: disk)
+            }
+        } catch {
+            throw Failure(reason: "\(error)")
+        }
+        guard history.count > 0 else { throw noEventsFailure(for: history, sources: sources) }
+
+        if let playground, let requests = promptRequests(inPlayground: playground, on: disk) {
+            history.promptRequests = requests
+        }
+        return history
+    }
+
+    /// Loads a simulated run's trace. We encode it as lines and parse them again, so that it takes the same path as the
+    /// traces of real members.
+    static func history(of trace: ClusterTrace, named name: String) -> CausalHistory {
+        var loader = HistoryLoader()
+        loader.isComplete = true
+        let lines = trace.lines()
+        loader.load(lines.view, named: name)
+        return loader.finish()
+    }
+
+    private static func isPlaygroundDirectory(_ path: String, on disk: FileSystem) -> Bool {
+        ["trace", "flags"].allSatisfy { name in (try? disk.status(of: joinPath(path, name))) != nil }
+    }
+
+    /// Returns the requests that the user entered at the playground's prompt, or nil if their file can't be read.
+    private static func promptRequests(inPlayground directory: String, on disk: FileSystem) -> [PromptRequest]? {
+        let path = joinPath(directory, "requests")
+        guard let contents = try? disk.contents(of: path, limit: maxRequestsFileBytes) else { return nil }
+        return contents.lossyText.split(separator: "\n").compactMap { PromptRequest(line: String($0)) }
+    }
+
+    private static func noEventsFailure(for history: CausalHistory, sources: [String]) -> Failure {
+        var reason = "found no trace events in `\(sources.joined(separator: "`, `"))`."
+        if let problem = history.problems.list.first { reason += " The first problem: \(problem)." }
+        let advice =
+            "Start each member with `etcd --trace-dir DIRECTORY`, and pass that directory. Without traces, "
+            + "`visualizer timeline LOG...` draws the members' roles from ordinary server logs."
+        return Failure(reason: "\(reason)\n\(advice)")
+    }
+}

@@ -1,0 +1,106 @@
+// TraceSubcommands.swift: the subcommands that turn traces into a diagram, an interactive replay or an export.
+//
+// A diagram shows either the whole run, as a timeline, or one episode from it, such as an election or a write. A replay
+// is a web page for stepping through the run, and an export is the merged trace in a format for other tools. The `demo`
+// subcommand calls the same functions with traces from the simulator.
+//
+// READ NEXT  OutputWriting.swift
+
+import Bytes
+import Diagrams
+import Files
+import Prompts
+import Replay
+import TLAExport
+import Trace
+import TraceModel
+
+extension Visualizer {
+    /// Keeps a badly corrupted trace from flooding the terminal with warnings.
+    private static let maxReportedProblems = 20
+
+    /// Loads the command's sources and draws them.
+    static func draw(_ kind: DiagramKind, _ command: DrawCommand) throws(Failure) {
+        let showsWholeRun = kind == .timeline && command.episode == nil
+        let isOverview = showsWholeRun && command.level != .details && !kind.needsDetails(for: command.filter)
+
+        // An outline of a long trace is enough to draw an overview, or to look up an episode by its number there.
+        let history: CausalHistory
+        do {
+            history = try loadHistory(command.sources, outlinesLongTraces: isOverview || command.episode != nil)
+        } catch {
+            // The sources may be ordinary server logs, which only have enough information for an overview.
+            guard isOverview else { throw error }
+            return try drawServerLogs(command, else: error)
+        }
+
+        // Keep the playground's background load out of episode diagrams, unless the user picked a specific request.
+        var request = DiagramRequest(history, filter: command.filter, title: command.title)
+        if kind != .mvcc, !showsWholeRun, command.filter.request == nil {
+            request.filter.hiddenKeys = [LoadRequest.prefix]
+        }
+        try draw(kind, request, command)
+    }
+
+    /// Draws a history that's already loaded. Selecting an episode by number can change the kind of diagram.
+    static func draw(_ requestedKind: DiagramKind, _ request: DiagramRequest, _ command: DrawCommand) throws(Failure) {
+        var request = request
+        let kind = try mappingDiagramErrors { try command.choose(in: &request, as: requestedKind) }
+
+        // Drawing an episode takes all of its events. The traces may come from machines whose clocks disagree, so we
+        // can't select those by time, and have to load everything.
+        if command.episode != nil, request.history.isExcerpt { request.history = try loadHistory(command.sources) }
+
+        do {
+            try command.setLevel(of: &request, for: kind)
+        } catch {
+            throw Failure(reason: error.description, code: .usage)
+        }
+
+        // A scenario's title describes its whole run. Short diagrams and those of a single request have their own
+        // headline, which only an explicit `--title` replaces.
+        let hasOwnHeadline = request.level != .details || kind == .write || kind == .read
+        if hasOwnHeadline { request.title = command.title }
+
+        let diagram = try mappingDiagramErrors { try kind.draw(request, width: textWidth(command)) }
+        try write(diagram, command)
+    }
+
+    /// Writes the replay page. `alternative` is an optional second run to compare with the first.
+    static func replay(
+        _ request: DiagramRequest, alternative: DiagramRequest? = nil, _ command: DrawCommand
+    ) throws(Failure) {
+        do {
+            try request.requireKeys()
+        } catch {
+            throw Failure(reason: error.reason)
+        }
+        let replay = Replay(request, predicts: command.has(.predict), otherFuture: alternative)
+        try write(text: replay.html, command)
+    }
+
+    /// Writes the history as JSON lines, or as input for etcd's TLA+ specification. Then warns about any problems that
+    /// were found while loading it.
+    static func export(_ source: CausalHistory, _ format: OutputFormat, _ command: DrawCommand) throws(Failure) {
+        let history = command.has(.redact) ? source.redacted() : source
+        switch format {
+        case .ndjson:
+            let buffer = LineTranscoder.lines(history.order.lazy.map { history.record(at: Int($0)) })
+            try write(buffer.view, command)
+        case .tla:
+            let export = TLAExport(history)
+            guard export.warnings.isEmpty else {
+                let warnings = export.warnings.map { "  \($0)" }.joined(separator: "\n")
+                let reason = "the public specification does not model parts of this history, so nothing was written:"
+                throw Failure(reason: "\(reason)\n\(warnings)", code: .unsupportedHistory)
+            }
+            try write(export.text, command)
+        default:
+            throw Failure(reason: "export can write ndjson or tla, not \(format.rawValue)", code: .usage)
+        }
+
+        for problem in source.problems.list.prefix(maxReportedProblems) {
+            StandardStream.error.write("visualizer: \(problem)\n")
+        }
+    }
+}
