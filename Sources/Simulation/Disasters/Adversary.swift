@@ -1,16 +1,17 @@
-// Adversary.swift: inventing runs in which a missing rule may matter.
+// Adversary.swift: generates random runs that are likely to expose a disabled safety rule.
 //
-// Steps chosen one by one at random hardly ever finish an election. The adversary plays EPISODES instead, each with
-// random choices, and the same way for every rule:
+// Steps picked independently at random hardly ever complete an election, let alone lose a write. So the adversary
+// builds each run from a few episodes. An episode has random details, but the same outline for every rule:
 //
-//     a fault, perhaps  -->  a member, and a group that it can reach  -->  it campaigns, unless it leads
-//                       -->  requests to it  -->  messages arrive within the group, until the network breaks
+//     1  Possibly inject faults, such as a crash.
+//     2  Pick a member and the peers it can reach.
+//     3  Get that member elected.
+//     4  Send it requests.
+//     5  Deliver messages within its group until the network fails.
 //
-// The network breaks at once, after a few messages, never, or at the most dangerous moment: when the leader has just
-// committed something, and no other member knows it.
-//
-// Most runs are the same with the rule and without it, and cannot end badly. The adversary keeps the beginnings of
-// those that differ, and spends half of its runs on continuing them (PrefixSearch.swift).
+// Most runs never exercise the rule: they behave the same with it on and off, so they can't end badly. When a run does
+// diverge, the adversary saves its prefix, and spends half of its later runs extending such prefixes
+// (PrefixSearch.swift).
 //
 // READ NEXT  DisasterShrinker.swift
 
@@ -20,6 +21,7 @@ import RaftMessages
 import RandomGenerator
 import Simulation
 
+/// A seeded random search for a `Disaster`, for one rule and one cluster size.
 struct Adversary {
     /// The probability of each choice in an episode, per thousand. These are judgment calls that affect which disaster
     /// we find and how soon, but not whether it's valid.
@@ -61,7 +63,7 @@ struct Adversary {
     private let rule: SafetyRule
     private let size: Int
     private var random: RandomGenerator
-    /// Beginnings of runs in which the rule has made a difference.
+    /// The prefixes of earlier runs in which the rule made a difference.
     private var search = PrefixSearch<RunStep>()
 
     init(_ rule: SafetyRule, size: Int, seed: UInt64) {
@@ -70,7 +72,7 @@ struct Adversary {
         random = RandomGenerator(seed: seed)
     }
 
-    /// Tries up to `limit` more runs.
+    /// Tries up to `limit` more runs, and returns the first that's a disaster.
     mutating func findDisaster(within limit: Int) -> Disaster? {
         for _ in 0..<limit {
             if let disaster = tryRun() { return disaster }
@@ -97,6 +99,7 @@ struct Adversary {
             search.addPrefix(Array(cluster.steps.prefix(prefixLength)))
         }
 
+        // If the client has something to lose, let the cluster recover and see whether the client notices a problem.
         guard cluster.client.hasAcknowledgedWrite else { return nil }
         cluster.perform(.end)
         guard cluster.client.anomaly != nil else { return nil }
@@ -198,14 +201,14 @@ struct Adversary {
     }
 }
 
-/// The part of the network that works during an episode.
+/// The members that can reach each other during an episode.
 private struct ConnectedGroup {
     /// Keeps an episode finite even if flawed members never stop replying to each other.
     static let maxDeliveries = 20
 
     let cluster: SteppedCluster
     let members: [MemberID]
-    /// Messages of earlier episodes do not arrive.
+    /// The `Envelope.number` of the episode's first message. Earlier messages aren't delivered.
     let firstMessage: Int
 
     /// Delivers the group's messages in the order they were sent, one step each.

@@ -1,7 +1,11 @@
-// DisasterReport.swift: a disaster as rows of text and logs, ready to be drawn.
+// DisasterReport.swift: turns a disaster into the text and log contents that the visualizer shows.
 //
-// No sentence here is written for one rule. Each describes a step, or a difference between the states before and after
-// it (StepDescription.swift), so a story cannot claim what did not happen.
+// A `Disaster` is just a list of steps that goes wrong when a safety rule is off. To explain it, we replay the steps
+// with the rule off and on. Each step becomes a row with a description and every member's log, and a summary compares
+// what the client expected with what it got.
+//
+// None of the text is written for a particular rule. It's all derived from the replay (StepDescription.swift) and from
+// the anomaly that the client detected, so the report follows what actually happened.
 //
 // READ NEXT  StepDescription.swift
 
@@ -11,9 +15,9 @@ import RaftMessages
 import Simulation
 package import Trace
 
-/// Both futures of a disaster.
+/// A step-by-step account of a disaster, next to the same steps with the rule on.
 package struct DisasterReport {
-    /// The words for an event, without their subject. The visualizer has them, and this layer cannot import it.
+    /// Describes a trace event as a verb phrase. The visualizer passes this in, since we can't import its formatter.
     package typealias EventDescriber = (TraceRecord) -> String
 
     /// What a box in a member's log stands for.
@@ -62,7 +66,7 @@ package struct DisasterReport {
         }
     }
 
-    /// One member at one moment.
+    /// A member's role, term and log at one point in the run.
     package struct MemberCard {
         package enum Role: String { case follower, candidate, leader, removed, stopped }
 
@@ -71,14 +75,16 @@ package struct DisasterReport {
         package let log: [EntryBox]
     }
 
-    /// One step.
+    /// What happened in one step.
     package struct Row {
-        /// The member that acts, counted from 0. Nil if the step concerns all, or is impossible in this future.
+        /// The acting member's index in `cards`. Nil if the step involves all members, or was impossible in this run.
         package var actingMember: Int?
-        /// The member whose message arrives.
+        /// The index of the member whose message was delivered. Nil if the step isn't a delivery.
         package var sender: Int?
+        /// Whether that message is a vote request or response.
         package var isVoteMessage = false
         package var isFault = false
+        /// False if the step was impossible, such as delivering a message that this run never sent.
         package var happened = true
         package var text = ""
         /// What the client receives.
@@ -93,6 +99,7 @@ package struct DisasterReport {
         package let withRule: String
     }
 
+    /// All members before the first step.
     package let initialCards: [MemberCard]
     /// The two runs, each with one row per step.
     package let withoutRule: [Row]
@@ -103,11 +110,12 @@ package struct DisasterReport {
     package let actualOutcome: String
     package let outcomeWithRule: String
     package let headlines: Headlines
-    /// The row in which the client learns the truth.
+    /// The index of the row in `withoutRule` where the client detects the anomaly.
     package let detectedAt: Int
 }
 
 extension Disaster {
+    /// Replays the steps with the rule off and on, and describes both runs.
     package func report(_ describeEvent: @escaping DisasterReport.EventDescriber) -> DisasterReport {
         let flawed = SteppedCluster(rule, keepingRule: false, size: size, after: steps)
         let correct = SteppedCluster(rule, keepingRule: true, size: size, after: steps)
@@ -190,6 +198,7 @@ extension Disaster {
     private func headlines(flawed: SteppedCluster, correct: SteppedCluster) -> DisasterReport.Headlines {
         switch anomaly.kind {
         case .missing:
+            // The key may be absent in both runs. What differs then is whether the put was acknowledged, so say that.
             let loss =
                 if !isDetectedAtEnd {
                     "then not found"
@@ -221,7 +230,7 @@ extension Disaster {
 }
 
 extension SteppedCluster {
-    /// The members at which the gets of the last step have found a key.
+    /// Returns the members that had `key` when the client read from them in the final step.
     fileprivate func holders(of key: String) -> [MemberID] {
         var holders: [MemberID] = []
         for reply in results.last?.replies ?? [] {

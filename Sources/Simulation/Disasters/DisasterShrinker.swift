@@ -1,12 +1,10 @@
-// DisasterShrinker.swift: deleting the steps that a disaster does not need.
+// DisasterShrinker.swift: simplifies a disaster by removing the steps it doesn't need.
 //
-// Each attempt changes some steps and runs them again, with the rule and without it. If that is still a disaster, the
-// change stays. Simulation/RandomRuns/Shrinker.swift deletes stretches and pairs of steps. This file also looks for
+// A failing run found by random search is full of irrelevant steps. We shrink it by trial and error: edit the steps,
+// replay them with the rule off and on, and keep the edit if the result is still a `Disaster`.
 //
-//     detours       an election and what follows it, while two members change places in all later steps. This finds
-//                   that the first leader could have done what the elected one did
-//     shortcuts     up to four steps, replaced by the arrival of one message that was lost
-//     pauses        the pause of a member while time passes
+// The generic `Shrinker` deletes chunks and pairs of steps. This file adds three edits that need to know what the steps
+// mean: unpausing a member, skipping an election, and replacing several steps with a single message delivery.
 //
 // READ NEXT  SavedSteps.swift
 
@@ -28,19 +26,19 @@ extension Disaster {
     /// What shrinking minimizes: first the number of steps, and then the number of faults.
     var cost: (steps: Int, faults: Int) { (steps.count, steps.count(where: \.isFault)) }
 
-    /// The last step, `RunStep.end`, is never deleted.
+    /// A shrinker that may delete any step except the final `RunStep.end`.
     private var shrinker: Shrinker<Disaster, RunStep> {
         Shrinker(steps: { $0.steps.dropLast() }, attempt: { Disaster(rule, size: size, steps: $0 + [.end]) })
     }
 
-    /// Deletes neighboring steps until none can be deleted.
+    /// Deletes chunks of consecutive steps until no more can be deleted.
     func shrunk() -> Disaster {
         let best = shrinker.removingChunks(self, Self.chunkPasses)
         return best.steps.count < steps.count ? best.shrunk() : best
     }
 
-    /// Simplifies the run in all the ways that this file knows. That takes many runs, so only the best disaster is
-    /// polished.
+    /// Applies every kind of edit until none succeeds. This takes many replays, so the search only does it for its best
+    /// disaster.
     func minimized() -> Disaster {
         guard let simpler = simplifiedOnce() else { return self }
         return simpler.shrunk().minimized()
@@ -54,6 +52,7 @@ extension Disaster {
         return shrinker.removingPair(self)
     }
 
+    /// Tries to remove a fault by letting a paused member keep running during a wait.
     private func withoutPause() -> Disaster? {
         for position in steps.indices {
             guard case .wait(let paused) = steps[position], paused != nil else { continue }
@@ -80,7 +79,10 @@ extension Disaster {
         return nil
     }
 
+    /// Tries to replace a few consecutive steps with the delivery of one message that's already in flight. For example,
+    /// delivering a lost append can save the exchange that led to resending it.
     private func withShortcut() -> Disaster? {
+        // Replay the run as we go, to know which messages are in flight before each step.
         let cluster = SteppedCluster(rule, keepingRule: false, size: size, after: [])
         for start in steps.indices.dropLast(Self.shortcutLengths.lowerBound) {
             for position in cluster.inFlight.indices.suffix(Self.maxShortcutMessages) {
@@ -94,6 +96,7 @@ extension Disaster {
         return nil
     }
 
+    /// Replaces a range of steps with one step. Returns nil if that's no longer a disaster.
     private func replacing(_ range: Range<Int>, by step: RunStep) -> Disaster? {
         Disaster(rule, size: size, steps: steps[..<range.lowerBound] + [step] + steps[range.upperBound...])
     }

@@ -3,10 +3,10 @@
 // A random simulator run can show that a bug matters, but with thousands of events it won't teach you why. This module
 // searches for a counterexample that fits on one page, which we call a disaster:
 //
-//     SafetyRule     turns one rule off by enabling a flaw (a deliberate bug) in Raft or the member
-//     Adversary      generates short runs until a client gets a reply that turns out to be false
-//     Shrinking      deletes steps as long as the failure still reproduces
-//     Storytelling   narrates the remaining steps, side by side with the same steps when the rule is on
+//     SafetyRule.swift         turns one rule off by enabling a flaw (a deliberate bug) in Raft or the member
+//     Adversary.swift          generates short runs until a client gets a reply that turns out to be false
+//     DisasterShrinker.swift   deletes steps as long as the failure still reproduces
+//     DisasterReport.swift     describes the remaining steps, side by side with the same steps when the rule is on
 //
 // A run is a list of steps (RunStep.swift), and the cluster stands still between them (SteppedCluster.swift). Its
 // members run the same code as the real server. Bad internal state isn't enough for a disaster: the client has to be
@@ -25,10 +25,11 @@ package struct Disaster {
     package let rule: SafetyRule
     /// The number of members.
     package let size: Int
-    /// The last one is `RunStep.end`.
+    /// The run's steps, always ending with `RunStep.end`.
     let steps: [RunStep]
     /// The index of the first step whose outcome depends on whether the rule is on.
     package let divergenceStep: Int
+    /// What the client observes going wrong when the rule is off.
     let anomaly: ClientAnomaly
 
     package var stepCount: Int { steps.count }
@@ -42,6 +43,7 @@ package struct Disaster {
         guard let anomaly = flawed.client.anomaly else { return nil }
         guard anomaly.guaranteedAt < lastStep, !flawed.hasJustElected else { return nil }
 
+        // The same steps must be harmless with the rule on. If they aren't, we've found a real bug.
         let correct = SteppedCluster(rule, keepingRule: true, size: size, after: steps)
         if correct.client.anomaly != nil {
             fatalError("these steps deceive the client although all rules are on: \(steps)")
@@ -63,7 +65,7 @@ package struct Disaster {
     /// A disaster with this many steps is short enough that we don't look for alternatives.
     private static let shortEnoughStepCount = 4
 
-    /// Searches clusters of one, two and three members, in this order. Nil if no run harms the client.
+    /// Searches for a short disaster in a small cluster. Returns nil if none turns up within the budget.
     package static func search(without rule: SafetyRule, seed: UInt64) -> Disaster? {
         for (size, maxRuns) in searchBudgets {
             var adversary = Adversary(rule, size: size, seed: seed)
@@ -84,7 +86,7 @@ package struct Disaster {
         return nil
     }
 
-    /// Repeats the run, and records the events of its members.
+    /// Replays the steps with the rule on or off, and returns the members' trace events.
     package func trace(keepingRule: Bool) -> ClusterTrace {
         let trace = ClusterTrace()
         _ = SteppedCluster(rule, keepingRule: keepingRule, size: size, after: steps, tracingTo: trace)

@@ -1,8 +1,11 @@
-// RunStep.swift: the steps of a run, and what each one leaves.
+// RunStep.swift: the steps that drive a `SteppedCluster`, and the record of what each one did.
 //
-// One step is one numbered row of the diagram. A message arrives only if a step says so, and a timeout fires only if a
-// step says so. A step that is impossible, such as the arrival of a message that was never sent, does nothing.
-// Any list of steps is therefore a run, with the rule and without it, and any step can be deleted.
+// The disaster search (Disasters.swift) describes a run as a list of steps, such as "n2 times out" or "n2's vote
+// request reaches n3". Messages only arrive, and timeouts only fire, when a step says so. Each step becomes one
+// numbered row in the final diagram.
+//
+// An impossible step, such as delivering a message that was never sent, does nothing. That makes every list of steps a
+// valid run, so we can delete any step while shrinking, and replay the same list with a safety rule on and off.
 //
 // READ NEXT  SteppedCluster.swift
 
@@ -10,23 +13,26 @@ import Identifiers
 import Raft
 import RaftMessages
 
+/// One input to the cluster: a timer, a message, a request or a fault.
 enum RunStep: Hashable {
-    /// The election timeout of a member that does not lead.
+    /// A follower's or candidate's election timeout expires.
     case timeout(MemberID)
     /// A leader sends heartbeats.
     case heartbeat(MemberID)
     /// A message of this type arrives: the newest one in flight, or the one that is `age` messages older.
     case deliver(MessageType, from: MemberID, to: MemberID, age: Int)
-    /// The last snapshot that has arrived arrives again.
+    /// The most recently delivered snapshot is delivered again.
     case repeatSnapshot
+    /// A member receives a request.
     case request(Call, at: MemberID)
-    /// A disk finishes no more writes. All other disks finish each write within its step.
+    /// A member's disk stops completing writes. A healthy disk completes each write in the step that issues it.
     case hang(MemberID)
-    /// A member loses what is not on its disk, and starts again at once.
+    /// A member loses everything that isn't on disk, and restarts immediately.
     case crash(MemberID)
     /// Three seconds pass, in which clocks tick and new messages arrive. One member may be paused meanwhile.
     case wait(paused: MemberID?)
-    /// All faults end, the cluster settles, and the client reads at every member.
+    /// All faults end, the cluster stabilizes, and the client reads from every voter. In a run with a permanently dead
+    /// disk, the client tries a put instead.
     case end
 
     var isFault: Bool {
@@ -37,59 +43,64 @@ enum RunStep: Hashable {
         }
     }
 
-    /// What a client or an operator asks for.
+    /// A request from the client or an operator.
     enum Call: Hashable {
-        /// Writes a new key. The keys of a run are x, y, z and so on.
+        /// Writes a new key. Keys are named x, y, z and so on.
         case put
         /// Reads all keys.
         case get
         /// Writes a new key with a lease.
         case lease
+        /// Renews that lease.
         case renew
-        /// Watches all keys, or continues that watch after its last event.
+        /// Watches all keys, or resumes that watch after its last event.
         case watch
+        /// Removes a member from the cluster.
         case remove(MemberID)
         /// Removes all other members in one joint change.
         case removeOthers
     }
 }
 
-/// What a step has done.
+/// The outcome of one step. Two runs diverge at the first step whose results differ.
 struct StepResult: Equatable {
     var step = RunStep.end
     /// False if the step was impossible.
     var happened = true
+    /// The last message delivered during the step, if any.
     var arrived: Message?
-    /// The key of a request.
+    /// The key that the step tried to write. Empty if there's none.
     var key = ""
     var sent: [Message] = []
-    /// How many messages have arrived during `RunStep.wait` or `RunStep.end`.
+    /// The number of messages delivered during `RunStep.wait` or `RunStep.end`.
     var arrivals = 0
     var replies: [ClientReply] = []
-    /// All members after the step.
+    /// Every member's state after the step, in ID order.
     var members: [MemberState] = []
 }
 
-/// What a diagram may show of a member.
+/// A copy of the parts of a member's state that a report can show.
 struct MemberState: Equatable {
     /// Nil if the member has stopped for good.
     var role: Raft.Role?
     var term = Term.zero
     var vote = MemberID.none
-    /// A snapshot has replaced the entries up to here.
+    /// The index of the last entry that a snapshot has replaced.
     var base = LogIndex.zero
     /// The keys in that snapshot.
     var snapshotKeys: [String] = []
-    /// Without those that every member has before the first step.
+    /// The Raft log, omitting the setup entries that every member has before the first step.
     var entries: [Entry] = []
     var committed = LogIndex.zero
+    /// The last entry that has been fsynced to the write-ahead log.
     var durable = LogIndex.zero
-    /// The last entry in the database on disk.
+    /// The last applied entry whose changes have reached the database file.
     var saved = LogIndex.zero
+    /// The voters according to this member. Nil if it has stopped.
     var voters: Raft.JointMajority?
     var revision = Revision.zero
     var diskHangs = false
-    /// Whether so many changes wait for the disk that the member applies no more entries.
+    /// Whether the member has stopped applying entries because too many changes are waiting for the disk.
     var isCongested = false
     var wasRemoved = false
 

@@ -1,33 +1,38 @@
-// SafetyRule.swift: the rules that can be switched off.
+// SafetyRule.swift: the safety rules that can be turned off to show why they exist.
 //
-// Each rule names the flaw that breaks it, and the kinds of steps that the search may use besides elections, puts and
-// lost messages. Fewer kinds make the search faster. They do not say in which order, at which member or how often a
-// step happens: the adversary has to find that out.
+// Each rule is paired with a flaw, a deliberate bug in Raft or the member that breaks just that rule. The disaster
+// search (Disasters.swift) enables the flaw and looks for a run in which a client gets a wrong result.
+//
+// Every search can use elections, puts and lost messages. A rule lists any other features it needs, such as crashes,
+// because leaving out the irrelevant ones makes the search faster. That's the only hint: the search still has to find
+// out where, when and how often to use them.
 //
 // READ NEXT  RunStep.swift
 
 import Member
 package import Raft
 
-/// A rule of Raft, or of the member around it.
+/// A rule that Raft or the member around it follows, and how to break it.
 package struct SafetyRule: Sendable {
-    /// What a run may contain.
+    /// An optional kind of step or cluster setting that the search may use.
     enum SearchFeature {
         case crashes, hangingDisks, gets, removals, jointChanges, leases, watches
         /// Time can pass (`RunStep.wait`), so that timers fire and leases expire.
         case time
         /// A leader sends one entry per message, as it does with large values.
         case smallMessages
-        /// Members delete each entry when they have applied it, and the network may deliver a snapshot twice.
+        /// Members compact their logs after every applied entry, and the network may deliver a snapshot twice.
         case snapshots
         /// A disk never recovers, and memory holds only one batch of unwritten changes. The last step tries a put.
         case deadDisk
     }
 
-    /// For the command line.
+    /// The name that selects the rule in `visualizer demo --without-rule`.
     package let name: String
+    /// The rule as it's stated to the reader.
     package let sentence: String
     let features: [SearchFeature]
+    /// The flaw that turns the rule off is in one of these two sets, depending on which layer enforces the rule.
     package private(set) var raftFlaws: Raft.Flaws = []
     private(set) var memberFlaws: Member.Flaws = []
 

@@ -8,7 +8,7 @@
 //     deliver app n1 n2 0      an append from n1 reaches n2; 0 picks the newest one in flight
 //     end
 //
-// Only the inputs are saved. A replay runs the real members again, and fails if the client is no longer deceived.
+// Only the inputs are saved. A replay runs the real members again, and fails if the client no longer sees an anomaly.
 //
 // READ NEXT  DisasterReport.swift
 
@@ -29,6 +29,7 @@ extension Disaster {
         let lines = savedSteps.split(whereSeparator: \.isNewline).map(String.init)
         guard let size = Self.supportedSizes.first(where: { lines.first == "members \($0)" }) else { return nil }
 
+        // Every other line must be a step, and `end` must appear exactly once, as the last one.
         let steps = lines.dropFirst().compactMap { RunStep(line: $0, size: size) }
         guard steps.count == lines.count - 1, steps.firstIndex(of: .end) == steps.count - 1 else { return nil }
 
@@ -41,6 +42,7 @@ extension Disaster {
 }
 
 extension RunStep {
+    /// The step's line in a saved file.
     fileprivate var line: String {
         switch self {
         case .timeout(let id): "timeout \(id.name)"
@@ -56,7 +58,8 @@ extension RunStep {
         }
     }
 
-    /// A small cluster has few possible steps, so instead of parsing the line, we look for the step that prints it.
+    /// Decodes a line, or returns nil if it isn't a step for a cluster of this size. There are few possible steps, so
+    /// we look for the one that encodes to this line. That way the file format is only defined once.
     fileprivate init?(line: String, size: Int) {
         // A delivery's age has too many values to try them all, so read it from the end of the line.
         let lastWord = line.split(separator: " ").last ?? ""

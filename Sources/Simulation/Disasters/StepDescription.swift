@@ -1,14 +1,17 @@
-// StepDescription.swift: one step in a sentence or two.
+// StepDescription.swift: describes one step of a disaster in a sentence or two.
 //
-//     the step itself               "n1 sends x."
-//     what the member does          "n2 confirms without waiting for its disk."
-//     what the client receives      "Client gets OK for x"
+// Each row of a `DisasterReport` needs a caption. We generate it from the step, its trace events and the members'
+// states before and after. It has up to four parts:
 //
-// The event list supplies the words for elections, heartbeats and faults (EventFormatter.swift). This file adds what no
-// event says: what a member does not do, and how it differs from the others. It also describes entries, because these
-// diagrams name an entry by its key, and show no index.
+//     cause     "The reply from n2 about x arrives."
+//     effects   "n1 commits x."                         (MemberTransition.swift)
+//     remark    "Its own copy is not on disk."          (StepRemarks.swift)
+//     replies   "Client gets OK for x"
 //
-// This is the last file of the module. DisasterDiagram.swift draws the rows.
+// Phrases for elections, heartbeats and faults come from the visualizer (EventFormatter.swift). Log entries are named
+// here instead, because these diagrams identify an entry by its key and don't show indexes.
+//
+// READ NEXT  MemberTransition.swift
 
 import Bytes
 import EtcdAPI
@@ -18,13 +21,14 @@ import Raft
 import RaftMessages
 import Trace
 
+/// Generates the text for a step that has been performed.
 struct StepDescription {
     let result: StepResult
     /// Every member's state before the step, in ID order.
     let statesBefore: [MemberState]
-    /// The earlier steps.
+    /// The results of the earlier steps.
     let history: ArraySlice<StepResult>
-    /// What the members have recorded during the step.
+    /// The trace events emitted during the step.
     let events: ArraySlice<TraceRecord>
     let describeEvent: DisasterReport.EventDescriber
 
@@ -39,7 +43,7 @@ struct StepDescription {
         return event.map(describeEvent)
     }
 
-    /// Nil if the step concerns all members, or is impossible.
+    /// The member that handles the step. Nil if the step involves all members, or was impossible.
     var actingMember: MemberID? {
         guard result.happened else { return nil }
         return switch step {
@@ -57,6 +61,7 @@ struct StepDescription {
         }
     }
 
+    /// The step's cause, effects and remark.
     var text: String {
         guard result.happened else { return impossibleStepText }
         guard let actingMember else { return clusterWideText }
@@ -72,7 +77,7 @@ struct StepDescription {
         return text
     }
 
-    // MARK: The step itself
+    // MARK: Replies
 
     /// The lines that say what the client received during the step.
     var replies: [String] {
@@ -179,7 +184,6 @@ struct StepDescription {
         let receiver = statesBefore[response.to.position]
         if response.term > receiver.term { return "\(sender) replies from term \(response.term)." }
         if response.reject { return "\(sender) asks for earlier entries." }
-    // MARK: What changed at the member
 
         // An acknowledgment identifies its entry by index. With a rule off, the leader can have a different entry at
         // that index, and then credits the follower with an entry it doesn't have.
@@ -195,8 +199,10 @@ struct StepDescription {
     }
 }
 
+// MARK: Naming entries
 
 extension Entry {
+    /// What the entry does. The only membership changes in these runs are removals.
     var content: DisasterReport.Content {
         if let change = Raft.Change(self)?.asV2 {
             let names = change.changes.map(\.nodeID.name)

@@ -1,10 +1,13 @@
-// SteppedCluster.swift: a cluster in which nothing happens unless a step says so.
+// SteppedCluster.swift: an in-memory cluster that only advances one explicit step at a time.
 //
-// Every run begins in the same state: n1 leads term 2, all logs are equal, and there are no keys. A message that is
-// sent stays in flight until a step delivers it, and is lost if none does.
+// The disaster search (Disasters.swift) needs runs that it can replay, edit and compare. So this cluster has no clock
+// or network running on its own: `perform` carries out one `RunStep` and records the result. A message stays in flight
+// until a step delivers it, and counts as lost if none does.
 //
-// The members elect as in the paper, without pre-votes and without ignoring candidates (Elections.swift). Both only
-// delay an election until the leader has been silent for long enough, and would add steps that explain nothing.
+// Every run starts from the same state: n1 is the leader in term 2, all logs are equal, and there are no keys.
+//
+// Elections work as in the Raft paper, without pre-votes and without ignoring candidates (Elections.swift). Those
+// refinements only delay an election until the leader has been silent for a while, so they'd just make runs longer.
 //
 // READ NEXT  SteppedMember.swift
 
@@ -22,7 +25,9 @@ import Simulation
 import Trace
 import Watch
 
+/// A few members, the network between them, and a client that checks their replies.
 final class SteppedCluster {
+    /// How long a `RunStep.wait` lasts.
     static let waitSeconds = 3
     private static let tickMilliseconds = 100
     private static let ticksPerWait = waitSeconds * 1000 / tickMilliseconds
@@ -35,20 +40,23 @@ final class SteppedCluster {
 
     let members: [SteppedMember]
     let client: VerifyingClient
+    /// One result for each step performed so far.
     private(set) var results: [StepResult] = []
-    /// The members before the first step.
+    /// The members' states before the first step.
     private(set) var initialStates: [MemberState] = []
-    /// Oldest first.
+    /// Messages that have been sent but not delivered, oldest first.
     private(set) var inFlight: [Envelope] = []
+    /// The number of messages sent so far, which is also the next message's `Envelope.number`.
     private(set) var sentCount = 0
 
     private let rule: SafetyRule
     private let trace: ClusterTrace?
     /// What the current step has done so far.
     private var result = StepResult()
+    /// The most recently delivered snapshot, kept for `RunStep.repeatSnapshot`.
     private var lastSnapshot: Envelope?
     private var keyCount = 0
-    /// In milliseconds. Each step takes one.
+    /// The simulated time in milliseconds. Each step adds one, on top of any ticks.
     private var now = 0 {
         didSet {
             client.now = now
@@ -78,6 +86,7 @@ final class SteppedCluster {
         self.client = client
         self.trace = trace
 
+        // Reach the common starting state by electing n1.
         for member in members { member.start(at: now) }
         runTurn(members[0]) { $0.operate(.campaign, into: &$1) }
         deliverAll(since: 0)
@@ -115,7 +124,7 @@ final class SteppedCluster {
     /// The leader with the highest term.
     var leader: SteppedMember? { members.filter { $0.role == .leader }.max { $0.term < $1.term } }
 
-    /// The last entry before the first step: one for each member, and the first leader's empty one.
+    /// The last log index before the first step. Setup appends one entry per member and the first leader's empty one.
     var lastSetupIndex: LogIndex { LogIndex(rawValue: UInt64(members.count + 1)) }
 
     var states: [MemberState] { members.map { $0.state(after: lastSetupIndex) } }
@@ -128,12 +137,14 @@ final class SteppedCluster {
         }
     }
 
+    /// Returns the index of the first step that had a different result in `other`, which ran the same steps.
     func firstDifference(from other: SteppedCluster) -> Int? {
         results.indices.first { results[$0] != other.results[$0] }
     }
 
     // MARK: Steps
 
+    /// Carries out a step and appends its outcome to `results`.
     func perform(_ step: RunStep) {
         result = StepResult(step: step)
         client.step = results.count
@@ -146,6 +157,7 @@ final class SteppedCluster {
         results.append(result)
     }
 
+    /// Carries out a step, or returns false if it's impossible in the current state.
     private func attempt(_ step: RunStep) -> Bool {
         switch step {
         case .timeout(let id):
@@ -195,19 +207,21 @@ final class SteppedCluster {
 
     // MARK: Messages
 
-    /// The step that delivers a message of `inFlight`.
+    /// Returns the step that would deliver the message at `position` in `inFlight`.
     func delivery(at position: Int) -> RunStep {
         let message = inFlight[position].message
         let age = positions(of: message.type, from: message.from, to: message.to).count { $0 > position }
         return .deliver(message.type, from: message.from, to: message.to, age: age)
     }
 
+    /// Returns the indexes of the matching messages in `inFlight`, oldest first.
     private func positions(of type: MessageType, from: MemberID, to: MemberID) -> [Int] {
         inFlight.indices.filter {
             inFlight[$0].message.type == type && inFlight[$0].message.from == from && inFlight[$0].message.to == to
         }
     }
 
+    /// Hands a message to its receiver. Returns false if the receiver has stopped or has removed the sender.
     private func deliver(_ envelope: Envelope) -> Bool {
         let message = envelope.message
         let receiver = self[envelope.message.to]
@@ -238,6 +252,8 @@ final class SteppedCluster {
 
     // MARK: Requests
 
+    /// Sends a request to a member. Returns false if the member has stopped or the client can't make this request now:
+    /// it has at most one lease and one watch.
     private func request(_ call: RunStep.Call, at member: SteppedMember) -> Bool {
         // Even an impossible write uses up a key, so later steps write the same keys with the rule on and off.
         let isWrite = call == .put || call == .lease
@@ -265,6 +281,7 @@ final class SteppedCluster {
         return true
     }
 
+    /// Returns the next unused key, and records it as the current step's key.
     private func takeKey() -> String {
         result.key = keyCount < Self.keyNames.count ? Self.keyNames[keyCount] : "k\(keyCount + 1)"
         keyCount += 1
@@ -277,6 +294,7 @@ final class SteppedCluster {
 
     // MARK: Time
 
+    /// Lets the cluster run normally for `waitSeconds`. Messages that were already in flight stay undelivered.
     private func wait(paused: MemberID?) {
         if let paused { self[paused].traceFault(.pause) }
         let firstNumber = sentCount
@@ -298,6 +316,7 @@ final class SteppedCluster {
 
     // MARK: The final step
 
+    /// Drops the messages in flight, lets the cluster recover, and has the client check what's left.
     private func end() {
         inFlight = []
         if rule.allows(.deadDisk) {
@@ -338,6 +357,7 @@ final class SteppedCluster {
 
     /// Checks that the cluster still acknowledges a put even though one disk may be dead.
     private func checkAvailability() {
+        // With one or two members, a dead disk leaves no healthy majority, so the client can't expect a reply.
         guard members.count > 2 else { return }
         wait(paused: nil)
 

@@ -1,7 +1,11 @@
-// SteppedMember.swift: a member with the cheapest disk that can lose a write.
+// SteppedMember.swift: runs one real member inside a `SteppedCluster`.
 //
-// The search starts thousands of clusters per second, so the disks are in memory (MemoryShell.swift). A write is
-// durable at the end of its turn, unless the disk hangs. Then it waits, and a crash loses it.
+// A `Member` does no I/O itself. It handles an input and returns effects, which is called a turn. This class carries
+// out those effects: messages go to an outbox for the cluster, replies go to the client, and writes go to the disks.
+//
+// The disaster search starts thousands of clusters per second, so the disks are in memory (MemoryShell.swift), with the
+// simplest fault model that can lose data. Writes normally complete right away. While the disk hangs they queue up
+// instead, and a crash discards the queue.
 //
 // READ NEXT  VerifyingClient.swift
 
@@ -26,10 +30,11 @@ struct Envelope {
     var name: MessageName?
     /// The database that comes with a snapshot.
     var database: ByteSlice?
-    /// How many messages were sent before it.
+    /// A cluster-wide sequence number, in the order the messages were sent.
     var number = 0
 }
 
+/// A member that can be crashed and restarted, and the disks that survive the crash.
 final class SteppedMember {
     /// The database's page size and maximum size in bytes. A run only writes a few keys, so both can be tiny.
     private static let pageSize = 1024
@@ -38,11 +43,11 @@ final class SteppedMember {
     private static let requestSeedSpacing: UInt64 = 1 << 16
 
     let id: MemberID
-    /// Nil when the member has stopped for good.
+    /// The running process. Nil before `start`, and once the member has been removed or has failed.
     private var shell: MemoryShell?
     let disks: MemoryDisks
     var diskHangs = false
-    /// The messages that the cluster has not taken yet.
+    /// Sent messages that the cluster hasn't collected yet.
     var outbox: [Envelope] = []
     private var wasRemoved = false
     private var bootCount: UInt64 = 0
@@ -63,13 +68,14 @@ final class SteppedMember {
         self.trace = trace
     }
 
+    /// Nil if the member has stopped.
     var role: Raft.Role? { shell?.member.raft.role }
     var term: Term { shell?.member.term ?? .zero }
     var committed: LogIndex { shell?.member.committed ?? .zero }
     var voters: [MemberID] { shell?.member.raft.configuration.voters.all ?? [] }
     var isVoter: Bool { voters.contains(id) }
 
-    /// As in the server, a member does not accept the messages of one that it has removed.
+    /// Whether the member can receive `message`. Like the real server, it refuses messages from removed members.
     func accepts(_ message: Message) -> Bool {
         guard let membership = shell?.member.membership else { return false }
         return !membership.wasRemoved(message.from)
@@ -101,10 +107,11 @@ final class SteppedMember {
             isCongested: shell.member.state.backend.isCongested)
     }
 
-    // MARK: The process
+    // MARK: Starting
 
-    /// Starts from what is on the disk. If the member is running, it crashes first.
+    /// Boots the member from its disks at time `now`, in milliseconds. If it's already running, it crashes first.
     func start(at now: Int) {
+        // Dropping the shell discards the member's memory and its pending writes.
         traceFault(.crash)
         shell = nil
         diskHangs = false
@@ -117,7 +124,7 @@ final class SteppedMember {
             shell = try MemoryShell(
                 disks, id: id, options: options, limits: limits, requestSeed: requestSeed, trace: tracer
             ) { membership in
-                // Otherwise the first leader would propose the version, with an entry that explains nothing.
+                // Preset the cluster version, or the first leader would clutter the log with an entry to set it.
                 if membership.version == nil { try membership.apply(ClusterVersionSetRequest(ver: "3.5.0")) }
             }
         } catch {
@@ -128,13 +135,14 @@ final class SteppedMember {
 
     // MARK: Turns
 
-    /// Passes an input to the member, and then the results of all disk work that follows from it.
+    /// Passes an input to the member and runs it until it's idle or waiting on a hung disk.
     func runTurn(at now: Int, _ input: (inout Member, inout Member.Output) -> Void) {
         guard let shell else { return }
         shell.member.advance(toMilliseconds: Int64(now), into: &shell.output)
         input(&shell.member, &shell.output)
         finishTurn(of: shell)
 
+        // Complete the disk writes one at a time. Each completion can queue more writes, or stop the member.
         while self.shell != nil, !diskHangs, !shell.backlog.isEmpty {
             do {
                 try shell.finish([shell.backlog.removeFirst()])
@@ -145,6 +153,7 @@ final class SteppedMember {
         }
     }
 
+    /// Ends the turn and carries out its effects, repeating for as long as the member has more work.
     private func finishTurn(of shell: MemoryShell) {
         shell.finishJob()
         shell.member.finishTurn(into: &shell.output)
@@ -158,11 +167,12 @@ final class SteppedMember {
                 client.receive(shell.output.bytes.view[offset..<(offset + count)], for: request)
             case .watch(_, let message): client.receiveEvents(message.takeWhole(), of: id)
             case .removed: wasRemoved = true
-            // An error promises nothing, and the other effects are for operators.
+            // The shell queues disk work itself, and an error reply gives the client no guarantee to check.
             default: break
             }
         }
 
+        // Fetching a snapshot's database can add effects, so it has to wait until `execute` has cleared the output.
         for offer in offers { outbox.append(Envelope(message: offer.message, database: shell.database(for: offer))) }
 
         if wasRemoved { shell.member.trace.emit(MemberStopped.removal) }

@@ -1,12 +1,15 @@
-// VerifyingClient.swift: a client that believes every reply, and notices when one was false.
+// VerifyingClient.swift: a simulated client that checks the cluster's replies against its earlier guarantees.
 //
-// The state inside a member is not evidence here. A run counts as a disaster only if a client can tell:
+// The disaster search (Disasters.swift) only counts failures that an application could notice, so this client never
+// inspects a member's state. It remembers what each reply guaranteed, and records an anomaly when that's contradicted:
 //
-//     it was promised                            and then
-//     OK for a put                               a later get does not find the key, or finds it written twice
-//     OK for a lease or its renewal              a get does not find the key, although the time is not over
-//     a watch that begins after revision 7       the next event is not that of revision 8
-//     service while a majority works             a put to the leader gets no reply
+//     guarantee                                  anomaly
+//     a put was acknowledged                     a later get doesn't find the key, or finds it written twice
+//     a lease was granted or renewed             a get doesn't find its key, although the TTL hasn't run out
+//     a watch is complete up to revision 7       the next event skips revision 8
+//     a healthy majority accepts writes          a put to the leader gets no reply
+//
+// The checks are simple because each put writes a new key, the client never deletes one, and each get reads them all.
 //
 // READ NEXT  Adversary.swift
 
@@ -16,15 +19,18 @@ import Identifiers
 import Member
 import Protobuf
 
-/// Something that a member has told the client.
+/// A reply that the client received, kept for the report.
 struct ClientReply: Equatable {
     enum Content: Equatable {
+        /// The put of this key was acknowledged.
         case written(String)
+        /// The lease on this key was renewed.
         case renewed(String)
-        /// The keys that a get has found, with the number of writes to each.
+        /// A get returned these keys, each with its version (the number of times it's been written).
         case found([String: Int64])
+        /// The watch reported a change to this key.
         case event(String, revision: Revision)
-        /// The last get of a run has no reply.
+        /// A get in the run's final step went unanswered.
         case noReply
     }
 
@@ -37,7 +43,7 @@ struct ClientReply: Equatable {
     }
 }
 
-/// The proof that a promise was false.
+/// A broken guarantee, as observed by the client.
 struct ClientAnomaly: Equatable {
     enum Kind: Equatable {
         /// A get didn't find an acknowledged write.
@@ -48,36 +54,42 @@ struct ClientAnomaly: Equatable {
         case writtenTwice
         /// A put got no reply, although a majority was healthy.
         case unanswered
+        /// The watch skipped this revision.
         case skipped(Revision)
     }
 
     let kind: Kind
     let key: String
-    /// The member whose reply, or lack of one, is the proof.
+    /// The member whose reply, or failure to reply, revealed the anomaly.
     let member: MemberID
-    /// The steps of the promise and of the proof.
+    /// The index of the step in which the client got the guarantee.
     let guaranteedAt: Int
+    /// The index of the step in which the client saw it broken.
     let detectedAt: Int
 }
 
+/// The only client of a `SteppedCluster`. It has at most one lease and one watch.
 final class VerifyingClient {
+    /// The lease's time to live (TTL).
     static let leaseSeconds = 5
     private static let leaseID: LeaseID = 1
 
-    /// The current step, and the time in milliseconds.
+    /// The index of the current step, set by the cluster.
     var step = 0
+    /// The simulated time in milliseconds, set by the cluster.
     var now = 0
-    /// The replies that the cluster has not taken yet.
+    /// The replies received during the current step.
     var replies: [ClientReply] = []
-    /// The first false promise.
+    /// The first anomaly detected, if any.
     private(set) var anomaly: ClientAnomaly?
-    /// The member that has the client's watch.
+    /// The member serving the watch. Nil if no watch is open.
     var watchedMember: MemberID?
 
+    /// A key that must exist, because its write or lease renewal was acknowledged in `step`.
     private struct Guarantee {
         let key: String
         let step: Int
-        /// For a key with a lease: until when it must exist.
+        /// The earliest time its lease may expire, in milliseconds. Nil if it has no lease.
         let expiresAt: Int?
     }
 
@@ -86,7 +98,7 @@ final class VerifyingClient {
         let key: String
         let member: MemberID
         let sentAt: Int
-        /// What the client had been promised when it sent the request.
+        /// The guarantees at the time of sending. A get is allowed to miss writes that were acknowledged later.
         let guarantees: [Guarantee]
     }
 
@@ -137,7 +149,7 @@ final class VerifyingClient {
             call: call, key: key, member: member.id, sentAt: now, guarantees: guarantees)
     }
 
-    /// The request that begins the watch, or continues it after its last event.
+    /// The encoded request that starts watching all keys, or resumes after the last event.
     var watchRequest: ByteSlice {
         let create = WatchCreateRequest(key: [0], rangeEnd: [0], startRevision: watch?.revision.next ?? .zero)
         return WatchRequest(requestUnion: .createRequest(create)).encoded()
@@ -145,6 +157,7 @@ final class VerifyingClient {
 
     // MARK: Replies
 
+    /// Handles the encoded response to a successful request.
     func receive(_ bytes: ByteView, for id: RequestID) {
         guard let request = pendingRequests.removeValue(forKey: id) else { return }
 
@@ -185,6 +198,7 @@ final class VerifyingClient {
         }
     }
 
+    /// Handles an encoded watch response. The watch covers all keys, so it must see an event for every revision.
     func receiveEvents(_ bytes: ByteSlice, of member: MemberID) {
         guard let response = try? WatchResponse(decoding: bytes) else { return }
         let storeRevision = response.header?.revision ?? .zero
@@ -201,7 +215,7 @@ final class VerifyingClient {
         watch = progress
     }
 
-    /// The put of this key should have its reply by now.
+    /// Records an anomaly unless the put of `key` has been acknowledged. Availability is expected from step 0 on.
     func expectReply(for key: String, from member: MemberID) {
         if !wasAcknowledged(key) { recordAnomaly(.unanswered, key, by: member, guaranteedAt: 0) }
     }

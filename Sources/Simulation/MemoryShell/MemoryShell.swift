@@ -24,23 +24,29 @@ package import Raft
 package import RaftMessages
 package import Trace
 
+/// One boot of a member on `MemoryDisks`. Discarding the shell simulates a crash.
 package final class MemoryShell {
+    /// A disk write that the member has requested.
     package enum DiskWork {
+        /// Appends to the write-ahead log (WAL).
         case log(Raft.Write)
+        /// Writes a database transaction.
         case pages(PageBatch)
         /// Stores the member's own snapshot.
         case save(Snapshot)
-        /// Replaces the database by `MemoryDisks.receivedDatabase`.
+        /// Replaces the database with `MemoryDisks.receivedDatabase`.
         case restore(Snapshot)
     }
 
+    /// The arbitrary cluster ID that all in-memory members share.
     package static let cluster = ClusterID(rawValue: 0xC1)
     private static let copyChunkBytes = 1 << 20
 
     package let disks: MemoryDisks
     package var member: Member
+    /// Collects the member's effects until `execute` handles them.
     package var output = Member.Output()
-    /// The work that the disks have not finished, in order.
+    /// The pending disk writes, oldest first.
     package var backlog: [DiskWork] = []
     /// The pending job, if any. A job is an expensive write that the real server runs on a background thread.
     package private(set) var job: Job?
@@ -107,7 +113,7 @@ package final class MemoryShell {
         if let lastSynced { member.logDurable(lastSynced, into: &output) }
     }
 
-    /// Runs the pending job, then hands the serving half (the state machine that the job borrowed) back to the member.
+    /// Runs the pending job, if any, then returns the state machine that it borrowed to the member.
     package func finishJob() {
         guard let job = job.take() else { return }
         job.run()

@@ -1,22 +1,28 @@
-// DisasterDiagram.swift: a disaster next to the same steps with the rule.
+// DisasterDiagram.swift: draws a run that fails without a safety rule, next to the same run with the rule.
 //
-//     what the client believed, and what is true
-//          WITHOUT THE RULE                                   WITH THE RULE
+// The diagram has two panels, with one vertical lane per member and one row per step:
+//
+//          Without the rule: a summary                        With the rule: a summary
 //          n1      n2      n3
 //      1  [x]      |       |    Client: put x.                the same until step 3
 //      2   |----->[x]      |    n1 sends x. n2 confirms.
-//     ---- the rule ----------------------------------------------------------------
+//     ---- the runs diverge --------------------------------------------------------
 //      3  [x]<-----|       |    n1 commits x.  OK for x       [x]<-----|       |    n1 commits nothing yet.
-//          TOLD OK, THEN LOST                                 NEVER TOLD OK
+//          Told OK, then lost                                 Never told OK
 //
-// A row shows the log of the member that acts, after its step. The row of the rule and the last one show all logs.
-// A message is an arrow in the row in which it arrives; a lost one is not drawn.
+// A row normally shows only the acting member's log, as of the end of the step. It shows all logs where the runs
+// diverge, and for steps that involve the whole cluster. A message is an arrow in the row where it arrives, so lost
+// messages don't appear.
 //
-// This is the last file of the module. The rows come from `Disasters`, in DisasterReport.swift.
+// The content comes from a `DisasterReport`. We lay it out from top to bottom, since a row's height depends on how its
+// text wraps. All lengths are in points.
+//
+// READ NEXT  DisasterLogCard.swift
 
 import Diagrams
 import Disasters
 
+/// Lays out a disaster. The finished drawing is in `canvas`.
 struct DisasterDiagram {
     private enum Panel { case withoutRule, withRule }
 
@@ -92,7 +98,7 @@ struct DisasterDiagram {
         legend.draw(explaining: cards.flatMap(\.log), on: &canvas)
     }
 
-    // MARK: Text
+    // MARK: Geometry
 
     private var lanesWidth: Double { laneWidth * Double(disaster.size) }
     private var panelWidth: Double { Layout.numberColumnWidth + lanesWidth + Layout.captionColumnWidth }

@@ -1,8 +1,10 @@
 // Dispatch.swift: parses the command line and calls the function for its subcommand.
 //
-// The playground's `draw` has the same grammar (DrawGrammar.swift). Only the parts that need a file system are here.
+// The grammar is in DrawGrammar.swift, because the playground's `draw` command shares it. Parsing produces either help
+// text or a `DrawCommand`, which holds the subcommand, its input paths and its options. This file adds the parts that
+// need a file system, such as resolving `--tag` to the directory of a local playground cluster.
 //
-// READ NEXT  SkipEventDemo.swift
+// READ NEXT  TraceLoading.swift
 
 import Catalogue
 import CommandTree
@@ -13,6 +15,7 @@ import ProjectVersion
 import Prompts
 
 extension Visualizer {
+    /// Runs a command line, given without the program name.
     static func run(_ arguments: [String]) throws(Failure) {
         let argumentsBeforeSeparator = arguments.prefix(while: { $0 != "--" })
         if argumentsBeforeSeparator.contains("--version") {
@@ -54,6 +57,7 @@ extension Visualizer {
         }
     }
 
+    /// Runs `demo`, which takes either a scenario's name or `--without-rule`, but not both.
     private static func runDemo(_ command: DrawCommand) throws(Failure) {
         switch (command.subject, command[.withoutRule]) {
         case (let name?, nil): try showScenario(named: name, command)
@@ -64,13 +68,14 @@ extension Visualizer {
         }
     }
 
-    /// The path that `--tag` stands for. LocalCluster.swift describes a playground's directory.
+    /// Returns the input path that `--tag` stands for. LocalCluster.swift describes a playground's directory layout.
     private static func source(inPlayground tag: String, for command: DrawCommand) throws(Failure) -> String {
         let directory = joinPath(playgroundRoot(environment: ThisProcess.environment), tag)
         guard exists(joinPath(directory, "flags")) else {
             throw Failure(reason: "there is no cluster `\(tag)`; `playground start --tag \(tag)` creates it")
         }
 
+        // `storage` reads one member's data directory. The other subcommands take the whole playground.
         guard command.subcommand == .storage else { return directory }
         guard let member = command.subject else {
             throw Failure(reason: "name a member, such as `visualizer storage n1 --tag \(tag)`", code: .usage)

@@ -1,9 +1,12 @@
-// ExplainCommand.swift: the commands that read server logs: `explain`, and `timeline` for a cluster without traces.
+// ExplainCommand.swift: the subcommands that work from ordinary server logs instead of traces.
+//
+// `explain` diagnoses an incident in any etcd cluster. It gathers evidence from files or live endpoints, and writes the
+// diagnosis as a report or a diagram. `timeline` falls back on the same evidence when it finds no traces.
 //
 //     sources, --endpoints --> Evidence --> Diagnosis --+--> text, or html with the diagram
 //                                                       '--> canvas --Graphviz--> svg, png, pdf
 //
-// The exit code is the outcome, so that a script cannot mistake "cannot tell" for "healthy".
+// The exit code of `explain` reflects its outcome, so that a script can't mistake "cannot tell" for "healthy".
 
 import Bytes
 import Diagnosis
@@ -40,6 +43,7 @@ extension Visualizer {
         try write(timeline.diagram(width: textWidth(command), isFigureOnly: command.has(.figure)), command)
     }
 
+    /// Runs `explain`. Exits the process with a nonzero code if a diagnosis doesn't find the cluster healthy.
     static func explain(_ command: DrawCommand) throws(Failure) {
         let diagnosis = Diagnosis(try gatherEvidence(command))
         let format = command.format ?? .txt

@@ -1,7 +1,12 @@
-// KubernetesCommand.swift: the command `kubernetes`.
+// KubernetesCommand.swift: `visualizer kubernetes`, which shows what Kubernetes did based on its data in etcd.
 //
-//     a snapshot, a data directory or --endpoints --> KeyHistory --+--> Story --> text, diagram or page
-//     --traces --> the comparisons that failed --------------------'
+// Kubernetes stores its objects in etcd, and etcd keeps their old revisions until they're compacted. This subcommand
+// reads that history and builds a `Story`: a list of the writes, with who made each one and what triggered it.
+//
+//     a snapshot, a data directory or --endpoints --> KeyHistory --+--> Story --> text, diagram or web page
+//     --traces --> write conflicts --------------------------------'
+//
+// A write that loses a conflict creates no revision, so those only appear if you also supply the members' traces.
 
 import Bytes
 import Diagrams
@@ -43,7 +48,8 @@ extension Visualizer {
         }
     }
 
-    /// The options have the names of etcdctl's flags, and its variables are their defaults.
+    /// Returns the settings for connecting to a live cluster. The options are named after etcdctl's flags and default
+    /// to its environment variables, so a shell that's set up for etcdctl works here too.
     private static func clientSettings(_ command: DrawCommand) -> ClientSettings {
         func setting(_ option: DrawOption) -> String { command[option] ?? etcdctlVariable(forFlag: option.rawValue) }
 

@@ -1,16 +1,15 @@
-// Main.swift: from the command line to the output.
+// Main.swift: the visualizer's entry point, error handling and exit codes.
+//
+// Most subcommands build a `CausalHistory`, which merges all members' trace events so that causes come before their
+// effects, and then convert it to the requested format:
 //
 //     trace files -----.                                   .--DiagramKind--> text (txt)
 //                      +--HistoryLoader--> CausalHistory --+            '--> canvas --> dot --Graphviz--> svg, png, pdf
 //     demo --Scenario--'                                   |--Replay--> html
-//                                                          '--> trace lines (ndjson), TLAExport (tla), Exports
+//                                                          '--> trace lines (ndjson), TLAExport (tla)
 //
-// EXIT CODES   0  success
-//              1  no output, for example because there was nothing to draw
-//              2  the command line is wrong
-//              3  the TLA+ specification cannot express this history
-//              4  `explain` has found a cause
-//              5  `explain` cannot tell
+// The subcommands are extensions of `Visualizer` in the neighboring files. They report errors by throwing a `Failure`,
+// which `main` prints before exiting.
 //
 // READ NEXT  Dispatch.swift
 
@@ -32,7 +31,7 @@ enum Visualizer {
         case inconclusive = 5
     }
 
-    /// Ends the program with a message and an exit code.
+    /// An error that ends the program with a message and an exit code.
     struct Failure: Error {
         var reason: String
         var code = ExitCode.noOutput
@@ -50,7 +49,7 @@ enum Visualizer {
 
     static func exit(_ code: ExitCode) -> Never { ThisProcess.exit(code.rawValue) }
 
-    /// Turns a `DiagramError` into a failure of the program.
+    /// Runs `body`, and rethrows its error, normally a `DiagramError`, as a `Failure`.
     static func mappingDiagramErrors<Value>(_ body: () throws -> Value) throws(Failure) -> Value {
         do {
             return try body()

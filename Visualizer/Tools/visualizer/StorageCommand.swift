@@ -1,8 +1,10 @@
-// StorageCommand.swift: the command `storage`.
+// StorageCommand.swift: `visualizer storage`, which shows how a member's data is laid out on disk.
 //
-//     a data directory or a snapshot --> StorageMap --> text or diagram
+// The source is either a data directory, which has a write-ahead log (WAL) and a database, or a snapshot, which is just
+// a database file. `StorageMap` identifies the WAL records and database pages, and presents them as text or a diagram.
 //
-// It changes no file. Like `etcdutl`, it refuses the database of a running server, whose pages change during the walk.
+// The subcommand only reads these files. Like `etcdutl`, it refuses to open a running server's database, because the
+// pages could change while we're reading them.
 
 import Bytes
 import Diagrams
@@ -45,6 +47,7 @@ extension Visualizer {
         }
     }
 
+    /// Memory-maps the database file. Fails if a running server holds its lock.
     private static func mapDatabase(_ path: String, size: Int) throws(Failure) -> MappedFile {
         do throws(DiskError) {
             let file = try FileSystem().open(path, .reading)

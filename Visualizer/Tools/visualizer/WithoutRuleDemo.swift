@@ -1,8 +1,10 @@
 // WithoutRuleDemo.swift: `demo --list-rules` and `demo --without-rule`, which show why a rule exists.
 //
-// The command searches for a disaster (Disasters.swift), or loads a saved one with `--steps`. Text and diagrams show
-// its steps. An HTML replay shows everything the members recorded, with and without the rule, while an exported trace
-// has only the run without it.
+// A disaster is a short run in which a client gets a wrong result because one safety rule is off (Disasters.swift).
+// This subcommand searches for one, or loads a saved one with `--steps`.
+//
+// Text and diagrams show the disaster's steps. An HTML replay shows everything the members recorded, with and without
+// the rule, while an exported trace has only the run without it.
 //
 // READ NEXT  DisasterDiagram.swift
 
@@ -19,12 +21,14 @@ import Trace
 extension Visualizer {
     private static let maxStepsFileBytes = 4096
 
+    /// Prints the rules that can be turned off.
     static func listRules() {
         let nameColumnWidth = 22
         let lines = SafetyRule.all.map { TextPage.fitted($0.name, nameColumnWidth) + "\($0.sentence)\n" }
         StandardStream.output.write(lines.joined())
     }
 
+    /// Finds or loads a disaster for the named rule, and writes it in the command's format.
     static func showDisaster(without name: String, _ command: DrawCommand) throws(Failure) {
         guard let rule = SafetyRule.all.first(where: { $0.name == name }) else {
             throw Failure(reason: "unknown rule `\(name)`; `visualizer demo --list-rules` lists them", code: .usage)
@@ -49,6 +53,7 @@ extension Visualizer {
         }
     }
 
+    /// Searches for a disaster, and saves its steps if `--save-steps` is given.
     private static func findDisaster(_ rule: SafetyRule, _ command: DrawCommand) throws(Failure) -> Disaster {
         guard let disaster = Disaster.search(without: rule, seed: command.seed) else {
             throw Failure(
