@@ -23,12 +23,12 @@ final class ClientChecker {
         /// A get: the revision that it names, or 0. A watch: the first revision that it has not received.
         var revision = 0
         /// The newest revision of the key that any client knew of when this request was sent.
-        var floor = 0
+        var minimumRevision = 0
         /// Nil until the reply. A watch whose member has crashed counts as refused.
         var ok: Bool?
         var isCommitted = false
         /// A put: the id of its first copy, and in stage 9 its client and its number among that client's puts.
-        var original = 0
+        var originalID = 0
         var client = 0
         var sequence = 0
         var isCopy = false
@@ -41,7 +41,7 @@ final class ClientChecker {
     private(set) var requests: [Request] = []
     /// The committed puts. As in etcd, the first one has revision 2.
     private var puts: [(revision: Int, key: String, value: String)] = []
-    private var known: [String: Int] = [:]
+    private var newestSeenRevision: [String: Int] = [:]
     private let stage: Stage
     private let trace: StudentTrace?
 
@@ -58,7 +58,7 @@ final class ClientChecker {
         var request =
             switch call {
             case .put(let key): newPut(key, at: member)
-            case .retryPut(let back): copy(of: original(back: back)!, at: member)
+            case .retryPut(let back): copy(of: originalPut(back: back)!, at: member)
             case .get(let key, let back): Request(kind: .get, member: member, key: key, revision: revision(back))
             case .watch(let key, let back): Request(kind: .watch, member: member, key: key, revision: revision(back))
             case .addOrRemove(let other):
@@ -66,13 +66,13 @@ final class ClientChecker {
             }
         request.firstMessage = firstMessage
         request.applied = applied
-        request.floor = known[request.key] ?? 0
+        request.minimumRevision = newestSeenRevision[request.key] ?? 0
         requests.append(request)
         trace?.request(requests.count, request)
         return .fields([
             "type": .string(request.kind.rawValue), "id": .int(requests.count),
             "key": request.kind == .change ? nil : .string(request.key),
-            "value": request.kind == .put ? .string("v\(request.original)") : nil,
+            "value": request.kind == .put ? .string("v\(request.originalID)") : nil,
             "client": request.client > 0 ? .int(request.client) : nil,
             "sequence": request.client > 0 ? .int(request.sequence) : nil,
             "revision": request.revision > 0 ? .int(request.revision) : nil,
@@ -83,13 +83,13 @@ final class ClientChecker {
     /// A client sends its next put only when its last one is acknowledged.
     private func newPut(_ key: String, at member: Int) -> Request {
         var put = Request(kind: .put, member: member, key: key)
-        put.original = requests.count + 1
+        put.originalID = requests.count + 1
         guard stage >= .retries else { return put }
         func last(_ client: Int) -> Request? {
             requests.filter { $0.client == client }.max { $0.sequence < $1.sequence }
         }
         put.client = (1...).first { client in
-            last(client).map { last in requests.contains { $0.original == last.original && $0.ok == true } } ?? true
+            last(client).map { last in requests.contains { $0.originalID == last.originalID && $0.ok == true } } ?? true
         }!
         put.sequence = (last(put.client)?.sequence ?? 0) + 1
         return put
@@ -97,24 +97,24 @@ final class ClientChecker {
 
     private func copy(of put: Request, at member: Int) -> Request {
         var copy = Request(kind: .put, member: member, key: put.key)
-        copy.original = put.original
+        copy.originalID = put.originalID
         copy.client = put.client
         copy.sequence = put.sequence
         copy.isCopy = true
         return copy
     }
 
-    func original(back: Int) -> Request? {
-        zip(1..., requests).filter { $0 == $1.original }.dropLast(back - 1).last?.1
+    func originalPut(back: Int) -> Request? {
+        zip(1..., requests).filter { $0 == $1.originalID }.dropLast(back - 1).last?.1
     }
 
-    private func execution(of put: Request) -> (revision: Int, key: String, value: String)? {
-        puts.last { $0.value == "v\(put.original)" }
+    private func committedPut(for put: Request) -> (revision: Int, key: String, value: String)? {
+        puts.last { $0.value == "v\(put.originalID)" }
     }
 
     /// Nil unless this request is a put that has taken effect, as only one of its copies does.
     func value(writtenBy id: Int) -> String? {
-        self[id].flatMap { $0.kind == .put && $0.isCommitted ? "v\($0.original)" : nil }
+        self[id].flatMap { $0.kind == .put && $0.isCommitted ? "v\($0.originalID)" : nil }
     }
 
     func disconnect(_ member: Int) {
@@ -126,16 +126,16 @@ final class ClientChecker {
 
     func commit(_ id: Int) throws(CourseViolation) {
         guard let request = self[id], request.kind == .put || request.kind == .change else { return }
-        if request.client > 0, execution(of: request) != nil { return }
+        if request.client > 0, committedPut(for: request) != nil { return }
         if request.isCommitted {
             throw CourseViolation(cluster: .requestsAreAppliedOnce, "request \(id) is committed twice.")
         }
-        if request.ok == false { throw refusal(id) }
+        if request.ok == false { throw refusedWriteViolation(id) }
         requests[id - 1].isCommitted = true
-        if request.kind == .put { puts.append((puts.count + 2, request.key, "v\(request.original)")) }
+        if request.kind == .put { puts.append((puts.count + 2, request.key, "v\(request.originalID)")) }
     }
 
-    private func refusal(_ id: Int) -> CourseViolation {
+    private func refusedWriteViolation(_ id: Int) -> CourseViolation {
         CourseViolation(
             .refusedWritesHaveNoEffect,
             "request \(id) was refused, but is committed. Once a write is in a log, another leader may commit it: if "
@@ -152,11 +152,11 @@ final class ClientChecker {
         requests[id - 1].ok = ok
         trace?.reply(id, request, ok: ok, revision: revision)
         guard ok else {
-            if request.isCommitted { throw refusal(id) }
+            if request.isCommitted { throw refusedWriteViolation(id) }
             return
         }
-        if request.kind == .get { return try read(request, id: id, value: value) }
-        guard request.isCommitted || execution(of: request) != nil else {
+        if request.kind == .get { return try checkGetReply(request, id: id, value: value) }
+        guard request.isCommitted || committedPut(for: request) != nil else {
             throw CourseViolation(
                 cluster: .acknowledgedWritesAreKept,
                 "n\(member) acknowledges request \(id), which is not committed. Reply after `apply`, and only if the "
@@ -164,15 +164,15 @@ final class ClientChecker {
         }
         // A client that has sent its next put no longer reads this reply.
         let isAwaited = !requests.contains { $0.client == request.client && $0.sequence > request.sequence }
-        guard let put = execution(of: request), isAwaited else { return }
-        if request.original != id, revision != put.revision {
+        guard let put = committedPut(for: request), isAwaited else { return }
+        if request.originalID != id, revision != put.revision {
             throw CourseViolation(
                 cluster: .requestsAreAppliedOnce,
-                "put \(id) repeats put \(request.original), which has revision \(put.revision), but n\(member) replies "
+                "put \(id) repeats put \(request.originalID), which has revision \(put.revision), but n\(member) replies "
                     + "with revision \(revision). Remember each client's last put and its reply, and include them in "
                     + "snapshots.")
         }
-        known[put.key] = max(known[put.key] ?? 0, put.revision)
+        newestSeenRevision[put.key] = max(newestSeenRevision[put.key] ?? 0, put.revision)
         try expect(value, of: put.key, at: put.revision - 1, "n\(member) says that put \(id) has replaced")
         guard stage < .store || revision == put.revision else {
             throw CourseViolation(
@@ -187,7 +187,7 @@ final class ClientChecker {
             cluster: .readsAreCorrect, "\(claim) \"\(value)\", but the key \(key) had \"\(expected)\".")
     }
 
-    private func read(_ request: Request, id: Int, value: String) throws(CourseViolation) {
+    private func checkGetReply(_ request: Request, id: Int, value: String) throws(CourseViolation) {
         let key = request.key
         let claim = "n\(request.member) answers get \(id) with"
         if request.revision > 0 { return try expect(value, of: key, at: request.revision, claim) }
@@ -195,13 +195,13 @@ final class ClientChecker {
             throw CourseViolation(
                 cluster: .readsAreCorrect, "\(claim) \"\(value)\", which no committed put wrote to \(key).")
         }
-        guard seen >= request.floor else {
+        guard seen >= request.minimumRevision else {
             throw CourseViolation(
                 cluster: .linearizableResponsesAreCurrent,
-                "\(claim) \"\(value)\", but a client knew of \"\(puts[request.floor - 2].value)\" before the get was "
+                "\(claim) \"\(value)\", but a client knew of \"\(puts[request.minimumRevision - 2].value)\" before the get was "
                     + "sent. A leader may have been replaced, and a new one may not know yet what is committed.")
         }
-        known[key] = max(known[key] ?? 0, seen)
+        newestSeenRevision[key] = max(newestSeenRevision[key] ?? 0, seen)
     }
 
     /// The change that a watch must receive next.

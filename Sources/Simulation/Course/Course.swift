@@ -30,18 +30,18 @@ package struct StudentProgram {
     /// Sends a line to a process. Returns its answer, and what it wrote to standard error meanwhile.
     let ask: (_ process: Int, _ line: String) throws(CourseViolation) -> (answer: String, notes: String)
     /// Stops all processes. The next call to `ask` starts a new one.
-    let end: () -> Void
+    let stopAll: () -> Void
 
-    package init(ask: @escaping (Int, String) throws(CourseViolation) -> (String, String), end: @escaping () -> Void) {
+    package init(ask: @escaping (Int, String) throws(CourseViolation) -> (String, String), stopAll: @escaping () -> Void) {
         self.ask = ask
-        self.end = end
+        self.stopAll = stopAll
     }
 }
 
 /// The tests of one stage.
 package final class Exam {
     let stage: Stage
-    let programs: StudentProgram
+    let program: StudentProgram
     /// How many steps deep the exhaustive search goes.
     private let depth: Int
     private let stories: [ScriptedRun]
@@ -51,9 +51,9 @@ package final class Exam {
         for end in steps.indices { searches[story.voters, default: PrefixSearch()].addPrefix(Array(steps[...end])) }
     }
 
-    package init(_ stage: Stage, of programs: StudentProgram, depth: Int) {
+    package init(_ stage: Stage, of program: StudentProgram, depth: Int) {
         self.stage = stage
-        self.programs = programs
+        self.program = program
         self.depth = depth
         stories = ScriptedRun.all(upTo: stage)
     }
@@ -120,7 +120,7 @@ package final class Exam {
         // Check that the program is deterministic. A failure only counts if fresh processes reproduce it, and the first
         // three seeds are replayed even if they pass.
         if cluster.violation?.isReproducible ?? (seed < 3) {
-            if cluster.violation != nil { programs.end() }
+            if cluster.violation != nil { program.stopAll() }
             cluster.compare(
                 with: replay(cluster.steps, seed: seed, voters: cluster.checker.initialVoters.count, firstProcess: 1))
         }

@@ -16,7 +16,7 @@ final class FaultInjector {
     private let cluster: StudentCluster
     private var random: RandomGenerator
     /// Positions in `StudentCluster.sent` of the messages on their way, and of those that were held back.
-    private var (travelling, delayed): ([Int], [Int]) = ([], [])
+    private var (inFlight, delayed): ([Int], [Int]) = ([], [])
     private var seen: Int
     private let isLong: Bool
     /// In how many of 1,000 steps each of these happens.
@@ -43,20 +43,20 @@ final class FaultInjector {
             for _ in 0..<random.roll(3...(cluster.ids.count * 7)) where cluster.violation == nil {
                 cluster.perform(nextStep())
             }
-            if isLong || episode == episodes - 1 && random.happens(perMille: 300) { demandProgress() }
+            if isLong || episode == episodes - 1 && random.happens(perMille: 300) { requireProgressOfBareMajority() }
         }
     }
 
     /// Connects a bare majority, and requires it to work, in whatever state the episode has left its members. In a long
     /// run, a chosen member then has to lead.
-    private func demandProgress() {
-        sortMessages()
+    private func requireProgressOfBareMajority() {
+        queueNewMessages()
         let voters = cluster.checker.voters(of: cluster.newestLeader ?? 1).shuffled(using: &random)
-        cluster.connect(voters[0], Array(voters[1...(voters.count / 2)]))
+        cluster.connect(voters[0], onlyTo: Array(voters[1...(voters.count / 2)]))
         cluster.perform(.requireProgress)
         if isLong { cluster.forceLeadership(to: random.pick(voters)) }
-        delayed = delayed + travelling
-        travelling = []
+        delayed = delayed + inFlight
+        inFlight = []
         seen = cluster.sent.count
     }
 
@@ -85,18 +85,18 @@ final class FaultInjector {
         cluster.perform(.timeout(leader))
         deliver { cluster.newestLeader == leader }
         if cluster.stage >= .reads { cluster.perform(.request(.get(random.pick(["a", "b"])), at: leader)) }
-        for _ in 0..<3 where !cluster.sent.isEmpty { cluster.perform(cluster.delivery(of: oldMessage())) }
+        for _ in 0..<3 where !cluster.sent.isEmpty { cluster.perform(cluster.delivery(of: pickOldMessage())) }
     }
 
     private func deliver(until isDone: () -> Bool) {
         for _ in 0..<40 where !isDone() {
-            sortMessages()
-            if !travelling.isEmpty { cluster.perform(cluster.delivery(of: travelling.removeFirst())) }
+            queueNewMessages()
+            if !inFlight.isEmpty { cluster.perform(cluster.delivery(of: inFlight.removeFirst())) }
         }
     }
 
     private func nextStep() -> Step {
-        sortMessages()
+        queueNewMessages()
         let stage = cluster.stage
         let anyone = random.pick(cluster.ids)
         // A crash does most harm just after a promise, and a timeout while another election is in progress.
@@ -105,7 +105,7 @@ final class FaultInjector {
         }
         if random.happens(perMille: timeouts * (cluster.sent.last?.kind == .vote ? 4 : 1)) { return .timeout(anyone) }
         if stage >= .snapshots, random.happens(perMille: 70) { return .compact(anyone) }
-        if !cluster.sent.isEmpty, random.happens(perMille: echoes) { return cluster.delivery(of: oldMessage()) }
+        if !cluster.sent.isEmpty, random.happens(perMille: echoes) { return cluster.delivery(of: pickOldMessage()) }
         let leaders = cluster.ids.filter { cluster.checker[$0].role == .leader }
         // A leader that has not committed an entry of its term must not serve a get or a change yet.
         let novice = leaders.last {
@@ -115,8 +115,8 @@ final class FaultInjector {
         if stage >= .replication, !leaders.isEmpty, random.happens(perMille: requests) {
             return request(to: random.happens(perMille: 100) ? anyone : random.pick(leaders))
         }
-        if !travelling.isEmpty {
-            let position = travelling.remove(at: random.happens(perMille: 700) ? 0 : random.roll(travelling.count))
+        if !inFlight.isEmpty {
+            let position = inFlight.remove(at: random.happens(perMille: 700) ? 0 : random.roll(inFlight.count))
             return cluster.delivery(
                 of: position, crashAfter: random.happens(perMille: crashes / 2) ? random.roll(4) : nil)
         }
@@ -125,13 +125,13 @@ final class FaultInjector {
         return stage >= .replication && random.happens(perMille: 500) ? request(to: leader) : .heartbeat(leader)
     }
 
-    private func sortMessages() {
+    private func queueNewMessages() {
         for position in seen..<cluster.sent.count {
-            if random.happens(perMille: delays) { delayed.append(position) } else { travelling.append(position) }
+            if random.happens(perMille: delays) { delayed.append(position) } else { inFlight.append(position) }
         }
         seen = cluster.sent.count
-        delayed += travelling.filter { !canArrive($0) }
-        travelling.removeAll { !canArrive($0) }
+        delayed += inFlight.filter { !canArrive($0) }
+        inFlight.removeAll { !canArrive($0) }
     }
 
     private func canArrive(_ position: Int) -> Bool {
@@ -139,15 +139,15 @@ final class FaultInjector {
     }
 
     /// A delayed message or a duplicate. A reply is most dangerous when its receiver waits for another one like it.
-    private func oldMessage() -> Int {
+    private func pickOldMessage() -> Int {
         let sent = cluster.sent
         let checker = cluster.checker
         let kind = random.pick(StudentMessage.Kind.allCases.filter { kind in sent.contains { $0.kind == kind } })
         let awaited = sent.indices.filter {
-            let mail = sent[$0]
+            let message = sent[$0]
             let receiver = checker[sent[$0].to]
-            if mail.kind == .voteReply { return mail.ok && receiver.role == .candidate }
-            return mail.kind == .appendReply && mail.ok && receiver.role == .leader && mail.index >= receiver.log.count
+            if message.kind == .voteReply { return message.ok && receiver.role == .candidate }
+            return message.kind == .appendReply && message.ok && receiver.role == .leader && message.index >= receiver.log.count
         }
         let choices = random.pick([awaited, delayed, sent.indices.filter { sent[$0].kind == kind }]).filter(canArrive)
         return choices.isEmpty ? random.roll(sent.count) : random.pick(choices)

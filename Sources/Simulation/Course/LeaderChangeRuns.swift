@@ -14,18 +14,18 @@ extension ScriptedRun {
     private static var bareMajorities: [ScriptedRun] {
         [3, 5].map { voters in
             // All members are candidates whose requests are lost. Later, leaders change until one leads again.
-            ScriptedRun(stage: .elections, voters: voters) { run in
-                for id in 1...voters { run.performAll(.timeout(id)) }
-                run.performAll(.partition(Array(1...(voters / 2))), .requireProgress)
-                for id in [1, 2, 1] { run.forceLeadership(to: id) }
+            ScriptedRun(stage: .elections, voters: voters) { cluster in
+                for id in 1...voters { cluster.performAll(.timeout(id)) }
+                cluster.performAll(.partition(Array(1...(voters / 2))), .requireProgress)
+                for id in [1, 2, 1] { cluster.forceLeadership(to: id) }
             }
         } + [
             // One log is longer, and the other has the later term.
-            ScriptedRun(stage: .repair) { run in
-                run.establishLeader(1, [2, 3])
-                run.put(4, at: 1, reaching: [])
-                run.establishLeader(2, [3])
-                run.performAll(.partition([2]), .requireProgress)
+            ScriptedRun(stage: .repair) { cluster in
+                cluster.establishLeader(1, followers: [2, 3])
+                cluster.put(4, at: 1, reaching: [])
+                cluster.establishLeader(2, followers: [3])
+                cluster.performAll(.partition([2]), .requireProgress)
             }
         ]
     }
@@ -33,21 +33,21 @@ extension ScriptedRun {
     private static var secondTerms: [ScriptedRun] {
         [
             // A member leads again with a log that is shorter than in its first term.
-            ScriptedRun(stage: .repair, voters: 5) { run in
-                run.establishLeader(1, [2, 3, 4, 5])
-                run.put(7, at: 1, reaching: [2])
-                run.establishLeader(3, [4, 5])
-                run.forceLeadership(to: 1)
+            ScriptedRun(stage: .repair, voters: 5) { cluster in
+                cluster.establishLeader(1, followers: [2, 3, 4, 5])
+                cluster.put(7, at: 1, reaching: [2])
+                cluster.establishLeader(3, followers: [4, 5])
+                cluster.forceLeadership(to: 1)
             },
             // A member has served gets in its first term. In its second, it does not know that a put is committed.
-            ScriptedRun(stage: .reads) { run in
-                run.establishLeader(1, [2, 3])
-                run.performAll(.request(.get("a"), at: 1), .deliverAll)
-                run.establishLeader(2, [1, 3])
-                run.performAll(.partition([3]), .request(.put("a"), at: 2))
-                run.deliver { run.checker.clients.requests.last?.ok == true }
-                run.elect(1, by: [3])
-                run.performAll(.request(.get("a"), at: 1), .heartbeat(1), .deliverAll)
+            ScriptedRun(stage: .reads) { cluster in
+                cluster.establishLeader(1, followers: [2, 3])
+                cluster.performAll(.request(.get("a"), at: 1), .deliverAll)
+                cluster.establishLeader(2, followers: [1, 3])
+                cluster.performAll(.partition([3]), .request(.put("a"), at: 2))
+                cluster.deliver { cluster.checker.clients.requests.last?.ok == true }
+                cluster.elect(1, by: [3])
+                cluster.performAll(.request(.get("a"), at: 1), .heartbeat(1), .deliverAll)
             },
         ]
     }
@@ -55,23 +55,23 @@ extension ScriptedRun {
     /// A member applies more entries before it sends the snapshot that it has taken, read from its disk, or received.
     private static var sharedSnapshots: [ScriptedRun] {
         [false, true].map { restarts in
-            ScriptedRun(stage: .snapshots) { run in
-                run.establishLeader(1, [2])
-                run.put(2, at: 1, reaching: [2])
-                run.performAll(.compact(1))
-                if restarts { run.performAll(.crash(1)) }
-                run.establishLeader(1, [2])
-                run.put(3, at: 1, reaching: [2])
-                run.forceLeadership(to: 3)
+            ScriptedRun(stage: .snapshots) { cluster in
+                cluster.establishLeader(1, followers: [2])
+                cluster.put(2, at: 1, reaching: [2])
+                cluster.performAll(.compact(1))
+                if restarts { cluster.performAll(.crash(1)) }
+                cluster.establishLeader(1, followers: [2])
+                cluster.put(3, at: 1, reaching: [2])
+                cluster.forceLeadership(to: 3)
             }
         } + [
-            ScriptedRun(stage: .snapshots, voters: 5) { run in
-                run.establishLeader(1, [2, 3])
-                run.put(2, at: 1, reaching: [2, 3])
-                run.performAll(.compact(1), .partition([5]), .requireProgress)
-                run.put(2, at: 1, reaching: [2, 4])
-                run.performAll(.partition([1, 2]), .requireProgress)
-                run.forceLeadership(to: 5)
+            ScriptedRun(stage: .snapshots, voters: 5) { cluster in
+                cluster.establishLeader(1, followers: [2, 3])
+                cluster.put(2, at: 1, reaching: [2, 3])
+                cluster.performAll(.compact(1), .partition([5]), .requireProgress)
+                cluster.put(2, at: 1, reaching: [2, 4])
+                cluster.performAll(.partition([1, 2]), .requireProgress)
+                cluster.forceLeadership(to: 5)
             }
         ]
     }
@@ -80,13 +80,13 @@ extension ScriptedRun {
     private static var undoneChanges: [ScriptedRun] {
         [(false, 3), (false, 4), (true, 4), (true, 3)].flatMap { hasGrown, other in
             [false, true].map { bySnapshot in
-                ScriptedRun(stage: .membership) { run in
-                    run.establishLeader(1, [2, 3, 4])
-                    if hasGrown { run.change(4) }
-                    run.performAll(.partition([1]), .request(.addOrRemove(other), at: 1), .deliverAll)
-                    run.establishLeader(2, [3, 4])
-                    if bySnapshot { run.performAll(.requireProgress, .compact(2)) }
-                    run.forceLeadership(to: 1)
+                ScriptedRun(stage: .membership) { cluster in
+                    cluster.establishLeader(1, followers: [2, 3, 4])
+                    if hasGrown { cluster.addOrRemove(4) }
+                    cluster.performAll(.partition([1]), .request(.addOrRemove(other), at: 1), .deliverAll)
+                    cluster.establishLeader(2, followers: [3, 4])
+                    if bySnapshot { cluster.performAll(.requireProgress, .compact(2)) }
+                    cluster.forceLeadership(to: 1)
                 }
             }
         }
@@ -95,46 +95,46 @@ extension ScriptedRun {
     private static var newMembers: [ScriptedRun] {
         [
             // A new member leads, leaves, returns, and leads again.
-            ScriptedRun(stage: .membership) { run in
-                run.establishLeader(1, [2, 3])
-                run.change(4)
-                run.forceLeadership(to: 4)
-                run.performAll(.partition([]))
-                for _ in 0..<2 { run.change(4) }
-                run.forceLeadership(to: 4)
+            ScriptedRun(stage: .membership) { cluster in
+                cluster.establishLeader(1, followers: [2, 3])
+                cluster.addOrRemove(4)
+                cluster.forceLeadership(to: 4)
+                cluster.performAll(.partition([]))
+                for _ in 0..<2 { cluster.addOrRemove(4) }
+                cluster.forceLeadership(to: 4)
             },
             // Two of five members leave, so two of the others are a majority.
-            ScriptedRun(stage: .membership, voters: 5) { run in
-                run.establishLeader(1, [2, 3, 4, 5])
-                for id in [5, 4] { run.change(id) }
-                run.forceLeadership(to: 2)
+            ScriptedRun(stage: .membership, voters: 5) { cluster in
+                cluster.establishLeader(1, followers: [2, 3, 4, 5])
+                for id in [5, 4] { cluster.addOrRemove(id) }
+                cluster.forceLeadership(to: 2)
             },
             // A snapshot tells n3 that n4 was added, and n3 campaigns before it gets any entry.
-            ScriptedRun(stage: .membership) { run in
-                run.establishLeader(1, [2, 3])
-                run.performAll(.partition([3]))
-                run.change(4)
-                run.performAll(.compact(1), .partition([]), .heartbeat(1), .deliverAll)
-                run.elect(3, by: [2])
+            ScriptedRun(stage: .membership) { cluster in
+                cluster.establishLeader(1, followers: [2, 3])
+                cluster.performAll(.partition([3]))
+                cluster.addOrRemove(4)
+                cluster.performAll(.compact(1), .partition([]), .heartbeat(1), .deliverAll)
+                cluster.elect(3, by: [2])
             },
             // The majority needs the vote of a member that does not know yet that it is one.
-            ScriptedRun(stage: .membership) { run in
-                run.establishLeader(1, [2, 3])
-                run.performAll(.partition([4]))
-                run.change(4)
-                run.performAll(.partition([1]), .requireProgress)
+            ScriptedRun(stage: .membership) { cluster in
+                cluster.establishLeader(1, followers: [2, 3])
+                cluster.performAll(.partition([4]))
+                cluster.addOrRemove(4)
+                cluster.performAll(.partition([1]), .requireProgress)
             },
         ]
             + [false, true].map { bySnapshot in
                 // n3 has missed that n4 was added. It must vote for n4, and then lead it.
-                ScriptedRun(stage: .membership) { run in
-                    run.establishLeader(1, [2, 3])
-                    run.performAll(.partition([3]))
-                    run.change(4)
-                    run.put(1, at: 1, reaching: [4])
-                    if bySnapshot { run.performAll(.compact(4)) }
-                    run.performAll(.partition([1]), .requireProgress)
-                    run.forceLeadership(to: 3)
+                ScriptedRun(stage: .membership) { cluster in
+                    cluster.establishLeader(1, followers: [2, 3])
+                    cluster.performAll(.partition([3]))
+                    cluster.addOrRemove(4)
+                    cluster.put(1, at: 1, reaching: [4])
+                    if bySnapshot { cluster.performAll(.compact(4)) }
+                    cluster.performAll(.partition([1]), .requireProgress)
+                    cluster.forceLeadership(to: 3)
                 }
             }
     }
@@ -147,16 +147,16 @@ extension StudentCluster {
         guard let leader = newestLeader else { return }
         if stage >= .repair {
             // This put uses a key of its own, so that it cannot overwrite a wrong value before a get finds it.
-            connect(leader, [id])
+            connect(leader, onlyTo: [id])
             performAll(.request(.put("c"), at: leader), .deliverAll, .heartbeat(leader), .deliverAll)
         }
         let voters = checker.voters(of: leader)
         let others = (voters.filter { $0 != leader } + [leader]).filter { $0 != id }
-        connect(id, Array(others.prefix(voters.count / 2)))
+        connect(id, onlyTo: Array(others.prefix(voters.count / 2)))
         perform(.requireProgress)
     }
 
-    fileprivate func change(_ id: Int) {
+    fileprivate func addOrRemove(_ id: Int) {
         performAll(.request(.addOrRemove(id), at: newestLeader ?? 1), .deliverAll, .requireProgress)
     }
 }

@@ -21,14 +21,14 @@ extension StudentCluster {
 
     func runLivenessPhase() throws(CourseViolation) {
         try execute(.partition([]))
-        try requireProgress(for: ids, changesMembers: shows(.membership))
-        if shows(.snapshots) { try compactAll() }
+        try requireProgress(for: ids, changesMembers: testsFeature(.membership))
+        if testsFeature(.snapshots) { try compactAll() }
         // Check that the leader stays in office. That takes as long as the rest of a run, so the stages after elections
         // check it only in every eighth run.
         guard stage == .elections || seed % 8 == 0, let leader = newestLeader else { return }
         let term = checker[leader].term
         for interval in 1...7 {
-            try pass(interval, for: ids)
+            try runInterval(interval, for: ids)
             guard newestLeader == leader, checker[leader].term == term else {
                 throw CourseViolation(
                     .workingLeaderStays,
@@ -40,7 +40,7 @@ extension StudentCluster {
 
     /// Lets time pass for these members until they work. The others get no input.
     func requireProgress(for side: [Int], changesMembers: Bool = false) throws(CourseViolation) {
-        trace?.beginWait()
+        trace?.beginProgressCheck()
         nextToDeliver = sent.count
         electionElapsed = [:]
         let firstMessage = sent.count
@@ -48,7 +48,7 @@ extension StudentCluster {
         // A leader may go back by one entry per heartbeat, and then send one per heartbeat.
         let limit = 100 + 2 * side.map { checker[$0].log.count }.max()!
         for interval in 1...limit {
-            try pass(interval, for: side)
+            try runInterval(interval, for: side)
             guard let problem = try probe(side, since: firstRequest, changesMembers: changesMembers) else { return }
             guard interval == limit else { continue }
             let what = "after \(limit) heartbeat intervals, \(problem)"
@@ -62,7 +62,7 @@ extension StudentCluster {
     }
 
     /// The features of earlier stages are shown in every fourth run, because each costs as much as a put.
-    private func shows(_ feature: Stage) -> Bool { stage == feature || stage > feature && seed % 4 == 0 }
+    private func testsFeature(_ feature: Stage) -> Bool { stage == feature || stage > feature && seed % 4 == 0 }
 
     private func compactAll() throws(CourseViolation) {
         for id in ids {
@@ -78,7 +78,7 @@ extension StudentCluster {
 
     /// The members take turns at having the shortest timer, because perhaps only one of them can be elected. With
     /// random timers, a correct program would fail in the rare run in which that member is never first.
-    private func pass(_ interval: Int, for side: [Int]) throws(CourseViolation) {
+    private func runInterval(_ interval: Int, for side: [Int]) throws(CourseViolation) {
         let quickest = side[(Int(seed) + interval / 10) % side.count]
         for id in side {
             if checker[id].role == .leader {
@@ -108,9 +108,9 @@ extension StudentCluster {
         let other = ids.first { !voters.contains($0) } ?? ids.first { $0 != leader }!
         let calls: [(isDue: Bool, call: ClientCall, name: String, fits: (ClientChecker.Request) -> Bool)] = [
             (stage >= .replication, .put("a"), "a put", { $0.kind == .put }),
-            (shows(.retries), .retryPut(back: 1), "a repeated put", { $0.isCopy }),
+            (testsFeature(.retries), .retryPut(back: 1), "a repeated put", { $0.isCopy }),
             (stage >= .reads, .get("a"), "a get", { $0.kind == .get }),
-            (shows(.store), .get("a", back: 2), "a get at an old revision", { $0.kind == .get && $0.revision > 0 }),
+            (testsFeature(.store), .get("a", back: 2), "a get at an old revision", { $0.kind == .get && $0.revision > 0 }),
             (changesMembers, .addOrRemove(other), "a membership change", { $0.kind == .change }),
         ]
         for (isDue, call, name, fits) in calls where isDue {

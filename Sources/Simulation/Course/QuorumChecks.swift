@@ -19,8 +19,8 @@ extension RaftChecker {
         return clients[change.request]?.members ?? initialVoters
     }
 
-    func voters(of id: Int, _ moment: MembershipActivation) -> [Int] {
-        voters(of: id, upTo: moment == .written ? .max : self[id].applied)
+    func voters(of id: Int, _ activation: MembershipActivation) -> [Int] {
+        voters(of: id, upTo: activation == .written ? .max : self[id].applied)
     }
 
     /// Each list that a member may use from now on, with the entries that it has. The oldest comes first.
@@ -50,24 +50,24 @@ extension RaftChecker {
         }
     }
 
-    func mayCommit(_ index: Int, leader id: Int, _ moment: MembershipActivation) -> Bool {
-        if durableReplicas(of: index, leader: id).isMajority(of: voters(of: id, moment)) { return true }
+    func mayCommit(_ index: Int, leader id: Int, _ activation: MembershipActivation) -> Bool {
+        if durableReplicas(of: index, leader: id).isMajority(of: voters(of: id, activation)) { return true }
         // In one answer, a leader can commit a change, apply it, and commit more with the new members.
-        guard moment == .applied, let change = self[id].log.prefix(index - 1).lastIndex(where: isMembershipChange)
+        guard activation == .applied, let change = self[id].log.prefix(index - 1).lastIndex(where: isMembershipChange)
         else {
             return false
         }
-        return (change < committed.count || mayCommit(change + 1, leader: id, moment))
+        return (change < committed.count || mayCommit(change + 1, leader: id, activation))
             && durableReplicas(of: index, leader: id).isMajority(of: voters(of: id, upTo: change + 1))
     }
 
     func checkMembershipChange(by id: Int) throws(CourseViolation) {
-        let seat = self[id]
-        if let last = seat.log.lastIndex(where: isMembershipChange), !hasCommitted(id, at: last + 1) {
+        let state = self[id]
+        if let last = state.log.lastIndex(where: isMembershipChange), !hasCommitted(id, at: last + 1) {
             throw CourseViolation(
                 raft: .oneChangeAtATime, "n\(id) appends a change while the one at \(last + 1) is not committed.")
         }
-        guard narrowActivations({ $0 == .applied || committed.contains { $0.entry.term == seat.term } }) else {
+        guard narrowActivations({ $0 == .applied || committed.contains { $0.entry.term == state.term } }) else {
             throw CourseViolation(
                 raft: .oneChangeAtATime,
                 "n\(id) appends a change before it has committed an entry of its term. Until then, a change by an "

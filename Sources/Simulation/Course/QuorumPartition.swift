@@ -13,10 +13,10 @@ extension StudentCluster {
     /// The connected members on which every correct program makes progress, if there are any.
     var quorumPartition: [Int]? {
         partitioned.isEmpty
-            ? ids : [ids.filter(partitioned.contains), ids.filter { !partitioned.contains($0) }].first(where: mustWork)
+            ? ids : [ids.filter(partitioned.contains), ids.filter { !partitioned.contains($0) }].first(where: mustMakeProgress)
     }
 
-    private func mustWork(_ side: [Int]) -> Bool {
+    private func mustMakeProgress(_ side: [Int]) -> Bool {
         guard let newest = newestLog(among: side) else { return false }
         if stage == .replication || stage == .persistence {
             // The step `wait` commits a put on this side only. Programs of these stages cannot repair logs yet, so the

@@ -44,7 +44,7 @@ final class RaftChecker {
         /// The message that was the input.
         let cause: StudentMessage?
         /// A leader that removes itself acts and steps down in one answer.
-        let leads: Bool
+        let actsAsLeader: Bool
         let lastApplied: Int
         let effects: [StudentAnswer.Effect]
     }
@@ -60,7 +60,7 @@ final class RaftChecker {
     /// For each sender, the number of its newest message that has arrived anywhere.
     var newestDelivered: [Int: Int] = [:]
     private let trace: StudentTrace?
-    private var seats: [ObservedMember]
+    private var states: [ObservedMember]
     private var leaders: [Int: Int] = [:]
     /// The candidate of each pair of voter and term.
     private(set) var votesCast: [[Int]: Int] = [:]
@@ -73,12 +73,12 @@ final class RaftChecker {
         initialVoters = voters
         self.trace = trace
         clients = ClientChecker(stage, trace: trace)
-        seats = ids.map { _ in ObservedMember(snapshot: StudentSnapshot(members: voters)) }
+        states = ids.map { _ in ObservedMember(snapshot: StudentSnapshot(members: voters)) }
     }
 
     private(set) subscript(id: Int) -> ObservedMember {
-        get { seats[id - 1] }
-        _modify { yield &seats[id - 1] }
+        get { states[id - 1] }
+        _modify { yield &states[id - 1] }
     }
 
     func hasCommitted(_ id: Int, at index: Int) -> Bool {
@@ -123,7 +123,7 @@ final class RaftChecker {
         var lastApplied = 0
         for case .apply(let index) in answer.effects { lastApplied = max(lastApplied, index) }
         return Turn(
-            id: id, cause: cause, leads: led || answer.role == .leader, lastApplied: lastApplied,
+            id: id, cause: cause, actsAsLeader: led || answer.role == .leader, lastApplied: lastApplied,
             effects: answer.effects)
     }
 
@@ -152,7 +152,7 @@ final class RaftChecker {
     func execute(_ effect: StudentAnswer.Effect, in turn: Turn) throws(CourseViolation) {
         switch effect {
         case .resetTimer: break
-        case .send(let mail): try send(mail, in: turn)
+        case .send(let message): try send(message, in: turn)
         case .save(let term, let vote, let json):
             self[turn.id].savedTerm = term
             self[turn.id].savedVote = vote
@@ -170,108 +170,108 @@ final class RaftChecker {
 
     // MARK: Messages
 
-    private func send(_ mail: StudentMessage, in turn: Turn) throws(CourseViolation) {
+    private func send(_ message: StudentMessage, in turn: Turn) throws(CourseViolation) {
         let id = turn.id
         let term = self[turn.id].term
-        guard mail.term == term || !mail.kind.isChecked else {
+        guard message.term == term || !message.kind.isChecked else {
             throw CourseViolation(
                 raft: .stateFitsRole,
-                "n\(id) is in term \(term), but its message has term \(mail.term)."
-                    + (mail.term > term ? " To ask before a new term begins, send `preVote`." : ""))
+                "n\(id) is in term \(term), but its message has term \(message.term)."
+                    + (message.term > term ? " To ask before a new term begins, send `preVote`." : ""))
         }
-        switch mail.kind {
+        switch message.kind {
         case .preVote, .preVoteReply, .other: break
         case .vote:
             try vote(id, for: id)
             let log = self[id].log
-            guard mail.index == log.count, mail.logTerm == log.last?.term ?? 0 else {
+            guard message.index == log.count, message.logTerm == log.last?.term ?? 0 else {
                 throw CourseViolation(
                     raft: .stateFitsRole,
-                    "n\(id) says that its log ends at index \(mail.index) with term \(mail.logTerm). On its disk it "
+                    "n\(id) says that its log ends at index \(message.index) with term \(message.logTerm). On its disk it "
                         + "ends at index \(log.count) with term \(log.last?.term ?? 0).")
             }
-        case .voteReply: if mail.ok { try vote(id, for: mail.to) }
+        case .voteReply: if message.ok { try vote(id, for: message.to) }
         case .append, .snapshot:
-            guard turn.leads else {
+            guard turn.actsAsLeader else {
                 throw CourseViolation(
-                    raft: .stateFitsRole, "n\(id) sends `\(mail.kind)`, but is not the leader in term \(term).")
+                    raft: .stateFitsRole, "n\(id) sends `\(message.kind)`, but is not the leader in term \(term).")
             }
-            try learnUnwritten(from: mail, in: turn)
-            try checkEntries(of: mail)
-            if let snapshot = mail.snapshot { try checkContents(of: snapshot, id) }
-            try commit(upTo: mail.commit, by: id)
-        case .appendReply: if mail.ok { try acknowledge(mail, cause: turn.cause) }
+            try learnUnwritten(from: message, in: turn)
+            try checkEntries(of: message)
+            if let snapshot = message.snapshot { try checkContents(of: snapshot, id) }
+            try commit(upTo: message.commit, by: id)
+        case .appendReply: if message.ok { try acknowledge(message, cause: turn.cause) }
         }
     }
 
     private func vote(_ id: Int, for candidate: Int) throws(CourseViolation) {
-        let seat = self[id]
-        if let other = votesCast.updateValue(candidate, forKey: [id, seat.term]), other != candidate {
+        let state = self[id]
+        if let other = votesCast.updateValue(candidate, forKey: [id, state.term]), other != candidate {
             throw CourseViolation(
                 raft: .oneVotePerTerm,
-                "n\(id) votes for n\(candidate) in term \(seat.term), but has already voted for n\(other) in the same "
+                "n\(id) votes for n\(candidate) in term \(state.term), but has already voted for n\(other) in the same "
                     + "term. Only a higher term frees a vote; a restart or a new role does not.")
         }
-        guard stage < .persistence || (seat.savedTerm, seat.savedVote) == (seat.term, candidate) else {
+        guard stage < .persistence || (state.savedTerm, state.savedVote) == (state.term, candidate) else {
             throw CourseViolation(
                 raft: .noReplyBeforeDurable,
-                "n\(id) votes for n\(candidate) in term \(seat.term), but its disk has term \(seat.savedTerm) and vote "
-                    + "\(seat.savedVote). After a crash it could vote again. `save` must come before the message.")
+                "n\(id) votes for n\(candidate) in term \(state.term), but its disk has term \(state.savedTerm) and vote "
+                    + "\(state.savedVote). After a crash it could vote again. `save` must come before the message.")
         }
     }
 
     /// Records the entries that a leader has sent but not written yet. A leader may write its entries while the
     /// followers do (10.2.1 of the dissertation).
-    private func learnUnwritten(from mail: StudentMessage, in turn: Turn) throws(CourseViolation) {
+    private func learnUnwritten(from message: StudentMessage, in turn: Turn) throws(CourseViolation) {
         func learn(_ entries: [StudentEntry], from first: Int) throws(CourseViolation) {
             for (index, entry) in zip(first..., entries)
-            where index == self[turn.id].log.count + 1 && index <= mail.index + mail.entries.count {
+            where index == self[turn.id].log.count + 1 && index <= message.index + message.entries.count {
                 try append(entry, in: turn)
                 trace?.append(turn.id, self[turn.id], from: index, voters: voters(of: turn.id), clients)
             }
         }
         for case .write(let index, let entries) in turn.effects { try learn(entries, from: index) }
-        try learn(mail.entries, from: mail.index + 1)
+        try learn(message.entries, from: message.index + 1)
     }
 
-    private func checkEntries(of mail: StudentMessage) throws(CourseViolation) {
-        let seat = self[mail.from]
-        let end = mail.index + mail.entries.count
-        guard end <= seat.log.count else {
+    private func checkEntries(of message: StudentMessage) throws(CourseViolation) {
+        let state = self[message.from]
+        let end = message.index + message.entries.count
+        guard end <= state.log.count else {
             throw CourseViolation(
                 raft: .logIsConsecutive,
-                "the message from n\(mail.from) follows index \(mail.index), but the entries that it has written or "
-                    + "sent end at \(seat.log.count). The first index is 1.")
+                "the message from n\(message.from) follows index \(message.index), but the entries that it has written or "
+                    + "sent end at \(state.log.count). The first index is 1.")
         }
-        guard seat.term(at: mail.index) == mail.logTerm, seat.log[mail.index..<end].elementsEqual(mail.entries) else {
+        guard state.term(at: message.index) == message.logTerm, state.log[message.index..<end].elementsEqual(message.entries) else {
             throw CourseViolation(
                 raft: .logsMatch,
-                "n\(mail.from) sends the terms \([mail.logTerm] + mail.entries.map(\.term)) for the indexes from "
-                    + "\(mail.index) on, but these are not its entries there. Its log has \(seat.log.map(\.term)).")
+                "n\(message.from) sends the terms \([message.logTerm] + message.entries.map(\.term)) for the indexes from "
+                    + "\(message.index) on, but these are not its entries there. Its log has \(state.log.map(\.term)).")
         }
     }
 
     private func acknowledge(_ reply: StudentMessage, cause: StudentMessage?) throws(CourseViolation) {
         let id = reply.from
         let index = reply.index
-        let seat = self[reply.from]
+        let state = self[reply.from]
         if let cause, cause.term < reply.term {
             throw CourseViolation(
                 .oldLeadersAreRejected,
                 "n\(id) is in term \(reply.term), but accepts a message from term \(cause.term).")
         }
-        guard stage < .persistence || seat.savedTerm == seat.term else {
+        guard stage < .persistence || state.savedTerm == state.term else {
             throw CourseViolation(
                 raft: .noReplyBeforeDurable,
-                "n\(id) accepts the leader of term \(seat.term), but its disk has term \(seat.savedTerm).")
+                "n\(id) accepts the leader of term \(state.term), but its disk has term \(state.savedTerm).")
         }
-        if index > seat.durable, index <= seat.log.count {
+        if index > state.durable, index <= state.log.count {
             throw CourseViolation(
                 raft: .noReplyBeforeDurable, "n\(id) acknowledges entry \(index) before it writes it.")
         }
         self[id].promised =
-            seat.promised.term == seat.term ? (seat.term, max(index, seat.promised.index)) : (seat.term, index)
-        if seat.term(at: index) == reply.term || hasCommitted(id, at: index) { return }
+            state.promised.term == state.term ? (state.term, max(index, state.promised.index)) : (state.term, index)
+        if state.term(at: index) == reply.term || hasCommitted(id, at: index) { return }
         guard let cause, (cause.index...(cause.index + cause.entries.count)).contains(index) else {
             throw CourseViolation(
                 raft: .matchIsAcknowledged,
@@ -279,11 +279,11 @@ final class RaftChecker {
         }
         let isNew = index > cause.index
         let term = isNew ? cause.entries[index - cause.index - 1].term : cause.logTerm
-        guard seat.term(at: index) != term else { return }
+        guard state.term(at: index) != term else { return }
         throw CourseViolation(
             raft: isNew || cause.kind == .snapshot ? .noReplyBeforeDurable : .logsMatch,
             "n\(id) acknowledges entry \(index) of term \(term), but the log on its disk has the terms "
-                + "\(seat.log.map(\.term)). Compare prevIndex and prevTerm, write, and only then reply.")
+                + "\(state.log.map(\.term)). Compare prevIndex and prevTerm, write, and only then reply.")
     }
 
     // MARK: Disks
@@ -316,18 +316,18 @@ final class RaftChecker {
     /// Checks that a member may remove its entries from `first` on. A follower may, unless a leader relies on them.
     private func checkRemoval(from first: Int, in turn: Turn) throws(CourseViolation) {
         let id = turn.id
-        let seat = self[turn.id]
-        guard !turn.leads else {
+        let state = self[turn.id]
+        guard !turn.actsAsLeader else {
             throw CourseViolation(raft: .leaderOnlyAppends, "leader n\(id) removes entry \(first).")
         }
-        if seat.promised.term == seat.term, first <= seat.promised.index {
+        if state.promised.term == state.term, first <= state.promised.index {
             throw CourseViolation(
                 .onlyConflictsAreRemoved,
                 "n\(id) removes entry \(first), which it has acknowledged in this term. The leader may have counted "
                     + "it. An append can be late, so remove entries only from the first one whose term differs.")
         }
         // A member that has missed the term of the commit may still obey an earlier leader (figure 8).
-        if hasCommitted(id, at: first), committed[first - 1].inTerm <= seat.term {
+        if hasCommitted(id, at: first), committed[first - 1].inTerm <= state.term {
             throw CourseViolation(raft: .committedNeverChanges, "n\(id) removes entry \(first), which is committed.")
         }
     }
@@ -337,7 +337,7 @@ final class RaftChecker {
         let index = self[turn.id].log.count + 1
         let after = self[turn.id].log.last?.term ?? 0
         defer { self[id].log.append(entry) }
-        if turn.leads, entry.term == self[id].term {
+        if turn.actsAsLeader, entry.term == self[id].term {
             if isMembershipChange(entry) { try checkMembershipChange(by: id) }
             created[[index, entry.term]] = (entry, after)
         }
@@ -402,7 +402,7 @@ final class RaftChecker {
         guard index > committed.count else { return }
         var isAllowed = false
         defer { if !isAllowed { trace?.recordInvalidCommit(id, index, self[id]) } }
-        let seat = self[id]
+        let state = self[id]
         let voters = voters(of: id, possibleActivations[0])
         guard narrowActivations({ mayCommit(index, leader: id, $0) }) else {
             let holders = durableReplicas(of: index, leader: id).filter(voters.contains)
@@ -413,19 +413,19 @@ final class RaftChecker {
                     + membershipHint
             )
         }
-        guard stage < .repair || seat.term(at: index) == seat.term else {
+        guard stage < .repair || state.term(at: index) == state.term else {
             throw CourseViolation(
                 raft: .leaderCommitsOwnTerm,
-                "n\(id) is the leader in term \(seat.term), and commits entry \(index) of term "
-                    + "\(seat.log[index - 1].term) by counting replicas. Another leader could still replace it.")
+                "n\(id) is the leader in term \(state.term), and commits entry \(index) of term "
+                    + "\(state.log[index - 1].term) by counting replicas. Another leader could still replace it.")
         }
         guard hasCommitted(id, at: committed.count) else {
             throw CourseViolation(
                 raft: .stateMachinesAgree, "n\(id) commits a different entry at index \(committed.count).")
         }
         isAllowed = true
-        for entry in seat.log[committed.count..<index] {
-            committed.append((entry, seat.term))
+        for entry in state.log[committed.count..<index] {
+            committed.append((entry, state.term))
             try clients.commit(entry.request)
         }
     }
@@ -437,7 +437,7 @@ final class RaftChecker {
             throw CourseViolation(
                 raft: .indexesNeverFall, "n\(id) applies entry \(index), but was already at \(applied).")
         }
-        if turn.leads { try commit(upTo: turn.lastApplied, by: id) }
+        if turn.actsAsLeader { try commit(upTo: turn.lastApplied, by: id) }
         if index == turn.lastApplied || !hasCommitted(id, at: index) { trace?.apply(id, index, self[id]) }
         guard index == applied + 1, index <= committed.count else {
             let fault = index == applied + 1 ? "no leader has committed it" : "the last one was \(applied)"

@@ -42,32 +42,32 @@ package final class StudentCluster {
     var electionElapsed: [Int: Int] = [:]
     /// The term in which a wait has sent its last request.
     var probedTerm = 0
-    private let programs: StudentProgram
+    private let program: StudentProgram
     /// The process of each member. The spare one is at position 0.
     private var processes: [Int]
 
     init(_ exam: Exam, seed: UInt64, voters: Int, firstProcess: Int = 0, trace: StudentTrace? = nil) {
         stage = exam.stage
-        programs = exam.programs
+        program = exam.program
         self.seed = seed
         self.trace = trace
         let count = stage >= .membership ? max(voters, 4) : voters
         ids = Array(1...count)
         processes = (0...count).map { ($0 + firstProcess) % (count + 1) }
         checker = RaftChecker(stage, ids: ids, voters: Array(1...voters), trace: trace)
-        checking { () throws(CourseViolation) in for id in ids { try start(id) } }
+        recordingViolation { () throws(CourseViolation) in for id in ids { try start(id) } }
     }
 
     func perform(_ step: Step) {
         guard violation == nil, isPossible(step) else { return }
         steps.append(step)
-        checking { () throws(CourseViolation) in try execute(step) }
+        recordingViolation { () throws(CourseViolation) in try execute(step) }
     }
 
-    private func checking(_ body: () throws(CourseViolation) -> Void) {
+    private func recordingViolation(_ body: () throws(CourseViolation) -> Void) {
         do { try body() } catch {
             violation = error
-            if error.needsNewProcesses { programs.end() }
+            if error.needsNewProcesses { program.stopAll() }
             trace?.recordViolation(transcript.last?.member ?? 1, error)
         }
     }
@@ -86,7 +86,7 @@ package final class StudentCluster {
             return canReach(from, to) && position(of: kind, from: from, to: to, age: age) != nil
                 && (crashAfter == nil || isPossible(.crash(to)))
         case .request(.addOrRemove(let other), let id): return checker.voters(of: id).count { $0 != other } >= 2
-        case .request(.retryPut(let back), _): return checker.clients.original(back: back) != nil
+        case .request(.retryPut(let back), _): return checker.clients.originalPut(back: back) != nil
         case .deliverNext: return nextToDeliver < sent.count
         case .holdMessages: return nextToDeliver < sent.count
         // Before the stage of repair, only the newest leader gets requests.
@@ -118,7 +118,7 @@ package final class StudentCluster {
         case .partition(let members):
             if members != partitioned { trace?.partition(members, among: ids) }
             partitioned = members
-        case .deliverAll: try settle()
+        case .deliverAll: try deliverAll()
         case .requireProgress: try requireProgress(for: quorumPartition!)
         case .livenessPhase: try runLivenessPhase()
         }
@@ -129,29 +129,29 @@ package final class StudentCluster {
     func canReach(_ from: Int, _ to: Int) -> Bool { partitioned.contains(from) == partitioned.contains(to) }
 
     private func position(of kind: StudentMessage.Kind, from: Int, to: Int, age: Int) -> Int? {
-        sent.indices.reversed().lazy.filter { self.sent[$0].goes(kind, from, to) }.dropFirst(age).first { _ in true }
+        sent.indices.reversed().lazy.filter { self.sent[$0].matches(kind, from, to) }.dropFirst(age).first { _ in true }
     }
 
     /// The step that delivers one of the messages in `sent`.
     func delivery(of position: Int, crashAfter: Int? = nil) -> Step {
-        let mail = sent[position]
-        let age = sent[(position + 1)...].count { $0.goes(mail.kind, mail.from, mail.to) }
-        return .deliver(mail.kind, from: mail.from, to: mail.to, age: age, crashAfter: crashAfter)
+        let message = sent[position]
+        let age = sent[(position + 1)...].count { $0.matches(message.kind, message.from, message.to) }
+        return .deliver(message.kind, from: message.from, to: message.to, age: age, crashAfter: crashAfter)
     }
 
     private func deliver(_ position: Int, crashAfter: Int? = nil) throws(CourseViolation) {
-        let mail = sent[position]
-        trace?.receive(mail, number: position, checker[mail.to])
+        let message = sent[position]
+        trace?.receive(message, number: position, checker[message.to])
         delivered.insert(position)
-        checker.newestDelivered.merge([mail.from: position], uniquingKeysWith: max)
-        try feed(mail.to, mail.input, cause: mail, effects: crashAfter ?? .max)
+        checker.newestDelivered.merge([message.from: position], uniquingKeysWith: max)
+        try feed(message.to, message.input, cause: message, effects: crashAfter ?? .max)
         guard let crashAfter else { return }
         transcript[transcript.count - 1].standardError +=
             "\n(the member crashes after \(crashAfter) effects of this answer)"
-        try execute(.crash(mail.to))
+        try execute(.crash(message.to))
     }
 
-    private func settle() throws(CourseViolation) {
+    private func deliverAll() throws(CourseViolation) {
         // A follower may catch up one entry at a time, which takes many messages after a long run.
         let first = nextToDeliver
         let limit = 1000 + 20 * checker.committed.count
@@ -191,21 +191,21 @@ package final class StudentCluster {
     ) throws(CourseViolation) {
         let line = input.line
         transcript.append(Exchange(member: id, input: line))
-        let (text, notes) = try programs.ask(processes[id], line)
+        let (text, notes) = try program.ask(processes[id], line)
         transcript[transcript.count - 1] = Exchange(member: id, input: line, answer: text, standardError: notes)
         let answer = try StudentAnswer(text, of: id)
         try checker.checkTermAndTimer(of: id, answer, cause: cause, isRequest: isRequest)
         let turn = try checker.begin(id, answer, cause: cause)
         for effect in answer.effects.prefix(limit) {
             if case .resetTimer = effect { electionElapsed[id] = 0 }
-            if case .send(var mail) = effect {
-                mail.rejectedIndex = cause?.index ?? 0
-                guard ids.contains(mail.to), mail.to != id else {
+            if case .send(var message) = effect {
+                message.rejectedIndex = cause?.index ?? 0
+                guard ids.contains(message.to), message.to != id else {
                     throw CourseViolation(
-                        .answersFollowTheProtocol, "n\(id) sent a message to \(mail.to), not another member.")
+                        .answersFollowTheProtocol, "n\(id) sent a message to \(message.to), not another member.")
                 }
-                trace?.send(mail, number: sent.count, checker[id])
-                sent.append(mail)
+                trace?.send(message, number: sent.count, checker[id])
+                sent.append(message)
             }
             try checker.execute(effect, in: turn)
         }
@@ -214,7 +214,7 @@ package final class StudentCluster {
 }
 
 extension StudentMessage {
-    fileprivate func goes(_ kind: Kind, _ from: Int, _ to: Int) -> Bool {
+    fileprivate func matches(_ kind: Kind, _ from: Int, _ to: Int) -> Bool {
         self.kind == kind && self.from == from && self.to == to
     }
 }

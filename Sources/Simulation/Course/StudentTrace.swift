@@ -15,22 +15,22 @@ package final class StudentTrace {
     private var records: [TraceRecord] = []
     private var positions: [Int: (epoch: UInt64, sequence: UInt64)] = [:]
     /// The name of each message, by its position in `StudentCluster.sent`.
-    private var names: [Int: MessageName] = [:]
-    private var requests: [Int: EventSequence] = [:]
+    private var messageNames: [Int: MessageName] = [:]
+    private var requestEvents: [Int: EventSequence] = [:]
     private var shownVoters: [Int: [Int]] = [:]
     /// The number of the event with the checker's message, counted from 1.
     package private(set) var violationEventNumber: Int?
     /// The number of events before the last wait.
-    package private(set) var eventsBeforeWait = 0
+    package private(set) var eventsBeforeProgressCheck = 0
     /// For each leader and follower, the entry after the last one that was sent.
-    private var next: [[Int]: Int] = [:]
+    private var nextIndexes: [[Int]: Int] = [:]
     private var milliseconds: Int64 = 0
 
     package func lines() -> ByteBuffer { LineTranscoder.lines(records) }
 
     func advanceClock() { milliseconds += 10 }
 
-    func beginWait() { eventsBeforeWait = records.count }
+    func beginProgressCheck() { eventsBeforeProgressCheck = records.count }
 
     @discardableResult
     private func record(_ id: Int, _ event: Event, message: MessageName? = nil) -> EventSequence {
@@ -46,37 +46,37 @@ package final class StudentTrace {
 
     // MARK: Faults and roles
 
-    func start(_ id: Int, _ seat: ObservedMember, voters: [Int]) {
+    func start(_ id: Int, _ state: ObservedMember, voters: [Int]) {
         positions[id] = ((positions[id]?.epoch ?? 0) + 1, 0)
         shownVoters[id] = voters
-        let base = seat.snapshot.index
+        let base = state.snapshot.index
         record(id, .memberStarted(MemberStarted(name: "n\(id)", cluster: ClusterID(rawValue: 1), version: "")))
         let started = RaftStarted(
-            term: seat.term.term, vote: seat.savedVote.member, commit: base.index, applied: base.index,
-            first: (base + 1).index, baseTerm: seat.snapshot.term.term, entries: seat.log[base...].map(\.traced),
+            term: state.term.term, vote: state.savedVote.member, commit: base.index, applied: base.index,
+            first: (base + 1).index, baseTerm: state.snapshot.term.term, entries: state.log[base...].map(\.traced),
             configuration: voters.configuration)
         record(id, .raftStarted(started))
     }
 
     func crash(_ id: Int) { record(id, .faultInjected(FaultInjected(.crash))) }
 
-    func recordViolation(_ id: Int, _ finding: CourseViolation) {
-        note(id, "breaks \(finding.label): \(finding.explanation.split(separator: ". ")[0].prefix(200))")
+    func recordViolation(_ id: Int, _ violation: CourseViolation) {
+        addRemark(id, "breaks \(violation.label): \(violation.explanation.split(separator: ". ")[0].prefix(200))")
         violationEventNumber = records.count
     }
 
     /// Adds a remark to the diagram. It is recorded as a fault, the only event that can carry any text without stopping
     /// its member.
-    private func note(_ id: Int, _ words: String) {
-        record(id, .faultInjected(FaultInjected(.messagesDisturbed, what: FaultDetail.remark(words).text)))
+    private func addRemark(_ id: Int, _ text: String) {
+        record(id, .faultInjected(FaultInjected(.messagesDisturbed, what: FaultDetail.remark(text).text)))
     }
 
     /// Extends the traces by two seconds. The visualizer takes a message for lost only if the trace of its receiver
     /// continues for a while without it.
-    func end(_ seats: [(id: Int, seat: ObservedMember)]) {
+    func end(_ states: [(id: Int, state: ObservedMember)]) {
         milliseconds += 2000
-        for (id, seat) in seats where positions[id] != nil {
-            record(id, .entriesApplied(EntriesApplied(applied: seat.applied.index)))
+        for (id, state) in states where positions[id] != nil {
+            record(id, .entriesApplied(EntriesApplied(applied: state.applied.index)))
         }
     }
 
@@ -87,74 +87,74 @@ package final class StudentTrace {
         }
     }
 
-    func timeout(_ id: Int, _ seat: ObservedMember) { record(id, .timeoutFired(TimeoutFired(term: seat.term.term))) }
+    func timeout(_ id: Int, _ state: ObservedMember) { record(id, .timeoutFired(TimeoutFired(term: state.term.term))) }
 
-    func changeRole(_ id: Int, _ seat: ObservedMember) {
-        let role: TraceRole = seat.role == .leader ? .leader : seat.role == .candidate ? .candidate : .follower
+    func changeRole(_ id: Int, _ state: ObservedMember) {
+        let role: TraceRole = state.role == .leader ? .leader : state.role == .candidate ? .candidate : .follower
         let changed = RoleChanged(
-            role: role, term: seat.term.term, vote: role == .follower ? .none : id.member,
-            leader: role == .leader ? id.member : .none, commit: seat.applied.index, last: seat.log.count.index)
+            role: role, term: state.term.term, vote: role == .follower ? .none : id.member,
+            leader: role == .leader ? id.member : .none, commit: state.applied.index, last: state.log.count.index)
         record(id, .roleChanged(changed))
     }
 
     // MARK: Messages
 
-    func send(_ mail: StudentMessage, number: Int, _ seat: ObservedMember) {
-        if mail.kind == .voteReply, mail.ok, (seat.savedTerm, seat.savedVote) == (mail.term, mail.to) {
-            let vote = VoteDecided(candidate: mail.to.member, term: mail.term.term, vote: mail.to.member, granted: true)
-            record(mail.from, .voteDecided(vote))
+    func send(_ message: StudentMessage, number: Int, _ state: ObservedMember) {
+        if message.kind == .voteReply, message.ok, (state.savedTerm, state.savedVote) == (message.term, message.to) {
+            let vote = VoteDecided(candidate: message.to.member, term: message.term.term, vote: message.to.member, granted: true)
+            record(message.from, .voteDecided(vote))
         }
-        let connection = ConnectionID(rawValue: positions[mail.from]!.epoch * 100 + UInt64(mail.from * 10 + mail.to))
-        names[number] = MessageName(connection, UInt64(names.values.count { $0.connection == connection } + 1))
+        let connection = ConnectionID(rawValue: positions[message.from]!.epoch * 100 + UInt64(message.from * 10 + message.to))
+        messageNames[number] = MessageName(connection, UInt64(messageNames.values.count { $0.connection == connection } + 1))
         record(
-            mail.from, .raftMessageSent(RaftMessageSent(message: mail.traced, afterTicket: 0)), message: names[number])
-        guard mail.kind == .append || mail.kind == .snapshot else { return }
-        next[[mail.from, mail.to]] = mail.index + mail.entries.count + 1
-        progress(of: mail.to, leader: mail.from, seat)
+            message.from, .raftMessageSent(RaftMessageSent(message: message.traced, afterTicket: 0)), message: messageNames[number])
+        guard message.kind == .append || message.kind == .snapshot else { return }
+        nextIndexes[[message.from, message.to]] = message.index + message.entries.count + 1
+        progress(of: message.to, leader: message.from, state)
     }
 
     /// Records what a leader knows of a follower's log, as far as the messages show it.
-    func progress(of peer: Int, leader id: Int, _ seat: ObservedMember) {
-        let match = seat.acknowledged[peer] ?? 0
+    func progress(of peer: Int, leader id: Int, _ state: ObservedMember) {
+        let match = state.acknowledged[peer] ?? 0
         let view = ProgressChanged(
             peer: peer.member, mode: match == 0 ? .probe : .replicate, match: match.index,
-            next: max(next[[id, peer]] ?? 0, match + 1).index, inflight: 0, pendingSnapshot: 0.index, paused: false,
+            next: max(nextIndexes[[id, peer]] ?? 0, match + 1).index, inflight: 0, pendingSnapshot: 0.index, paused: false,
             active: true, learner: false)
         record(id, .progressChanged(view))
     }
 
-    func receive(_ mail: StudentMessage, number: Int, _ seat: ObservedMember) {
-        record(mail.to, .raftMessageReceived(RaftMessageReceived(message: mail.traced)), message: names[number])
+    func receive(_ message: StudentMessage, number: Int, _ state: ObservedMember) {
+        record(message.to, .raftMessageReceived(RaftMessageReceived(message: message.traced)), message: messageNames[number])
         // Pictures do not show the term of a reply, so add a remark if it differs from the receiver's.
-        guard [.voteReply, .appendReply].contains(mail.kind), mail.term != seat.term else { return }
-        note(mail.to, "is in term \(seat.term), and this reply is from term \(mail.term)")
+        guard [.voteReply, .appendReply].contains(message.kind), message.term != state.term else { return }
+        addRemark(message.to, "is in term \(state.term), and this reply is from term \(message.term)")
     }
 
     // MARK: Logs
 
-    func truncate(_ id: Int, _ seat: ObservedMember, from first: Int) {
-        let term = (seat.term(at: first - 1) ?? 0).term
+    func truncate(_ id: Int, _ state: ObservedMember, from first: Int) {
+        let term = (state.term(at: first - 1) ?? 0).term
         record(id, .entriesTruncated(EntriesTruncated(first: first.index, last: (first - 1).index, lastTerm: term)))
     }
 
-    func durable(_ id: Int, _ seat: ObservedMember) {
-        record(id, .writeDurable(WriteDurable(ticket: UInt64(records.count), index: seat.durable.index)))
+    func durable(_ id: Int, _ state: ObservedMember) {
+        record(id, .writeDurable(WriteDurable(ticket: UInt64(records.count), index: state.durable.index)))
     }
 
-    func append(_ id: Int, _ seat: ObservedMember, from first: Int, voters: [Int], _ clients: ClientChecker) {
-        let last = seat.log.count
+    func append(_ id: Int, _ state: ObservedMember, from first: Int, voters: [Int], _ clients: ClientChecker) {
+        let last = state.log.count
         guard first <= last else { return }
-        for (index, entry) in zip(first..., seat.log[(first - 1)...]) where clients[entry.request]?.member == id {
-            guard seat.role == .leader, let request = requests[entry.request] else { continue }
+        for (index, entry) in zip(first..., state.log[(first - 1)...]) where clients[entry.request]?.member == id {
+            guard state.role == .leader, let request = requestEvents[entry.request] else { continue }
             let proposed = RequestProposed(
                 request: request, id: UInt64(entry.request), index: index.index, term: entry.term.term, sizeBytes: 1)
             record(id, .requestProposed(proposed))
         }
-        let entries = seat.log[(first - 1)...].map(\.traced)
+        let entries = state.log[(first - 1)...].map(\.traced)
         record(id, .entriesAppended(EntriesAppended(first: first.index, last: last.index, entries: entries)))
         if shownVoters.updateValue(voters, forKey: id) != voters {
             // Report the applied index. With the index of the new entry, a diagram would show the change as applied.
-            let changed = ConfigurationChanged(index: seat.applied.index, configuration: voters.configuration)
+            let changed = ConfigurationChanged(index: state.applied.index, configuration: voters.configuration)
             record(id, .configurationChanged(changed))
         }
     }
@@ -172,17 +172,17 @@ package final class StudentTrace {
     }
 
     /// The diagram of the logs ends with the commit, so it needs a remark before it.
-    func recordInvalidCommit(_ id: Int, _ index: Int, _ seat: ObservedMember) {
-        note(id, "breaks a rule: it may not commit entry \(index)")
-        commit(id, index, seat)
+    func recordInvalidCommit(_ id: Int, _ index: Int, _ state: ObservedMember) {
+        addRemark(id, "breaks a rule: it may not commit entry \(index)")
+        commit(id, index, state)
     }
 
-    private func commit(_ id: Int, _ index: Int, _ seat: ObservedMember) {
-        record(id, .commitAdvanced(CommitAdvanced(commit: index.index, term: seat.term.term)))
+    private func commit(_ id: Int, _ index: Int, _ state: ObservedMember) {
+        record(id, .commitAdvanced(CommitAdvanced(commit: index.index, term: state.term.term)))
     }
 
-    func apply(_ id: Int, _ index: Int, _ seat: ObservedMember) {
-        commit(id, index, seat)
+    func apply(_ id: Int, _ index: Int, _ state: ObservedMember) {
+        commit(id, index, state)
         record(id, .entriesApplied(EntriesApplied(applied: index.index)))
     }
 
@@ -193,11 +193,11 @@ package final class StudentTrace {
         let received = RequestReceived(
             method: methods[request.kind] ?? .memberChange, call: UInt64(id), key: .init(stringLiteral: request.key),
             revision: Revision(rawValue: Int64(request.revision)), sizeBytes: 0)
-        requests[id] = record(request.member, .requestReceived(received))
+        requestEvents[id] = record(request.member, .requestReceived(received))
     }
 
     func reply(_ id: Int, _ request: ClientChecker.Request, ok: Bool, revision: Int) {
-        let number = requests[id]!
+        let number = requestEvents[id]!
         let revision = Revision(rawValue: Int64(revision))
         record(
             request.member,

@@ -37,7 +37,7 @@ extension RaftChecker {
                     + "\(cause.term). A higher term makes a member step down to follower, even in a reply.")
         }
         var grants = false
-        for case .send(let mail) in answer.effects where mail.kind == .voteReply && mail.ok { grants = true }
+        for case .send(let message) in answer.effects where message.kind == .voteReply && message.ok { grants = true }
         if cause.kind == .vote, !grants { return try forbidReset("a candidate that it refuses") }
         let isFromLeader = [.append, .snapshot].contains(cause.kind) && answer.term == cause.term
         if isFromLeader, answer.role != .follower {

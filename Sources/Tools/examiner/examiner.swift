@@ -53,7 +53,7 @@ struct Examiner {
         var reader = OptionReader(ThisProcess.commandLine.dropFirst(), failure: quit)
         while let option = reader.nextOption() {
             switch option {
-            case "--help", "-h": return say(help)
+            case "--help", "-h": return printLine(help)
             case "--version":
                 StandardStream.output.write(ProjectVersion.line)
                 return
@@ -79,18 +79,18 @@ struct Examiner {
         let depth = isThorough ? 5 : 3
         let processes = StudentProcesses(
             script: joinPath(directory, "run-raft"), timeoutSeconds: numbers["--patience"]!)
-        defer { processes.end() }
-        if printsCost { return printCost(Exam(.replication, of: processes.programs, depth: 0)) }
+        defer { processes.stopAll() }
+        if printsCost { return printCost(Exam(.replication, of: processes.program, depth: 0)) }
         for stage in stages {
-            let exam = Exam(stage, of: processes.programs, depth: depth)
+            let exam = Exam(stage, of: processes.program, depth: depth)
             let title = "stage \(stage.rawValue), \(stage)"
             for seed in numbers["--seed"].map({ $0..<($0 + 1) }) ?? 0..<(exam.firstRandomSeed + runs) {
                 let run = exam.run(seed: UInt64(seed))
-                if let finding = run.violation {
-                    let headline = "\(title): FAILED with seed \(seed): \(finding.rule)"
+                if let violation = run.violation {
+                    let headline = "\(title): FAILED with seed \(seed): \(violation.rule)"
                     report(
-                        isBrief ? "\(headline)\n\(finding.explanation)" : headline,
-                        fields: ["seed": "\(seed)", "rule": finding.rule])
+                        isBrief ? "\(headline)\n\(violation.explanation)" : headline,
+                        fields: ["seed": "\(seed)", "rule": violation.rule])
                     if !isBrief { explain(run, of: exam, stage) }
                     return false
                 }
@@ -121,7 +121,7 @@ struct Examiner {
     /// Prints a result. With `--json`, it's an object that holds both the text and `fields`, so that the grader doesn't
     /// have to parse the text.
     private func report(_ text: String, fields: KeyValuePairs<String, String> = [:]) {
-        guard printsJSON else { return Self.say(text) }
+        guard printsJSON else { return Self.printLine(text) }
         var json = JSONWriter()
         json.beginObject()
         json.key("text")
@@ -131,7 +131,7 @@ struct Examiner {
             json.string(value)
         }
         json.endObject()
-        Self.say(json.buffer.view.lossyText)
+        Self.printLine(json.buffer.view.lossyText)
     }
 
     private func explain(_ failed: StudentCluster, of exam: Exam, _ stage: Stage) {
@@ -139,13 +139,13 @@ struct Examiner {
         if failed.violation?.isReproducible == true {
             let small = exam.traced(exam.shrunk(failed))
             if small.violation != nil { run = small }
-            Self.say("Shrunk from \(failed.stepCount) steps to \(run.stepCount).")
+            Self.printLine("Shrunk from \(failed.stepCount) steps to \(run.stepCount).")
         }
-        guard let finding = run.violation, let last = run.transcript.last else { return }
-        draw(run, stage, title: finding.rule)
-        if finding.isReproducible, !finding.isLivenessFailure { Self.say("\nThe last input:\n\(last.text)") }
-        Self.say("\n\(finding.rule): \(finding.explanation)")
-        Self.say(
+        guard let violation = run.violation, let last = run.transcript.last else { return }
+        draw(run, stage, title: violation.rule)
+        if violation.isReproducible, !violation.isLivenessFailure { Self.printLine("\nThe last input:\n\(last.text)") }
+        Self.printLine("\n\(violation.rule): \(violation.explanation)")
+        Self.printLine(
             "\nTo reproduce it: \(commandLine(["examiner", directory])) --stage \(stage.rawValue) --seed \(run.seed)"
                 + (isThorough ? " --thorough" : ""))
     }
@@ -165,14 +165,14 @@ struct Examiner {
             for (member, exchanges) in Dictionary(grouping: run.transcript, by: \.member) {
                 try write("n\(member).input", exchanges.map { $0.input + "\n" }.joined())
             }
-            guard let lines = run.trace?.lines() else { return Self.say("All inputs and answers are in \(output).") }
+            guard let lines = run.trace?.lines() else { return Self.printLine("All inputs and answers are in \(output).") }
             try write("trace.ndjson", lines.view.lossyText)
             let visualizer = joinPath(parentPath(of: ThisProcess.executable), "visualizer")
             let source = ["--from", joinPath(output, "trace.ndjson"), "--title", title]
 
             // A cluster that's stuck repeats the same events for hundreds of lines, so print only the first ones.
-            let window = ["--window", "0-\(50 + max(6 * run.stepCount, run.trace?.eventsBeforeWait ?? 0))"]
-            Self.say("")
+            let window = ["--window", "0-\(50 + max(6 * run.stepCount, run.trace?.eventsBeforeProgressCheck ?? 0))"]
+            Self.printLine("")
             for command in [
                 ["timeline", "--details"]
                     + (run.violation?.isLivenessFailure == true ? window : run.transcript.count < 30 ? ["--all"] : []),
@@ -185,9 +185,9 @@ struct Examiner {
             if let event = run.trace?.violationEventNumber {
                 try open(joinPath(output, "replay.html"), at: event, on: disk)
             }
-            Self.say(
+            Self.printLine(
                 "\nIn \(output): election.svg, replication.svg, replay.html, and all inputs and answers in lines.txt")
-        } catch { Self.say("The run cannot be drawn: \(error)") }
+        } catch { Self.printLine("The run cannot be drawn: \(error)") }
     }
 
     /// Makes the replay page open at `event`. The page reads its starting position from the URL fragment (URLState.js),
@@ -200,7 +200,7 @@ struct Examiner {
         try disk.replace(replay, with: bytes.view, permissions: .shared)
     }
 
-    static func say(_ text: String) { StandardStream.output.write(text + "\n") }
+    static func printLine(_ text: String) { StandardStream.output.write(text + "\n") }
 
     static func quit(_ reason: String) -> Never {
         StandardStream.error.write("examiner: \(reason)\n")
@@ -226,9 +226,9 @@ private final class StudentProcesses {
         self.timeoutSeconds = timeoutSeconds
     }
 
-    var programs: StudentProgram { StudentProgram(ask: ask, end: end) }
+    var program: StudentProgram { StudentProgram(ask: ask, stopAll: stopAll) }
 
-    func end() { running = [:] }
+    func stopAll() { running = [:] }
 
     private func ask(_ number: Int, _ line: String) throws(CourseViolation) -> (String, String) {
         // The script may have to compile the program first.
