@@ -31,16 +31,28 @@ final class ClientChecker {
         var originalID = 0
         var client = 0
         var sequence = 0
-        var isCopy = false
+        var isRetry = false
         /// When it was sent: the number of the next message, and what its member had applied.
         var firstMessage = 0
         var applied = 0
+
+        /// The unique value that a put and its retries write.
+        var value: String { "v\(originalID)" }
     }
+
+    struct CommittedPut {
+        let revision: Int
+        let key: String
+        let value: String
+    }
+
+    /// As in etcd, an empty store is at revision 1 and each put adds one.
+    private static let firstPutRevision = 2
 
     /// The id of a request is its position here, counted from 1.
     private(set) var requests: [Request] = []
-    /// The committed puts. As in etcd, the first one has revision 2.
-    private var puts: [(revision: Int, key: String, value: String)] = []
+    /// The puts that have taken effect, in log order.
+    private var puts: [CommittedPut] = []
     private var newestSeenRevision: [String: Int] = [:]
     private let stage: Stage
     private let trace: StudentTrace?
@@ -52,13 +64,17 @@ final class ClientChecker {
 
     subscript(id: Int) -> Request? { requests.indices.contains(id - 1) ? requests[id - 1] : nil }
 
+    private var nextRevision: Int { Self.firstPutRevision + puts.count }
+
+    // MARK: - Sending requests
+
     /// Returns the input for a new request.
     func send(_ call: ClientCall, to member: Int, voters: [Int], firstMessage: Int, applied: Int) -> JSONValue {
-        func revision(_ back: Int) -> Int { back == 0 ? 0 : max(1, puts.count + 2 - back) }
+        func revision(_ back: Int) -> Int { back == 0 ? 0 : max(1, nextRevision - back) }
         var request =
             switch call {
             case .put(let key): newPut(key, at: member)
-            case .retryPut(let back): copy(of: originalPut(back: back)!, at: member)
+            case .retryPut(let back): newRetry(of: originalPut(back: back)!, at: member)
             case .get(let key, let back): Request(kind: .get, member: member, key: key, revision: revision(back))
             case .watch(let key, let back): Request(kind: .watch, member: member, key: key, revision: revision(back))
             case .addOrRemove(let other):
@@ -69,10 +85,11 @@ final class ClientChecker {
         request.minimumRevision = newestSeenRevision[request.key] ?? 0
         requests.append(request)
         trace?.request(requests.count, request)
+
         return .fields([
             "type": .string(request.kind.rawValue), "id": .int(requests.count),
             "key": request.kind == .change ? nil : .string(request.key),
-            "value": request.kind == .put ? .string("v\(request.originalID)") : nil,
+            "value": request.kind == .put ? .string(request.value) : nil,
             "client": request.client > 0 ? .int(request.client) : nil,
             "sequence": request.client > 0 ? .int(request.sequence) : nil,
             "revision": request.revision > 0 ? .int(request.revision) : nil,
@@ -85,54 +102,71 @@ final class ClientChecker {
         var put = Request(kind: .put, member: member, key: key)
         put.originalID = requests.count + 1
         guard stage >= .retries else { return put }
-        func last(_ client: Int) -> Request? {
-            requests.filter { $0.client == client }.max { $0.sequence < $1.sequence }
-        }
-        put.client = (1...).first { client in
-            last(client).map { last in requests.contains { $0.originalID == last.originalID && $0.ok == true } } ?? true
-        }!
-        put.sequence = (last(put.client)?.sequence ?? 0) + 1
+
+        // A client only has one put outstanding at a time, so use the first one that isn't waiting.
+        put.client = 1
+        while isWaiting(client: put.client) { put.client += 1 }
+        put.sequence = (latestPut(by: put.client)?.sequence ?? 0) + 1
         return put
     }
 
-    private func copy(of put: Request, at member: Int) -> Request {
-        var copy = Request(kind: .put, member: member, key: put.key)
-        copy.originalID = put.originalID
-        copy.client = put.client
-        copy.sequence = put.sequence
-        copy.isCopy = true
-        return copy
+    private func latestPut(by client: Int) -> Request? {
+        requests.filter { $0.client == client }.max { $0.sequence < $1.sequence }
+    }
+
+    /// Whether a client has sent a put for which no attempt has been acknowledged yet.
+    private func isWaiting(client: Int) -> Bool {
+        guard let latest = latestPut(by: client) else { return false }
+        return !requests.contains { $0.originalID == latest.originalID && $0.ok == true }
+    }
+
+    private func newRetry(of put: Request, at member: Int) -> Request {
+        var retry = Request(kind: .put, member: member, key: put.key)
+        retry.originalID = put.originalID
+        retry.client = put.client
+        retry.sequence = put.sequence
+        retry.isRetry = true
+        return retry
     }
 
     func originalPut(back: Int) -> Request? {
-        zip(1..., requests).filter { $0 == $1.originalID }.dropLast(back - 1).last?.1
+        let originals = requests.filter { $0.kind == .put && !$0.isRetry }
+        return originals.dropLast(back - 1).last
     }
 
-    private func committedPut(for put: Request) -> (revision: Int, key: String, value: String)? {
-        puts.last { $0.value == "v\(put.originalID)" }
+    /// Ends the watches on a member that has crashed.
+    func disconnect(_ member: Int) {
+        for position in requests.indices where requests[position].member == member {
+            if requests[position].kind == .watch { requests[position].ok = false }
+        }
+    }
+
+    // MARK: - Commits
+
+    /// The result of whichever attempt at this put was committed first, or nil if none has been.
+    private func committedPut(for put: Request) -> CommittedPut? {
+        puts.last { $0.value == put.value }
     }
 
     /// Nil unless this request is a put that has taken effect, as only one of its copies does.
     func value(writtenBy id: Int) -> String? {
-        self[id].flatMap { $0.kind == .put && $0.isCommitted ? "v\($0.originalID)" : nil }
-    }
-
-    func disconnect(_ member: Int) {
-        for position in requests.indices where requests[position].kind == .watch && requests[position].member == member
-        {
-            requests[position].ok = false
-        }
+        guard let request = self[id], request.kind == .put, request.isCommitted else { return nil }
+        return request.value
     }
 
     func commit(_ id: Int) throws(CourseViolation) {
         guard let request = self[id], request.kind == .put || request.kind == .change else { return }
+
         if request.client > 0, committedPut(for: request) != nil { return }
+
         if request.isCommitted {
             throw CourseViolation(cluster: .requestsAreAppliedOnce, "request \(id) is committed twice.")
         }
         if request.ok == false { throw refusedWriteViolation(id) }
         requests[id - 1].isCommitted = true
-        if request.kind == .put { puts.append((puts.count + 2, request.key, "v\(request.originalID)")) }
+        if request.kind == .put {
+            puts.append(CommittedPut(revision: nextRevision, key: request.key, value: request.value))
+        }
     }
 
     private func refusedWriteViolation(_ id: Int) -> CourseViolation {
@@ -141,6 +175,7 @@ final class ClientChecker {
             "request \(id) was refused, but is committed. Once a write is in a log, another leader may commit it: if "
                 + "you do not know, do not reply.")
     }
+
 
     func receiveReply(to id: Int, from member: Int, ok: Bool, value: String, revision: Int) throws(CourseViolation) {
         guard let request = self[id], request.member == member, request.ok == nil, request.kind != .watch else {
@@ -151,27 +186,41 @@ final class ClientChecker {
         }
         requests[id - 1].ok = ok
         trace?.reply(id, request, ok: ok, revision: revision)
+
         guard ok else {
             if request.isCommitted { throw refusedWriteViolation(id) }
             return
         }
-        if request.kind == .get { return try checkGetReply(request, id: id, value: value) }
+
+        if request.kind == .get {
+            try checkGetReply(request, id: id, value: value)
+        } else {
+            try checkWriteReply(request, id: id, value: value, revision: revision)
+        }
+    }
+
+    /// Checks the acknowledgement of a put or a membership change. For a put, `value` is the key's previous value.
+    private func checkWriteReply(_ request: Request, id: Int, value: String, revision: Int) throws(CourseViolation) {
+        let member = request.member
         guard request.isCommitted || committedPut(for: request) != nil else {
             throw CourseViolation(
                 cluster: .acknowledgedWritesAreKept,
                 "n\(member) acknowledges request \(id), which is not committed. Reply after `apply`, and only if the "
                     + "entry still holds this request.")
         }
+
         // A client that has sent its next put no longer reads this reply.
         let isAwaited = !requests.contains { $0.client == request.client && $0.sequence > request.sequence }
         guard let put = committedPut(for: request), isAwaited else { return }
+
         if request.originalID != id, revision != put.revision {
             throw CourseViolation(
                 cluster: .requestsAreAppliedOnce,
-                "put \(id) repeats put \(request.originalID), which has revision \(put.revision), but n\(member) replies "
-                    + "with revision \(revision). Remember each client's last put and its reply, and include them in "
-                    + "snapshots.")
+                "put \(id) repeats put \(request.originalID), which has revision \(put.revision), but n\(member) "
+                    + "replies with revision \(revision). Remember each client's last put and its reply, and include "
+                    + "them in snapshots.")
         }
+
         newestSeenRevision[put.key] = max(newestSeenRevision[put.key] ?? 0, put.revision)
         try expect(value, of: put.key, at: put.revision - 1, "n\(member) says that put \(id) has replaced")
         guard stage < .store || revision == put.revision else {
@@ -191,28 +240,37 @@ final class ClientChecker {
         let key = request.key
         let claim = "n\(request.member) answers get \(id) with"
         if request.revision > 0 { return try expect(value, of: key, at: request.revision, claim) }
-        guard let seen = value.isEmpty ? 0 : puts.last(where: { $0.key == key && $0.value == value })?.revision else {
+
+        // Work out which put the get saw. An empty value means that it saw none.
+        let sourceRevision = value.isEmpty ? 0 : puts.last { $0.key == key && $0.value == value }?.revision
+        guard let sourceRevision else {
             throw CourseViolation(
                 cluster: .readsAreCorrect, "\(claim) \"\(value)\", which no committed put wrote to \(key).")
         }
-        guard seen >= request.minimumRevision else {
+
+        // The read is stale if any client had already seen a newer value.
+        guard sourceRevision >= request.minimumRevision else {
+            let newerPut = puts[request.minimumRevision - Self.firstPutRevision]
             throw CourseViolation(
                 cluster: .linearizableResponsesAreCurrent,
-                "\(claim) \"\(value)\", but a client knew of \"\(puts[request.minimumRevision - 2].value)\" before the get was "
+                "\(claim) \"\(value)\", but a client knew of \"\(newerPut.value)\" before the get was "
                     + "sent. A leader may have been replaced, and a new one may not know yet what is committed.")
         }
-        newestSeenRevision[key] = max(newestSeenRevision[key] ?? 0, seen)
+        newestSeenRevision[key] = max(newestSeenRevision[key] ?? 0, sourceRevision)
     }
 
-    /// The change that a watch must receive next.
-    func nextEvent(of watch: Request) -> (revision: Int, key: String, value: String)? {
+    // MARK: - Watches
+
+    /// The change that a watch must receive next. Nil if it's up to date, has ended or isn't a watch.
+    func nextEvent(of watch: Request) -> CommittedPut? {
         guard watch.kind == .watch, watch.ok == nil else { return nil }
         return puts.first { $0.key == watch.key && $0.revision >= watch.revision }
     }
 
     func receiveEvent(of id: Int, from member: Int, value: String, revision: Int) throws(CourseViolation) {
-        let next = self[id].flatMap { $0.member == member ? nextEvent(of: $0) : nil }
-        guard let next, (next.revision, next.value) == (revision, value) else {
+        var next: CommittedPut?
+        if let watch = self[id], watch.member == member { next = nextEvent(of: watch) }
+        guard let next, next.revision == revision, next.value == value else {
             let expected = next.map { "\"\($0.value)\" at revision \($0.revision)" } ?? "nothing"
             throw CourseViolation(
                 cluster: .watchersMissNothing,

@@ -50,31 +50,41 @@ package struct CourseViolation: Error {
     package let rule: String
     /// What was observed, and what to look at.
     package let explanation: String
-    private var own: Rule?
+    /// The broken rule, if it's one of those above.
+    private var courseRule: Rule?
+    /// The broken rule, if it's one of the simulator's.
+    private var clusterRule: RuleViolation.Rule?
 
-    package init(_ rule: Rule, _ what: String) {
-        self.init(named: rule, what)
-        own = rule
+    package init(_ rule: Rule, _ explanation: String) {
+        self.init(named: rule, explanation)
+        courseRule = rule
     }
 
-    init(raft rule: Raft.Rule, _ what: String) { self.init(named: rule, what) }
-    init(cluster rule: RuleViolation.Rule, _ what: String) { self.init(named: rule, what) }
+    init(raft rule: Raft.Rule, _ explanation: String) { self.init(named: rule, explanation) }
 
-    private init(named rule: some RawRepresentable<String>, _ what: String) {
-        let words = "\(rule)".map { $0.isUppercase ? " \($0.lowercased())" : "\($0)" }.joined()
+    init(cluster rule: RuleViolation.Rule, _ explanation: String) {
+        self.init(named: rule, explanation)
+        clusterRule = rule
+    }
+
+    private init(named rule: some RawRepresentable<String>, _ explanation: String) {
+        // Spell out the enum case: `oneVotePerTerm` becomes "one vote per term".
+        let name = "\(rule)".map { $0.isUppercase ? " \($0.lowercased())" : "\($0)" }.joined()
         label = rule.rawValue
-        self.rule = "\(rule.rawValue) (\(words))"
-        self.explanation = what
+        self.rule = "\(rule.rawValue) (\(name))"
+        self.explanation = explanation
     }
 
-    /// False if repeating the run would take long, or would be another run.
-    package var isReproducible: Bool { own != .everyInputIsAnswered && own != .sameInputsSameEffects }
+    /// Whether the run can be replayed and shrunk. A hanging program would make each replay wait for a timeout, and a
+    /// nondeterministic one would behave differently each time.
+    package var isReproducible: Bool { courseRule != .everyInputIsAnswered && courseRule != .sameInputsSameEffects }
+
     /// Whether the cluster has failed to make progress, so that no single input is to blame.
     package var isLivenessFailure: Bool {
-        own == .messagesComeToAnEnd || own == .bareMajorityIsEnough
-            || label == RuleViolation.Rule.clusterRecovers.rawValue
+        courseRule == .messagesComeToAnEnd || courseRule == .bareMajorityIsEnough || clusterRule == .clusterRecovers
     }
-    /// Whether the processes must be restarted: one has ended, or has written an invalid line, after which its real
+
+    /// Whether the processes must be restarted. Either one has exited, or it printed an invalid line and its real
     /// answer may still be in the pipe.
-    var needsNewProcesses: Bool { own == .programKeepsRunning || own == .answersFollowTheProtocol }
+    var needsNewProcesses: Bool { courseRule == .programKeepsRunning || courseRule == .answersFollowTheProtocol }
 }

@@ -11,152 +11,182 @@ extension ScriptedRun {
         bareMajorities + secondTerms + sharedSnapshots + undoneChanges + newMembers
     }
 
+    // MARK: - Elections with a bare majority
+
     private static var bareMajorities: [ScriptedRun] {
-        [3, 5].map { voters in
-            // All members are candidates whose requests are lost. Later, leaders change until one leads again.
-            ScriptedRun(stage: .elections, voters: voters) { cluster in
-                for id in 1...voters { cluster.performAll(.timeout(id)) }
-                cluster.performAll(.partition(Array(1...(voters / 2))), .requireProgress)
-                for id in [1, 2, 1] { cluster.forceLeadership(to: id) }
-            }
-        } + [
-            // One log is longer, and the other has the later term.
-            ScriptedRun(stage: .repair) { cluster in
-                cluster.establishLeader(1, followers: [2, 3])
-                cluster.put(4, at: 1, reaching: [])
-                cluster.establishLeader(2, followers: [3])
-                cluster.performAll(.partition([2]), .requireProgress)
-            }
-        ]
+        [splitVote(voters: 3), splitVote(voters: 5), newerTermBeatsLongerLog]
     }
 
-    private static var secondTerms: [ScriptedRun] {
-        [
-            // A member leads again with a log that is shorter than in its first term.
-            ScriptedRun(stage: .repair, voters: 5) { cluster in
-                cluster.establishLeader(1, followers: [2, 3, 4, 5])
-                cluster.put(7, at: 1, reaching: [2])
-                cluster.establishLeader(3, followers: [4, 5])
-                cluster.forceLeadership(to: 1)
-            },
-            // A member has served gets in its first term. In its second, it does not know that a put is committed.
-            ScriptedRun(stage: .reads) { cluster in
-                cluster.establishLeader(1, followers: [2, 3])
-                cluster.performAll(.request(.get("a"), at: 1), .deliverAll)
-                cluster.establishLeader(2, followers: [1, 3])
-                cluster.performAll(.partition([3]), .request(.put("a"), at: 2))
-                cluster.deliver { cluster.checker.clients.requests.last?.ok == true }
-                cluster.elect(1, by: [3])
-                cluster.performAll(.request(.get("a"), at: 1), .heartbeat(1), .deliverAll)
-            },
-        ]
-    }
-
-    /// A member applies more entries before it sends the snapshot that it has taken, read from its disk, or received.
-    private static var sharedSnapshots: [ScriptedRun] {
-        [false, true].map { restarts in
-            ScriptedRun(stage: .snapshots) { cluster in
-                cluster.establishLeader(1, followers: [2])
-                cluster.put(2, at: 1, reaching: [2])
-                cluster.performAll(.compact(1))
-                if restarts { cluster.performAll(.crash(1)) }
-                cluster.establishLeader(1, followers: [2])
-                cluster.put(3, at: 1, reaching: [2])
-                cluster.forceLeadership(to: 3)
-            }
-        } + [
-            ScriptedRun(stage: .snapshots, voters: 5) { cluster in
-                cluster.establishLeader(1, followers: [2, 3])
-                cluster.put(2, at: 1, reaching: [2, 3])
-                cluster.performAll(.compact(1), .partition([5]), .requireProgress)
-                cluster.put(2, at: 1, reaching: [2, 4])
-                cluster.performAll(.partition([1, 2]), .requireProgress)
-                cluster.forceLeadership(to: 5)
-            }
-        ]
-    }
-
-    /// A change that only n1 has is replaced, by entries or by a snapshot. Another change may have been committed before.
-    private static var undoneChanges: [ScriptedRun] {
-        [(false, 3), (false, 4), (true, 4), (true, 3)].flatMap { hasGrown, other in
-            [false, true].map { bySnapshot in
-                ScriptedRun(stage: .membership) { cluster in
-                    cluster.establishLeader(1, followers: [2, 3, 4])
-                    if hasGrown { cluster.addOrRemove(4) }
-                    cluster.performAll(.partition([1]), .request(.addOrRemove(other), at: 1), .deliverAll)
-                    cluster.establishLeader(2, followers: [3, 4])
-                    if bySnapshot { cluster.performAll(.requireProgress, .compact(2)) }
-                    cluster.forceLeadership(to: 1)
-                }
-            }
+    /// All members campaign at once and their requests are lost. A bare majority has to recover from that, and then the
+    /// majority changes several times, so that a former leader can be elected again.
+    private static func splitVote(voters: Int) -> ScriptedRun {
+        ScriptedRun(stage: .elections, voters: voters) { cluster in
+            for id in 1...voters { cluster.performAll(.timeout(id)) }
+            cluster.performAll(.partition(Array(1...(voters / 2))), .requireProgress)
+            for id in [1, 2, 1] { cluster.forceLeadership(to: id) }
         }
     }
+
+    /// Only n1 and n3 stay connected. n1's log is longer but n3's ends in a newer term, so n1 has to vote for n3.
+    private static var newerTermBeatsLongerLog: ScriptedRun {
+        ScriptedRun(stage: .repair) { cluster in
+            cluster.establishLeader(1, followers: [2, 3])
+            cluster.put(count: 4, at: 1, reaching: [])
+            cluster.establishLeader(2, followers: [3])
+            cluster.performAll(.partition([2]), .requireProgress)
+        }
+    }
+
+    // MARK: - Leading for a second time
+
+    private static var secondTerms: [ScriptedRun] { [reelectedWithShorterLog, readAfterReelection] }
+
+    /// n1 leads again with a shorter log than in its first term, so what it knew about its followers is now wrong.
+    private static var reelectedWithShorterLog: ScriptedRun {
+        ScriptedRun(stage: .repair, voters: 5) { cluster in
+            cluster.establishLeader(1, followers: [2, 3, 4, 5])
+            cluster.put(count: 7, at: 1, reaching: [2])
+            cluster.establishLeader(3, followers: [4, 5])
+            cluster.forceLeadership(to: 1)
+        }
+    }
+
+    /// n1 served a get in its first term. In its second it doesn't yet know that a put is committed, so it has to wait
+    /// before serving another.
+    private static var readAfterReelection: ScriptedRun {
+        ScriptedRun(stage: .reads) { cluster in
+            cluster.establishLeader(1, followers: [2, 3])
+            cluster.performAll(.request(.get("a"), at: 1), .deliverAll)
+            cluster.establishLeader(2, followers: [1, 3])
+            cluster.performAll(.partition([3]), .request(.put("a"), at: 2))
+            cluster.deliver(until: { cluster.checker.clients.requests.last?.ok == true })
+            cluster.elect(1, by: [3])
+            cluster.performAll(.request(.get("a"), at: 1), .heartbeat(1), .deliverAll)
+        }
+    }
+
+    // MARK: - Snapshots that share memory with the state machine
+
+    private static var sharedSnapshots: [ScriptedRun] {
+        [sendsOwnSnapshot(restarts: false), sendsOwnSnapshot(restarts: true), forwardsReceivedSnapshot]
+    }
+
+    /// n1 takes a snapshot, and reloads it from disk if it `restarts`. It applies more entries before sending the
+    /// snapshot to n3, and those must not leak into it.
+    private static func sendsOwnSnapshot(restarts: Bool) -> ScriptedRun {
+        ScriptedRun(stage: .snapshots) { cluster in
+            cluster.establishLeader(1, followers: [2])
+            cluster.put(count: 2, at: 1, reaching: [2])
+            cluster.performAll(.compact(1))
+            if restarts { cluster.performAll(.crash(1)) }
+            cluster.establishLeader(1, followers: [2])
+            cluster.put(count: 3, at: 1, reaching: [2])
+            cluster.forceLeadership(to: 3)
+        }
+    }
+
+    /// n4 receives a snapshot, applies more entries, and then has to pass the unchanged snapshot on to n5.
+    private static var forwardsReceivedSnapshot: ScriptedRun {
+        ScriptedRun(stage: .snapshots, voters: 5) { cluster in
+            cluster.establishLeader(1, followers: [2, 3])
+            cluster.put(count: 2, at: 1, reaching: [2, 3])
+            cluster.performAll(.compact(1), .partition([5]), .requireProgress)
+            cluster.put(count: 2, at: 1, reaching: [2, 4])
+            cluster.performAll(.partition([1, 2]), .requireProgress)
+            cluster.forceLeadership(to: 5)
+        }
+    }
+
+    // MARK: - Membership changes that are overwritten
+
+    private static var undoneChanges: [ScriptedRun] {
+        [
+            undoneChange(of: 3, addsMemberFirst: false, bySnapshot: false),
+            undoneChange(of: 3, addsMemberFirst: false, bySnapshot: true),
+            undoneChange(of: 4, addsMemberFirst: false, bySnapshot: false),
+            undoneChange(of: 4, addsMemberFirst: false, bySnapshot: true),
+            undoneChange(of: 4, addsMemberFirst: true, bySnapshot: false),
+            undoneChange(of: 4, addsMemberFirst: true, bySnapshot: true),
+            undoneChange(of: 3, addsMemberFirst: true, bySnapshot: false),
+            undoneChange(of: 3, addsMemberFirst: true, bySnapshot: true),
+        ]
+    }
+
+    /// While cut off, n1 appends a change that adds or removes `target`. A new leader overwrites it with entries or a
+    /// snapshot, so n1 has to revert to the previous voters. With `addsMemberFirst`, those aren't the initial ones.
+    private static func undoneChange(of target: Int, addsMemberFirst: Bool, bySnapshot: Bool) -> ScriptedRun {
+        ScriptedRun(stage: .membership) { cluster in
+            cluster.establishLeader(1, followers: [2, 3, 4])
+            if addsMemberFirst { cluster.addOrRemove(4) }
+            cluster.performAll(.partition([1]), .request(.addOrRemove(target), at: 1), .deliverAll)
+            cluster.establishLeader(2, followers: [3, 4])
+            if bySnapshot { cluster.performAll(.requireProgress, .compact(2)) }
+            cluster.forceLeadership(to: 1)
+        }
+    }
+
+    // MARK: - Members that join and leave
 
     private static var newMembers: [ScriptedRun] {
         [
-            // A new member leads, leaves, returns, and leads again.
-            ScriptedRun(stage: .membership) { cluster in
-                cluster.establishLeader(1, followers: [2, 3])
-                cluster.addOrRemove(4)
-                cluster.forceLeadership(to: 4)
-                cluster.performAll(.partition([]))
-                for _ in 0..<2 { cluster.addOrRemove(4) }
-                cluster.forceLeadership(to: 4)
-            },
-            // Two of five members leave, so two of the others are a majority.
-            ScriptedRun(stage: .membership, voters: 5) { cluster in
-                cluster.establishLeader(1, followers: [2, 3, 4, 5])
-                for id in [5, 4] { cluster.addOrRemove(id) }
-                cluster.forceLeadership(to: 2)
-            },
-            // A snapshot tells n3 that n4 was added, and n3 campaigns before it gets any entry.
-            ScriptedRun(stage: .membership) { cluster in
-                cluster.establishLeader(1, followers: [2, 3])
-                cluster.performAll(.partition([3]))
-                cluster.addOrRemove(4)
-                cluster.performAll(.compact(1), .partition([]), .heartbeat(1), .deliverAll)
-                cluster.elect(3, by: [2])
-            },
-            // The majority needs the vote of a member that does not know yet that it is one.
-            ScriptedRun(stage: .membership) { cluster in
-                cluster.establishLeader(1, followers: [2, 3])
-                cluster.performAll(.partition([4]))
-                cluster.addOrRemove(4)
-                cluster.performAll(.partition([1]), .requireProgress)
-            },
+            memberRejoins, clusterShrinks, campaignAfterSnapshot, voteFromUnawareMember,
+            voteForUnknownMember(bySnapshot: false), voteForUnknownMember(bySnapshot: true),
         ]
-            + [false, true].map { bySnapshot in
-                // n3 has missed that n4 was added. It must vote for n4, and then lead it.
-                ScriptedRun(stage: .membership) { cluster in
-                    cluster.establishLeader(1, followers: [2, 3])
-                    cluster.performAll(.partition([3]))
-                    cluster.addOrRemove(4)
-                    cluster.put(1, at: 1, reaching: [4])
-                    if bySnapshot { cluster.performAll(.compact(4)) }
-                    cluster.performAll(.partition([1]), .requireProgress)
-                    cluster.forceLeadership(to: 3)
-                }
-            }
     }
-}
 
-extension StudentCluster {
-    /// All members catch up, and one more put reaches only this one. No other member of its bare majority can now win.
-    func forceLeadership(to id: Int) {
-        performAll(.partition([]), .requireProgress)
-        guard let leader = newestLeader else { return }
-        if stage >= .repair {
-            // This put uses a key of its own, so that it cannot overwrite a wrong value before a get finds it.
-            connect(leader, onlyTo: [id])
-            performAll(.request(.put("c"), at: leader), .deliverAll, .heartbeat(leader), .deliverAll)
+    /// n4 joins and leads. It's then removed and added back, and has to lead again.
+    private static var memberRejoins: ScriptedRun {
+        ScriptedRun(stage: .membership) { cluster in
+            cluster.establishLeader(1, followers: [2, 3])
+            cluster.addOrRemove(4)
+            cluster.forceLeadership(to: 4)
+            cluster.performAll(.partition([]))
+            for _ in 0..<2 { cluster.addOrRemove(4) }
+            cluster.forceLeadership(to: 4)
         }
-        let voters = checker.voters(of: leader)
-        let others = (voters.filter { $0 != leader } + [leader]).filter { $0 != id }
-        connect(id, onlyTo: Array(others.prefix(voters.count / 2)))
-        perform(.requireProgress)
     }
 
-    fileprivate func addOrRemove(_ id: Int) {
-        performAll(.request(.addOrRemove(id), at: newestLeader ?? 1), .deliverAll, .requireProgress)
+    /// Two of five members leave, so two of the remaining three must be enough for a quorum.
+    private static var clusterShrinks: ScriptedRun {
+        ScriptedRun(stage: .membership, voters: 5) { cluster in
+            cluster.establishLeader(1, followers: [2, 3, 4, 5])
+            for id in [5, 4] { cluster.addOrRemove(id) }
+            cluster.forceLeadership(to: 2)
+        }
+    }
+
+    /// n3 learns from a snapshot that n4 was added, and campaigns before it gets any entries. Two votes are no longer
+    /// enough.
+    private static var campaignAfterSnapshot: ScriptedRun {
+        ScriptedRun(stage: .membership) { cluster in
+            cluster.establishLeader(1, followers: [2, 3])
+            cluster.performAll(.partition([3]))
+            cluster.addOrRemove(4)
+            cluster.performAll(.compact(1), .partition([]), .heartbeat(1), .deliverAll)
+            cluster.elect(3, by: [2])
+        }
+    }
+
+    /// An election needs n4's vote, although n4 doesn't know yet that it's been added.
+    private static var voteFromUnawareMember: ScriptedRun {
+        ScriptedRun(stage: .membership) { cluster in
+            cluster.establishLeader(1, followers: [2, 3])
+            cluster.performAll(.partition([4]))
+            cluster.addOrRemove(4)
+            cluster.performAll(.partition([1]), .requireProgress)
+        }
+    }
+
+    /// n3 missed the change that added n4. It must vote for n4 anyway, and later lead a cluster that includes it.
+    private static func voteForUnknownMember(bySnapshot: Bool) -> ScriptedRun {
+        ScriptedRun(stage: .membership) { cluster in
+            cluster.establishLeader(1, followers: [2, 3])
+            cluster.performAll(.partition([3]))
+            cluster.addOrRemove(4)
+            cluster.put(count: 1, at: 1, reaching: [4])
+            if bySnapshot { cluster.performAll(.compact(4)) }
+            cluster.performAll(.partition([1]), .requireProgress)
+            cluster.forceLeadership(to: 3)
+        }
     }
 }

@@ -12,7 +12,37 @@
 
 import Simulation
 
+/// Durations, in heartbeat intervals.
+private enum Intervals {
+    /// How long a progress check waits if the logs are empty.
+    static let baseDeadline = 100
+    /// The extra time per log entry. A leader may back up one entry per heartbeat, then resend one per heartbeat.
+    static let deadlinePerEntry = 2
+    /// The election timeout of the one member whose turn it is to campaign first.
+    static let shortTimeout = 3
+    /// The election timeout of all other members.
+    static let longTimeout = 6
+    /// How long a member keeps the short timeout before the next one gets it.
+    static let timeoutRotation = 10
+    /// How long a leader has to stay in charge: long enough for any timer that isn't being reset to fire.
+    static let stableLeader = longTimeout + 1
+}
+
+/// A client request that the cluster has to serve to pass a progress check.
+private struct RequiredRequest {
+    let call: ClientCall
+    /// What to call the request in a violation.
+    let name: String
+    /// Whether a recorded request is of this kind.
+    let matches: (ClientChecker.Request) -> Bool
+}
+
 extension StudentCluster {
+    /// After the first stage, one run in this many checks leader stability, which takes as long as the rest of a run.
+    private static let stabilityCheckPeriod: UInt64 = 8
+    /// One run in this many retests the features of earlier stages, since each costs as much as a put.
+    private static let earlierFeaturePeriod: UInt64 = 4
+
     var newestLeader: Int? { newestLeader(among: ids) }
 
     func newestLeader(among side: [Int]) -> Int? {
@@ -23,11 +53,13 @@ extension StudentCluster {
         try execute(.partition([]))
         try requireProgress(for: ids, changesMembers: testsFeature(.membership))
         if testsFeature(.snapshots) { try compactAll() }
-        // Check that the leader stays in office. That takes as long as the rest of a run, so the stages after elections
-        // check it only in every eighth run.
-        guard stage == .elections || seed % 8 == 0, let leader = newestLeader else { return }
+        if stage == .elections || seed % Self.stabilityCheckPeriod == 0 { try requireStableLeader() }
+    }
+
+    private func requireStableLeader() throws(CourseViolation) {
+        guard let leader = newestLeader else { return }
         let term = checker[leader].term
-        for interval in 1...7 {
+        for interval in 1...Intervals.stableLeader {
             try runInterval(interval, for: ids)
             guard newestLeader == leader, checker[leader].term == term else {
                 throw CourseViolation(
@@ -41,28 +73,34 @@ extension StudentCluster {
     /// Lets time pass for these members until they work. The others get no input.
     func requireProgress(for side: [Int], changesMembers: Bool = false) throws(CourseViolation) {
         trace?.beginProgressCheck()
+
         nextToDeliver = sent.count
         electionElapsed = [:]
         let firstMessage = sent.count
         let firstRequest = checker.clients.requests.count
-        // A leader may go back by one entry per heartbeat, and then send one per heartbeat.
-        let limit = 100 + 2 * side.map { checker[$0].log.count }.max()!
-        for interval in 1...limit {
+        let longestLog = side.map { checker[$0].log.count }.max()!
+        let deadline = Intervals.baseDeadline + Intervals.deadlinePerEntry * longestLog
+
+        for interval in 1...deadline {
             try runInterval(interval, for: side)
             guard let problem = try probe(side, since: firstRequest, changesMembers: changesMembers) else { return }
-            guard interval == limit else { continue }
-            let what = "after \(limit) heartbeat intervals, \(problem)"
-            let advice =
-                newestLeader(among: side) == nil ? " " + diagnoseFailedElection(among: side, since: firstMessage) : ""
-            throw side == ids
-                ? CourseViolation(cluster: .clusterRecovers, "\(what), although all messages arrive.\(advice)")
-                : CourseViolation(
-                    .bareMajorityIsEnough, "\(what), although the majority \(side) is connected.\(advice)")
+            guard interval == deadline else { continue }
+
+            let summary = "after \(deadline) heartbeat intervals, \(problem)"
+            let hasLeader = newestLeader(among: side) != nil
+            let advice = hasLeader ? "" : " " + diagnoseFailedElection(among: side, since: firstMessage)
+            if side == ids {
+                throw CourseViolation(cluster: .clusterRecovers, "\(summary), although all messages arrive.\(advice)")
+            }
+            throw CourseViolation(
+                .bareMajorityIsEnough, "\(summary), although the majority \(side) is connected.\(advice)")
         }
     }
 
-    /// The features of earlier stages are shown in every fourth run, because each costs as much as a put.
-    private func testsFeature(_ feature: Stage) -> Bool { stage == feature || stage > feature && seed % 4 == 0 }
+    /// Whether this run has to demonstrate the feature that the given stage introduces.
+    private func testsFeature(_ feature: Stage) -> Bool {
+        stage == feature || (stage > feature && seed % Self.earlierFeaturePeriod == 0)
+    }
 
     private func compactAll() throws(CourseViolation) {
         for id in ids {
@@ -79,14 +117,17 @@ extension StudentCluster {
     /// The members take turns at having the shortest timer, because perhaps only one of them can be elected. With
     /// random timers, a correct program would fail in the rare run in which that member is never first.
     private func runInterval(_ interval: Int, for side: [Int]) throws(CourseViolation) {
-        let quickest = side[(Int(seed) + interval / 10) % side.count]
+        // The members take turns having the short timeout, because it may be that only one of them can win. With
+        // random timeouts, a correct program would fail in the rare run where that member never goes first.
+        let quickest = side[(Int(seed) + interval / Intervals.timeoutRotation) % side.count]
         for id in side {
             if checker[id].role == .leader {
                 try execute(.heartbeat(id))
-            } else if newestLeader(among: side).map({ checker.voters(of: $0).contains(id) }) ?? true {
+            } else if hasRunningTimer(id, among: side) {
+                let timeout = id == quickest ? Intervals.shortTimeout : Intervals.longTimeout
                 // A removed member is left out: an operator would switch it off before it disturbs the leader.
                 electionElapsed[id, default: 0] += 1
-                guard electionElapsed[id]! >= (id == quickest ? 3 : 6) else { continue }
+                guard electionElapsed[id]! >= timeout else { continue }
                 electionElapsed[id] = 0
                 try execute(.timeout(id))
             }
@@ -94,41 +135,86 @@ extension StudentCluster {
         }
     }
 
+    /// False for a member outside the leader's configuration. An operator would stop it before it disrupts the leader.
+    private func hasRunningTimer(_ id: Int, among side: [Int]) -> Bool {
+        guard let leader = newestLeader(among: side) else { return true }
+        return checker.voters(of: leader).contains(id)
+    }
+
     /// Sends the next request that the cluster must serve. Returns what does not work yet, or nil.
     private func probe(_ side: [Int], since firstRequest: Int, changesMembers: Bool) throws(CourseViolation) -> String?
     {
         guard let leader = newestLeader(among: side) else { return "there is no leader" }
         let voters = checker.voters(of: leader).filter(side.contains)
-        let clients = checker.clients
         guard voters.contains(leader) else { return "n\(leader) is still the leader, although it was removed" }
-        let stranger = voters.first {
-            $0 != leader && (checker[$0].role, checker[$0].term) != (.follower, checker[leader].term)
+        for id in voters where id != leader {
+            let followsLeader = checker[id].role == .follower && checker[id].term == checker[leader].term
+            if !followsLeader { return "n\(id) is not a follower in the term of the leader n\(leader)" }
         }
-        if let stranger { return "n\(stranger) is not a follower in the term of the leader n\(leader)" }
-        let other = ids.first { !voters.contains($0) } ?? ids.first { $0 != leader }!
-        let calls: [(isDue: Bool, call: ClientCall, name: String, fits: (ClientChecker.Request) -> Bool)] = [
-            (stage >= .replication, .put("a"), "a put", { $0.kind == .put }),
-            (testsFeature(.retries), .retryPut(back: 1), "a repeated put", { $0.isCopy }),
-            (stage >= .reads, .get("a"), "a get", { $0.kind == .get }),
-            (testsFeature(.store), .get("a", back: 2), "a get at an old revision", { $0.kind == .get && $0.revision > 0 }),
-            (changesMembers, .addOrRemove(other), "a membership change", { $0.kind == .change }),
-        ]
-        for (isDue, call, name, fits) in calls where isDue {
-            var isServed: Bool { clients.requests[firstRequest...].contains { fits($0) && $0.ok == true } }
-            if isServed { continue }
-            // One request per leader, unless it refuses. A request that is forgotten must not be hidden by the next.
-            let waits = clients.requests[firstRequest...].contains { fits($0) && $0.member == leader && $0.ok == nil }
-            if !waits || checker[leader].term != probedTerm {
-                probedTerm = checker[leader].term
-                try execute(.request(call, at: leader))
-                try execute(.deliverAll)
+
+        // The leader must serve each kind of request.
+        for request in requiredRequests(leader: leader, voters: voters, changesMembers: changesMembers) {
+            if isServed(request, since: firstRequest) { continue }
+            try sendUnlessPending(request, to: leader, since: firstRequest)
+            guard isServed(request, since: firstRequest) else {
+                return "the leader n\(leader) has not acknowledged \(request.name)"
             }
-            if !isServed { return "the leader n\(leader) has not acknowledged \(name)" }
-            if call == .addOrRemove(other) { return "the membership change has only just been acknowledged" }
+
+            // After a membership change `voters` is out of date, so leave the rest for the next interval.
+            if case .addOrRemove = request.call { return "the membership change has only just been acknowledged" }
         }
-        if let slow = voters.first(where: { checker[$0].applied < checker.committed.count }) {
-            return "n\(slow) has applied \(checker[slow].applied) of \(checker.committed.count) committed entries"
+
+        // Every voter must catch up, and so must its watches.
+        if let lagging = voters.first(where: { checker[$0].applied < checker.committed.count }) {
+            return "n\(lagging) has applied \(checker[lagging].applied) of \(checker.committed.count) committed entries"
         }
+        try requireCurrentWatches(on: voters)
+        return nil
+    }
+
+    /// The requests that the leader has to serve in this run, in order.
+    private func requiredRequests(leader: Int, voters: [Int], changesMembers: Bool) -> [RequiredRequest] {
+        var requests: [RequiredRequest] = []
+        func require(_ call: ClientCall, _ name: String, matches: @escaping (ClientChecker.Request) -> Bool) {
+            requests.append(RequiredRequest(call: call, name: name, matches: matches))
+        }
+
+        if stage >= .replication { require(.put("a"), "a put") { $0.kind == .put } }
+        if testsFeature(.retries) { require(.retryPut(back: 1), "a repeated put") { $0.isRetry } }
+        if stage >= .reads { require(.get("a"), "a get") { $0.kind == .get } }
+        if testsFeature(.store) {
+            require(.get("a", back: 2), "a get at an old revision") { $0.kind == .get && $0.revision > 0 }
+        }
+        if changesMembers {
+            // Add a member if there's one to add, and otherwise remove a follower.
+            let nonVoter = ids.first { !voters.contains($0) }
+            let target = nonVoter ?? ids.first { $0 != leader }!
+            require(.addOrRemove(target), "a membership change") { $0.kind == .change }
+        }
+        return requests
+    }
+
+    private func isServed(_ request: RequiredRequest, since firstRequest: Int) -> Bool {
+        checker.clients.requests[firstRequest...].contains { request.matches($0) && $0.ok == true }
+    }
+
+    /// Sends a request, unless the leader still owes a reply to one like it and its term hasn't changed. Sending
+    /// another would hide a bug that makes the leader forget requests.
+    private func sendUnlessPending(_ request: RequiredRequest, to leader: Int, since firstRequest: Int)
+        throws(CourseViolation)
+    {
+        let isPending = checker.clients.requests[firstRequest...].contains {
+            request.matches($0) && $0.member == leader && $0.ok == nil
+        }
+        if isPending, checker[leader].term == probedTerm { return }
+        probedTerm = checker[leader].term
+        try execute(.request(request.call, at: leader))
+        try execute(.deliverAll)
+    }
+
+    /// Throws if a watch on one of these members, which have applied every committed entry, is missing an event.
+    private func requireCurrentWatches(on voters: [Int]) throws(CourseViolation) {
+        let clients = checker.clients
         for watch in clients.requests where voters.contains(watch.member) {
             guard let missing = clients.nextEvent(of: watch) else { continue }
             throw CourseViolation(
@@ -136,6 +222,5 @@ extension StudentCluster {
                 "n\(watch.member) has applied everything, but its watch on \(watch.key) is missing revision "
                     + "\(missing.revision). A change can also be older than the watch, or arrive in a snapshot.")
         }
-        return nil
     }
 }

@@ -37,28 +37,35 @@ extension RaftChecker {
 
     /// Drops the explanations that do not allow what a member has done. False, without a change, if none allows it.
     func narrowActivations(_ allows: (MembershipActivation) -> Bool) -> Bool {
-        let rest = possibleActivations.filter(allows)
-        if !rest.isEmpty { possibleActivations = rest }
-        return !rest.isEmpty
+        let remaining = possibleActivations.filter(allows)
+        guard !remaining.isEmpty else { return false }
+        possibleActivations = remaining
+        return true
     }
 
-    /// The members that have an entry of this leader on disk, as far as the leader can know.
-    func durableReplicas(of index: Int, leader id: Int) -> [Int] {
-        ids.filter {
-            ($0 == id || self[id].acknowledged[$0] ?? 0 >= index) && index <= self[$0].durable
-                && self[$0].term(at: index) == self[id].term(at: index)
+    /// The members that have the leader's entry at `index` on disk, counting only those that the leader knows about.
+    func durableReplicas(of index: Int, leader: Int) -> [Int] {
+        ids.filter { member in
+            let leaderKnows = member == leader || self[leader].acknowledged[member, default: 0] >= index
+            guard leaderKnows, index <= self[member].durable else { return false }
+            return self[member].term(at: index) == self[leader].term(at: index)
         }
     }
 
-    func mayCommit(_ index: Int, leader id: Int, _ activation: MembershipActivation) -> Bool {
-        if durableReplicas(of: index, leader: id).isMajority(of: voters(of: id, activation)) { return true }
-        // In one answer, a leader can commit a change, apply it, and commit more with the new members.
-        guard activation == .applied, let change = self[id].log.prefix(index - 1).lastIndex(where: isMembershipChange)
-        else {
+    /// Whether a quorum has the leader's entry at `index`, assuming the given design.
+    func mayCommit(_ index: Int, leader: Int, _ activation: MembershipActivation) -> Bool {
+        let replicas = durableReplicas(of: index, leader: leader)
+        if replicas.isMajority(of: voters(of: leader, activation)) { return true }
+
+        // Within one answer, a leader can commit a membership change, apply it, and commit more entries with the new
+        // voters. So a majority of the new voters is enough too, provided that the change itself could be committed.
+        guard activation == .applied else { return false }
+        guard let position = self[leader].log.prefix(index - 1).lastIndex(where: isMembershipChange) else {
             return false
         }
-        return (change < committed.count || mayCommit(change + 1, leader: id, activation))
-            && durableReplicas(of: index, leader: id).isMajority(of: voters(of: id, upTo: change + 1))
+        let changeIndex = position + 1
+        let mayApplyChange = changeIndex <= committed.count || mayCommit(changeIndex, leader: leader, activation)
+        return mayApplyChange && replicas.isMajority(of: voters(of: leader, upTo: changeIndex))
     }
 
     func checkMembershipChange(by id: Int) throws(CourseViolation) {
@@ -67,7 +74,12 @@ extension RaftChecker {
             throw CourseViolation(
                 raft: .oneChangeAtATime, "n\(id) appends a change while the one at \(last + 1) is not committed.")
         }
-        guard narrowActivations({ $0 == .applied || committed.contains { $0.entry.term == state.term } }) else {
+
+        // If changes take effect when they're written, the leader must first commit an entry from its own term.
+        let isAllowed = narrowActivations { activation in
+            activation == .applied || committed.contains { $0.entry.term == state.term }
+        }
+        guard isAllowed else {
             throw CourseViolation(
                 raft: .oneChangeAtATime,
                 "n\(id) appends a change before it has committed an entry of its term. Until then, a change by an "
@@ -79,10 +91,19 @@ extension RaftChecker {
     /// leader only by hearing from one member of every majority.
     func checkReadQuorum(of request: Int, by id: Int) throws(CourseViolation) {
         guard let get = clients[request], get.kind == .get, get.revision == 0 else { return }
-        let silent = ids.filter { $0 != id && newestDelivered[$0] ?? -1 < get.firstMessage }
-        // The members may have changed while the get waited.
-        let lists = (min(get.applied, self[id].log.count)...self[id].log.count).map { voters(of: id, upTo: $0) }
-        guard lists.allSatisfy(silent.isMajority) else { return }
+
+        // Find the other members that nobody has heard from, counting only messages sent after the get.
+        let silent = ids.filter { member in
+            guard member != id else { return false }
+            guard let newestMessage = newestDelivered[member] else { return true }
+            return newestMessage < get.firstMessage
+        }
+
+        // If they're a majority, they could have elected another leader. The membership may have changed while the get
+        // was waiting, so we only object if that holds for every configuration since then.
+        let lastIndex = self[id].log.count
+        let configurations = (min(get.applied, lastIndex)...lastIndex).map { voters(of: id, upTo: $0) }
+        guard configurations.allSatisfy(silent.isMajority) else { return }
         throw CourseViolation(
             .readsAreConfirmed,
             "n\(id) answers get \(request), but no message that \(silent) sent after the get has arrived. They could "

@@ -13,87 +13,68 @@ package enum Stage: Int, CaseIterable, Comparable, Sendable {
 
     /// The moments from which all orders of the next steps are tried. Each has messages of the feature in flight.
     var searchPrefixes: [[Step]] {
-        let (led, put): ([Step], Step) = ([.timeout(1), .deliverAll], .request(.put("a"), at: 1))
-        return switch self {
-        case .elections: [[.timeout(1)], [.timeout(1), .timeout(2)]]
-        case .replication: [led + [put, put]]
-        case .persistence: [[.timeout(1), .timeout(2)], led + [put]]
-        case .repair: [led + [put, .timeout(2)]]
+        let election = elect(1)
+        let put = Step.request(.put("a"), at: 1)
+        switch self {
+        case .elections: return [[.timeout(1)], [.timeout(1), .timeout(2)]]
+        case .replication: return [election + [put, put]]
+        case .persistence: return [[.timeout(1), .timeout(2)], election + [put]]
+        case .repair: return [election + [put, .timeout(2)]]
         case .snapshots:
-            [led + [.partition([3]), put, .deliverAll, .partition([]), .heartbeat(1), .compact(1), .heartbeat(1)]]
-        case .reads: [led + [put, .request(.get("a"), at: 1)]]
-        case .membership: [led + [.request(.addOrRemove(3), at: 1)]]
-        case .store: [led + [.request(.watch("a", back: 1), at: 2), put]]
-        case .retries: [led + [put, .request(.retryPut(back: 1), at: 1)]]
+            let missedPut: [Step] = [.partition([3]), put, .deliverAll, .partition([])]
+            return [election + missedPut + [.heartbeat(1), .compact(1), .heartbeat(1)]]
+        case .reads: return [election + [put, .request(.get("a"), at: 1)]]
+        case .membership: return [election + [.request(.addOrRemove(3), at: 1)]]
+        case .store: return [election + [.request(.watch("a", back: 1), at: 2), put]]
+        case .retries: return [election + [put, .request(.retryPut(back: 1), at: 1)]]
         }
     }
 
-    var basicRun: [Step] {
-        func elect(_ member: Int) -> [Step] { [.timeout(member), .deliverAll] }
-        func beat(_ member: Int) -> [Step] { [.heartbeat(member), .deliverAll] }
-        func send(_ call: ClientCall, to member: Int) -> [Step] { [.request(call, at: member), .deliverAll] }
-        let a = ClientCall.put("a")
-        let b = ClientCall.put("b")
-        let parts: [[Step]] =
-            switch self {
-            case .elections: [[.partition([1])], elect(2), [.partition([])], beat(2)]
-            case .replication: [send(a, to: 1), [.partition([3])], send(b, to: 1), [.partition([])], beat(1), beat(1)]
-            case .persistence: [send(a, to: 1), [.crash(1), .crash(2), .crash(3)], elect(2), send(b, to: 2), beat(2)]
-            case .repair:
-                [
-                    [.partition([1])], send(a, to: 1), send(a, to: 1), elect(2), send(b, to: 2), [.partition([])],
-                    beat(2),
-                ]
-            case .snapshots:
-                [[.partition([3])], send(a, to: 1), send(b, to: 1), [.compact(1), .partition([])], beat(1)]
-            case .reads: [[.partition([1])], elect(2), send(a, to: 2), send(.get("a"), to: 1), send(.get("a"), to: 2)]
-            case .membership: [send(.addOrRemove(4), to: 1), send(.addOrRemove(1), to: 1), elect(4)]
-            case .store:
-                [send(a, to: 1), send(.watch("a", back: 1), to: 2), send(a, to: 1), send(.get("a", back: 2), to: 1)]
-            case .retries: [send(a, to: 1), [.crash(1)], elect(2), send(.retryPut(back: 1), to: 2)]
-            }
-        return elect(1) + parts.joined()
+    /// A short demonstration of the stage's feature, with no unlucky timing. It's the stage's first test, and the
+    /// course pages draw it as the stage's goal.
+    var basicRun: [Step] { elect(1) + basicRunAfterElection.joined() }
+
+    /// What happens in the basic run once n1 is the leader.
+    private var basicRunAfterElection: [[Step]] {
+        let putA = ClientCall.put("a")
+        let putB = ClientCall.put("b")
+        let heal: [Step] = [.partition([])]
+        switch self {
+        case .elections:
+            // n2 replaces an unreachable leader, which steps down when it's reconnected.
+            return [isolate(1), elect(2), heal, heartbeat(2)]
+        case .replication:
+            // n3 misses a put and catches up.
+            return [send(putA, to: 1), isolate(3), send(putB, to: 1), heal, heartbeat(1), heartbeat(1)]
+        case .persistence:
+            // A put survives a crash of the whole cluster.
+            return [send(putA, to: 1), [.crash(1), .crash(2), .crash(3)], elect(2), send(putB, to: 2), heartbeat(2)]
+        case .repair:
+            // A new leader overwrites the old leader's uncommitted entries.
+            return [isolate(1), send(putA, to: 1), send(putA, to: 1), elect(2), send(putB, to: 2), heal, heartbeat(2)]
+        case .snapshots:
+            // n3 needs entries that the leader has compacted away.
+            return [isolate(3), send(putA, to: 1), send(putB, to: 1), [.compact(1)], heal, heartbeat(1)]
+        case .reads:
+            // A replaced leader must not serve its stale value.
+            return [isolate(1), elect(2), send(putA, to: 2), send(.get("a"), to: 1), send(.get("a"), to: 2)]
+        case .membership:
+            // The leader adds n4 and removes itself, and n4 takes over.
+            return [send(.addOrRemove(4), to: 1), send(.addOrRemove(1), to: 1), elect(4)]
+        case .store:
+            // A watch receives a past and a new change, and a get reads an old revision.
+            return [
+                send(putA, to: 1), send(.watch("a", back: 1), to: 2), send(putA, to: 1),
+                send(.get("a", back: 2), to: 1),
+            ]
+        case .retries:
+            // A client retries a committed put on a new leader.
+            return [send(putA, to: 1), [.crash(1)], elect(2), send(.retryPut(back: 1), to: 2)]
+        }
     }
-}
 
-/// Nothing happens between two steps: a message arrives, and a timer fires, only if a step says so.
-enum Step: Equatable {
-    case timeout(Int)
-    case heartbeat(Int)
-    /// The newest message of this kind arrives, or the one that is `age` messages older, even if it has arrived before.
-    /// The receiver may crash when only some of its effects have been executed.
-    case deliver(StudentMessage.Kind, from: Int, to: Int, age: Int, crashAfter: Int?)
-    case request(ClientCall, at: Int)
-    /// A member loses its memory, and starts again at once.
-    case crash(Int)
-    case compact(Int)
-    /// Cuts these members off from the others, and ends the last split.
-    case partition([Int])
-    /// The oldest message that is on its way arrives, unless the network is split there.
-    case deliverNext
-    /// All messages on their way are held back. Only `deliver` can bring them now.
-    case holdMessages
-    /// Messages arrive in order, until none is left.
-    case deliverAll
-    /// Clocks run while the network stays as it is, and the side with a majority must work (QuorumPartition.swift).
-    case requireProgress
-    /// All faults end, clocks run, and the cluster must work again (LivenessPhase.swift).
-    case livenessPhase
-
-    /// The same delivery without its crash, or else of a newer message. Shrinking tries it in place of this step.
-    var simplified: Step? {
-        guard case .deliver(let kind, let from, let to, let age, let crashAfter) = self, age > 0 || crashAfter != nil
-        else { return nil }
-        return .deliver(kind, from: from, to: to, age: crashAfter == nil ? age - 1 : age, crashAfter: nil)
-    }
-}
-
-/// What a client asks for. With `back` 1 it names the newest revision, with 2 the one before it, and with 0 none.
-enum ClientCall: Equatable {
-    case put(String)
-    case get(String, back: Int = 0)
-    case watch(String, back: Int)
-    case addOrRemove(Int)
-    /// The client of the newest put, or with `back` 2 of the one before it, sends it again.
-    case retryPut(back: Int)
+    private func elect(_ member: Int) -> [Step] { [.timeout(member), .deliverAll] }
+    private func heartbeat(_ member: Int) -> [Step] { [.heartbeat(member), .deliverAll] }
+    private func isolate(_ member: Int) -> [Step] { [.partition([member])] }
+    private func send(_ call: ClientCall, to member: Int) -> [Step] { [.request(call, at: member), .deliverAll] }
 }

@@ -21,6 +21,13 @@ package final class StudentCluster {
         package var standardError = ""
     }
 
+    /// From the membership stage on, there are at least this many members, so three voters have one to add.
+    private static let minMembersForChanges = 4
+    /// How many messages `deliverAll` allows before it concludes that the members will never stop sending.
+    private static let baseMessageLimit = 1000
+    /// The extra allowance for each committed entry, since a follower may catch up one entry at a time.
+    private static let messageLimitPerEntry = 20
+
     package let seed: UInt64
     /// The first rule that was broken. It ends the run.
     package internal(set) var violation: CourseViolation?
@@ -51,7 +58,7 @@ package final class StudentCluster {
         program = exam.program
         self.seed = seed
         self.trace = trace
-        let count = stage >= .membership ? max(voters, 4) : voters
+        let count = stage >= .membership ? max(voters, Self.minMembersForChanges) : voters
         ids = Array(1...count)
         processes = (0...count).map { ($0 + firstProcess) % (count + 1) }
         checker = RaftChecker(stage, ids: ids, voters: Array(1...voters), trace: trace)
@@ -85,12 +92,14 @@ package final class StudentCluster {
         case .deliver(let kind, let from, let to, let age, let crashAfter):
             return canReach(from, to) && position(of: kind, from: from, to: to, age: age) != nil
                 && (crashAfter == nil || isPossible(.crash(to)))
-        case .request(.addOrRemove(let other), let id): return checker.voters(of: id).count { $0 != other } >= 2
+        case .request(.addOrRemove(let other), let id):
+            // Never shrink the cluster below two voters.
+            return checker.voters(of: id).count { $0 != other } >= 2
         case .request(.retryPut(let back), _): return checker.clients.originalPut(back: back) != nil
-        case .deliverNext: return nextToDeliver < sent.count
-        case .holdMessages: return nextToDeliver < sent.count
-        // Before the stage of repair, only the newest leader gets requests.
-        case .request(_, let id): return stage >= .repair || ids.allSatisfy { checker[$0].term <= checker[id].term }
+        case .deliverNext, .holdMessages: return nextToDeliver < sent.count
+        case .request(_, let id):
+            // Until the repair stage, only members in the newest term get requests. A stale leader's log would diverge.
+            return stage >= .repair || ids.allSatisfy { checker[$0].term <= checker[id].term }
         case .requireProgress: return quorumPartition != nil
         case .compact, .partition, .deliverAll, .livenessPhase: return true
         }
@@ -129,7 +138,12 @@ package final class StudentCluster {
     func canReach(_ from: Int, _ to: Int) -> Bool { partitioned.contains(from) == partitioned.contains(to) }
 
     private func position(of kind: StudentMessage.Kind, from: Int, to: Int, age: Int) -> Int? {
-        sent.indices.reversed().lazy.filter { self.sent[$0].matches(kind, from, to) }.dropFirst(age).first { _ in true }
+        var newerMatches = 0
+        for position in sent.indices.reversed() where sent[position].matches(kind, from, to) {
+            if newerMatches == age { return position }
+            newerMatches += 1
+        }
+        return nil
     }
 
     /// The step that delivers one of the messages in `sent`.
@@ -145,6 +159,7 @@ package final class StudentCluster {
         delivered.insert(position)
         checker.newestDelivered.merge([message.from: position], uniquingKeysWith: max)
         try feed(message.to, message.input, cause: message, effects: crashAfter ?? .max)
+
         guard let crashAfter else { return }
         transcript[transcript.count - 1].standardError +=
             "\n(the member crashes after \(crashAfter) effects of this answer)"
@@ -154,7 +169,7 @@ package final class StudentCluster {
     private func deliverAll() throws(CourseViolation) {
         // A follower may catch up one entry at a time, which takes many messages after a long run.
         let first = nextToDeliver
-        let limit = 1000 + 20 * checker.committed.count
+        let limit = Self.baseMessageLimit + Self.messageLimitPerEntry * checker.committed.count
         while nextToDeliver < sent.count {
             guard nextToDeliver < first + limit else {
                 throw CourseViolation(
@@ -167,8 +182,9 @@ package final class StudentCluster {
     }
 
     private func deliverNext() throws(CourseViolation) {
+        let position = nextToDeliver
         nextToDeliver += 1
-        if canReach(sent[nextToDeliver - 1].from, sent[nextToDeliver - 1].to) { try deliver(nextToDeliver - 1) }
+        if canReach(sent[position].from, sent[position].to) { try deliver(position) }
     }
 
     // MARK: The processes
@@ -176,14 +192,16 @@ package final class StudentCluster {
     private func start(_ id: Int) throws(CourseViolation) {
         checker.restart(id)
         let disk = checker[id]
-        let known = JSONValue.fields([
+        let input = JSONValue.fields([
             "type": .string("start"), "id": .int(id), "members": .array(disk.snapshot.members.map(JSONValue.int)),
             "term": .int(disk.savedTerm), "vote": .int(disk.savedVote),
             "entries": .array(disk.log[disk.snapshot.index...].map(\.json)),
             "snapshot": disk.snapshot.index > 0 ? disk.snapshot.json : nil,
         ])
-        let added = (disk.saved?.members ?? []).filter { known[$0.name] == nil }
-        try feed(id, .object(known.members! + added))
+
+        // Hand back any extra fields that the program saved with its term and vote, such as a commit index.
+        let extraFields = (disk.saved?.members ?? []).filter { input[$0.name] == nil }
+        try feed(id, .object(input.members! + extraFields))
     }
 
     private func feed(
@@ -191,25 +209,32 @@ package final class StudentCluster {
     ) throws(CourseViolation) {
         let line = input.line
         transcript.append(Exchange(member: id, input: line))
-        let (text, notes) = try program.ask(processes[id], line)
-        transcript[transcript.count - 1] = Exchange(member: id, input: line, answer: text, standardError: notes)
-        let answer = try StudentAnswer(text, of: id)
+        let output = try program.ask(processes[id], line)
+        transcript[transcript.count - 1].answer = output.answer
+        transcript[transcript.count - 1].standardError = output.standardError
+
+        let answer = try StudentAnswer(output.answer, of: id)
         try checker.checkTermAndTimer(of: id, answer, cause: cause, isRequest: isRequest)
         let turn = try checker.begin(id, answer, cause: cause)
+
         for effect in answer.effects.prefix(limit) {
             if case .resetTimer = effect { electionElapsed[id] = 0 }
             if case .send(var message) = effect {
                 message.rejectedIndex = cause?.index ?? 0
-                guard ids.contains(message.to), message.to != id else {
-                    throw CourseViolation(
-                        .answersFollowTheProtocol, "n\(id) sent a message to \(message.to), not another member.")
-                }
-                trace?.send(message, number: sent.count, checker[id])
-                sent.append(message)
+                try enqueue(message, from: id)
             }
             try checker.execute(effect, in: turn)
         }
         trace?.advanceClock()
+    }
+
+    private func enqueue(_ message: StudentMessage, from id: Int) throws(CourseViolation) {
+        guard ids.contains(message.to), message.to != id else {
+            throw CourseViolation(
+                .answersFollowTheProtocol, "n\(id) sent a message to \(message.to), not another member.")
+        }
+        trace?.send(message, number: sent.count, checker[id])
+        sent.append(message)
     }
 }
 

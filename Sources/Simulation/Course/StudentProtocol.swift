@@ -24,6 +24,9 @@ struct StudentAnswer {
         case event(id: Int, value: String, revision: Int)
     }
 
+    /// How many characters of an unparsable line a violation quotes.
+    private static let maxQuotedLength = 200
+
     let role: Role
     let term: Int
     var effects: [Effect] = []
@@ -32,8 +35,8 @@ struct StudentAnswer {
         guard let json = try? JSONValue(parsing: line), json.members != nil else {
             throw CourseViolation(
                 .answersFollowTheProtocol,
-                "n\(member) printed `\(line.prefix(200))`, which is not a JSON object. Standard output is only for "
-                    + "answers: print everything else to standard error.")
+                "n\(member) printed `\(line.prefix(Self.maxQuotedLength))`, which is not a JSON object. Standard "
+                    + "output is only for answers: print everything else to standard error.")
         }
         role = try json.field("role", "follower, candidate or leader") {
             $0.string == "preCandidate" ? .follower : $0.string.flatMap(Role.init)
@@ -122,25 +125,39 @@ struct StudentMessage {
     var rejectedIndex = 0
     let json: JSONValue
 
-    init(_ kind: Kind, _ json: JSONValue, from: Int) throws(CourseViolation) {
-        let isPre = json["pre"]?.bool ?? json["preVote"]?.bool ?? false
-        self.kind = isPre && kind == .vote ? .preVote : isPre && kind == .voteReply ? .preVoteReply : kind
+    init(_ declaredKind: Kind, _ json: JSONValue, from: Int) throws(CourseViolation) {
+        // A program may send pre-votes as ordinary vote messages with a flag.
+        let isPreVote = json["pre"]?.bool ?? json["preVote"]?.bool ?? false
+        if isPreVote, declaredKind == .vote {
+            kind = .preVote
+        } else if isPreVote, declaredKind == .voteReply {
+            kind = .preVoteReply
+        } else {
+            kind = declaredKind
+        }
         self.from = from
         self.json = json
         to = try json.number("to")
         term = try json.number("term")
-        switch self.kind {
-        case .preVote: (index, logTerm) = ((try? json.number("lastIndex")) ?? 0, (try? json.number("lastTerm")) ?? 0)
+
+        switch kind {
+        case .preVote:
+            index = (try? json.number("lastIndex")) ?? 0
+            logTerm = (try? json.number("lastTerm")) ?? 0
         case .preVoteReply: ok = json["granted"]?.bool ?? false
         case .other: break
-        case .vote: (index, logTerm) = (try json.number("lastIndex"), try json.number("lastTerm"))
+        case .vote:
+            index = try json.number("lastIndex")
+            logTerm = try json.number("lastTerm")
         case .voteReply: ok = try json.flag("granted")
         case .append:
             index = try json.number("prevIndex")
             logTerm = try json.number("prevTerm")
             entries = try json.entries()
             commit = try json.number("commit")
-        case .appendReply: (ok, index) = (try json.flag("ok"), try json.number("index"))
+        case .appendReply:
+            ok = try json.flag("ok")
+            index = try json.number("index")
         case .snapshot:
             let snapshot = try StudentSnapshot(in: json)
             self.snapshot = snapshot
@@ -151,8 +168,8 @@ struct StudentMessage {
 
     /// The message as its receiver reads it.
     var input: JSONValue {
-        let rest = (json.members ?? []).filter { $0.name != "type" && $0.name != "to" && $0.name != "from" }
-        return .object([.init("type", json["type"]!), .init("from", .int(from))] + rest)
+        let otherFields = (json.members ?? []).filter { $0.name != "type" && $0.name != "to" && $0.name != "from" }
+        return .object([.init("type", json["type"]!), .init("from", .int(from))] + otherFields)
     }
 }
 
@@ -172,18 +189,29 @@ extension JSONValue {
 
     /// The same value with the fields of all objects in alphabetical order.
     var sorted: JSONValue {
-        if let members { return .object(members.map { Member($0.name, $0.value.sorted) }.sorted { $0.name < $1.name }) }
-        return elements.map { .array($0.map(\.sorted)) } ?? self
+        if let members {
+            let fields = members.map { Member($0.name, $0.value.sorted) }
+            return .object(fields.sorted { $0.name < $1.name })
+        }
+        if let elements { return .array(elements.map(\.sorted)) }
+        return self
     }
 
-    /// All strings in this value, at any depth.
-    var strings: [String] { string.map { [$0] } ?? (elements ?? members?.map(\.value) ?? []).flatMap(\.strings) }
+    /// All string values at any depth, not counting field names.
+    var strings: [String] {
+        if let string { return [string] }
+        if let elements { return elements.flatMap(\.strings) }
+        if let members { return members.flatMap { $0.value.strings } }
+        return []
+    }
 
     fileprivate func field<Value>(_ name: String, _ expected: String, _ read: (JSONValue) -> Value?)
         throws(CourseViolation) -> Value
     {
         if let value = self[name].flatMap(read) { return value }
-        throw CourseViolation(.answersFollowTheProtocol, "`\(name)` must be \(expected) in \(line.prefix(300))")
+        let maxQuotedLength = 300
+        throw CourseViolation(
+            .answersFollowTheProtocol, "`\(name)` must be \(expected) in \(line.prefix(maxQuotedLength))")
     }
 
     fileprivate func number(_ name: String) throws(CourseViolation) -> Int {
@@ -193,8 +221,9 @@ extension JSONValue {
     fileprivate func flag(_ name: String) throws(CourseViolation) -> Bool { try field(name, "true or false", \.bool) }
 
     fileprivate func entries() throws(CourseViolation) -> [StudentEntry] {
-        // Go writes an empty list as null.
-        try field("entries", "a list") { $0 == .null ? [] : $0.elements }.map { json throws(CourseViolation) in
+        // Go encodes a nil slice as null.
+        let list: [JSONValue] = try field("entries", "a list") { $0 == .null ? [] : $0.elements }
+        return try list.map { json throws(CourseViolation) in
             let command = json["command"] ?? .null
             return StudentEntry(
                 term: try json.number("term"), request: command == .null ? 0 : try command.number("id"), json: json)
