@@ -1,39 +1,48 @@
-// ClientChecker.swift: the requests of clients, and whether the replies are true.
+// ClientChecker.swift: plays the clients of a student's Raft, and checks the replies they get.
 //
-// As in ReferenceHistory.swift, no search for a linearization is needed, because the committed log is the order of the writes.
-// Each put writes a value of its own, so a value tells which write a read has seen. A read is linearizable if that
-// write is committed, and is not older than one that any client knew of when the read was sent.
+// Replies must be linearizable: each request has to appear to take effect at one instant between being sent and being
+// answered. Checking that usually means searching for a valid order. As in ReferenceHistory.swift, we don't have to,
+// because the committed log gives us the order of the writes.
 //
-// From stage 9 on, a put names its client and its sequence number. A client may send copies of it, and only the first
-// copy that is committed counts.
+// Each put writes a unique value, so a read's result tells us which write it saw. The read is linearizable if that
+// write is committed, and no client had seen a newer write to the key when the read was sent.
+//
+// In the retries stage, a put also carries a client ID and a sequence number. The client may send it several times, and
+// only the first copy to be committed takes effect.
 //
 // READ NEXT  ScriptedRuns.swift
 
 import JSON
 import Simulation
 
+/// The client requests of one run, and the history of committed puts that their replies must agree with.
 final class ClientChecker {
     struct Request {
         enum Kind: String { case put, get, watch, change }
 
         let kind: Kind
+        /// The member it was sent to.
         let member: Int
         var key = ""
+        /// The new voters, or nil if this isn't a membership change.
         var members: [Int]?
-        /// A get: the revision that it names, or 0. A watch: the first revision that it has not received.
+        /// For a get, the revision to read, or 0 for the latest. For a watch, the first revision it hasn't received.
         var revision = 0
-        /// The newest revision of the key that any client knew of when this request was sent.
+        /// The newest revision of the key that any client had seen when this request was sent.
         var minimumRevision = 0
-        /// Nil until the reply. A watch whose member has crashed counts as refused.
+        /// Whether it succeeded, or nil until the reply. A watch whose member has crashed counts as refused.
         var ok: Bool?
         var isCommitted = false
-        /// A put: the id of its first copy, and in stage 9 its client and its number among that client's puts.
+        /// For a put, the request ID of the first attempt. That's its own ID unless it's a retry.
         var originalID = 0
+        /// For a put in the retries stage, its client, counting from 1. Otherwise 0.
         var client = 0
+        /// The put's number among its client's puts.
         var sequence = 0
         var isRetry = false
-        /// When it was sent: the number of the next message, and what its member had applied.
+        /// The position in `StudentCluster.sent` of the first message sent after this request.
         var firstMessage = 0
+        /// The member's applied index when this request was sent.
         var applied = 0
 
         /// The unique value that a put and its retries write.
@@ -49,10 +58,11 @@ final class ClientChecker {
     /// As in etcd, an empty store is at revision 1 and each put adds one.
     private static let firstPutRevision = 2
 
-    /// The id of a request is its position here, counted from 1.
+    /// All requests so far. A request's ID is its position here, counting from 1.
     private(set) var requests: [Request] = []
     /// The puts that have taken effect, in log order.
     private var puts: [CommittedPut] = []
+    /// For each key, the newest revision that a client has seen in a reply.
     private var newestSeenRevision: [String: Int] = [:]
     private let stage: Stage
     private let trace: StudentTrace?
@@ -62,13 +72,14 @@ final class ClientChecker {
         self.trace = trace
     }
 
+    /// The request with this ID, or nil if there is none.
     subscript(id: Int) -> Request? { requests.indices.contains(id - 1) ? requests[id - 1] : nil }
 
     private var nextRevision: Int { Self.firstPutRevision + puts.count }
 
     // MARK: - Sending requests
 
-    /// Returns the input for a new request.
+    /// Records a new request and returns it as an input for `member`, whose current configuration is `voters`.
     func send(_ call: ClientCall, to member: Int, voters: [Int], firstMessage: Int, applied: Int) -> JSONValue {
         func revision(_ back: Int) -> Int { back == 0 ? 0 : max(1, nextRevision - back) }
         var request =
@@ -97,7 +108,6 @@ final class ClientChecker {
         ])
     }
 
-    /// A client sends its next put only when its last one is acknowledged.
     private func newPut(_ key: String, at member: Int) -> Request {
         var put = Request(kind: .put, member: member, key: key)
         put.originalID = requests.count + 1
@@ -129,6 +139,7 @@ final class ClientChecker {
         return retry
     }
 
+    /// The newest put if `back` is 1, the one before it if 2, and so on, ignoring retries. Nil if there are too few.
     func originalPut(back: Int) -> Request? {
         let originals = requests.filter { $0.kind == .put && !$0.isRetry }
         return originals.dropLast(back - 1).last
@@ -148,15 +159,17 @@ final class ClientChecker {
         puts.last { $0.value == put.value }
     }
 
-    /// Nil unless this request is a put that has taken effect, as only one of its copies does.
+    /// The value that a request wrote, or nil unless it's the one attempt at a put that took effect.
     func value(writtenBy id: Int) -> String? {
         guard let request = self[id], request.kind == .put, request.isCommitted else { return nil }
         return request.value
     }
 
+    /// Records that the log entry holding request `id` was committed. Ignores empty entries and reads.
     func commit(_ id: Int) throws(CourseViolation) {
         guard let request = self[id], request.kind == .put || request.kind == .change else { return }
 
+        // A put with a client ID may be in the log more than once. The state machine has to skip the duplicates.
         if request.client > 0, committedPut(for: request) != nil { return }
 
         if request.isCommitted {
@@ -176,7 +189,9 @@ final class ClientChecker {
                 + "you do not know, do not reply.")
     }
 
+    // MARK: - Replies
 
+    /// Records a member's reply to request `id`, and checks it against the committed history.
     func receiveReply(to id: Int, from member: Int, ok: Bool, value: String, revision: Int) throws(CourseViolation) {
         guard let request = self[id], request.member == member, request.ok == nil, request.kind != .watch else {
             throw CourseViolation(
@@ -187,6 +202,7 @@ final class ClientChecker {
         requests[id - 1].ok = ok
         trace?.reply(id, request, ok: ok, revision: revision)
 
+        // A refusal guarantees that the request never takes effect. `commit` catches it if it does so later.
         guard ok else {
             if request.isCommitted { throw refusedWriteViolation(id) }
             return
@@ -209,10 +225,11 @@ final class ClientChecker {
                     + "entry still holds this request.")
         }
 
-        // A client that has sent its next put no longer reads this reply.
+        // A client that has moved on to its next put ignores this reply, so its contents don't matter.
         let isAwaited = !requests.contains { $0.client == request.client && $0.sequence > request.sequence }
         guard let put = committedPut(for: request), isAwaited else { return }
 
+        // A retry must get the same result as the attempt that took effect.
         if request.originalID != id, revision != put.revision {
             throw CourseViolation(
                 cluster: .requestsAreAppliedOnce,
@@ -221,6 +238,7 @@ final class ClientChecker {
                     + "them in snapshots.")
         }
 
+        // The client now knows about this write, so later reads must not return anything older.
         newestSeenRevision[put.key] = max(newestSeenRevision[put.key] ?? 0, put.revision)
         try expect(value, of: put.key, at: put.revision - 1, "n\(member) says that put \(id) has replaced")
         guard stage < .store || revision == put.revision else {
@@ -229,6 +247,7 @@ final class ClientChecker {
         }
     }
 
+    /// Throws unless `key` had `value` at `revision`. A missing key reads as "". `claim` starts the explanation.
     private func expect(_ value: String, of key: String, at revision: Int, _ claim: String) throws(CourseViolation) {
         let expected = puts.last { $0.key == key && $0.revision <= revision }?.value ?? ""
         guard value != expected else { return }
@@ -236,6 +255,7 @@ final class ClientChecker {
             cluster: .readsAreCorrect, "\(claim) \"\(value)\", but the key \(key) had \"\(expected)\".")
     }
 
+    /// Checks that a get returned the value at the revision it asked for, or else a linearizable one.
     private func checkGetReply(_ request: Request, id: Int, value: String) throws(CourseViolation) {
         let key = request.key
         let claim = "n\(request.member) answers get \(id) with"
@@ -267,6 +287,7 @@ final class ClientChecker {
         return puts.first { $0.key == watch.key && $0.revision >= watch.revision }
     }
 
+    /// Checks that an event is exactly the next one for watch `id`, so none is skipped, repeated or reordered.
     func receiveEvent(of id: Int, from member: Int, value: String, revision: Int) throws(CourseViolation) {
         var next: CommittedPut?
         if let watch = self[id], watch.member == member { next = nextEvent(of: watch) }

@@ -1,16 +1,16 @@
 // Course.swift: tests a student's Raft implementation, written in any language. START HERE.
 //
 // The student's program answers each line of input with one line of effects, such as messages to send or state to
-// persist (Tutorials/teaching/build-your-own/README.md). This module simulates the network, disks and crashes around it,
-// and checks that it follows Raft's rules:
+// persist (Tutorials/teaching/build-your-own/README.md). This module simulates the network, disks and crashes,
+// and checks that the program follows Raft's rules:
 //
 //     steps ----------------> StudentCluster --input--> the student's program
 //                                   |        <-effects--'
 //                                   '--> RaftChecker, ClientChecker --> a violation --> shrinking --> StudentTrace
 //
 // A test run is a list of steps, such as delivering a message or firing a timer. The steps come from four sources: the
-// stage's goal (its basic scenario), stories (scripts that force a rare order of events), an exhaustive search over
-// every ordering of a few steps, and the Troublemaker, which picks them at random.
+// stage's basic run, scripted runs that force a rare order of events, an exhaustive search over
+// every ordering of a few steps, and the `FaultInjector`, which picks them at random.
 //
 // A long failing run is hard to debug, so we shrink it. An impossible step does nothing, which makes any list of steps
 // a valid run. We can therefore delete or simplify steps freely, keeping each change if the run still breaks the same
@@ -40,7 +40,7 @@ package struct StudentProgram {
     }
 }
 
-/// The tests of one stage.
+/// The tests for one stage. Each test is identified by a seed, so a student can repeat the one that failed.
 package final class Exam {
     /// One random run in this many is long. Long runs are rare because each costs as much as eight others.
     private static let longRunPeriod = 20
@@ -127,6 +127,7 @@ package final class Exam {
     }
 
     private func runRandomly(seed: UInt64) -> StudentCluster {
+        // Put the stage in the low four bits, so that each stage gets different runs. Every third run has five voters.
         var random = RandomGenerator(seed: seed &* 16 &+ UInt64(stage.rawValue))
         let voters = seed % 3 == 2 ? 5 : 3
         let isLong = (Int(seed) - firstRandomSeed) % Self.longRunPeriod == Self.longRunOffset
@@ -149,6 +150,7 @@ package final class Exam {
         return prefixes
     }
 
+    /// Performs `steps` on a new cluster.
     private func replay(_ steps: [Step], seed: UInt64, voters: Int, firstProcess: Int = 0, trace: StudentTrace? = nil)
         -> StudentCluster
     {
@@ -233,8 +235,8 @@ package final class Exam {
 }
 
 extension StudentCluster {
-    /// The steps that could come next: delivering an in-flight message, duplicating the newest delivered one, firing a
-    /// timer, crashing a member or sending a put.
+    /// The steps that the exhaustive search tries next: delivering an in-flight message, duplicating the newest
+    /// delivered one, firing a timer, crashing the member that acted last, or sending a put to a leader.
     fileprivate var possibleSteps: [Step] {
         let positions = (nextToDeliver..<sent.count).filter { !delivered.contains($0) || $0 == delivered.max() }
         var choices = positions.map { delivery(of: $0) }
@@ -247,7 +249,8 @@ extension StudentCluster {
         return choices
     }
 
-    /// Replaces the finding if a repetition of this run has received another answer.
+    /// Reports nondeterminism, in place of any other violation, if a repetition of this run got a different answer.
+    /// Whitespace and the order of JSON fields don't count.
     fileprivate func compare(with repetition: StudentCluster) {
         func normalized(_ line: String) -> JSONValue? { try? JSONValue(parsing: line).sorted }
         let difference = zip(transcript, repetition.transcript).first {

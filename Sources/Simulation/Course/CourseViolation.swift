@@ -1,13 +1,16 @@
-// CourseViolation.swift: a rule that a student's program has broken.
+// CourseViolation.swift: describes a rule that a student's Raft program has broken.
 //
-// Most rules are those of our own Raft (RaftInvariants.swift) and of the simulator (RuleViolation.swift), under the
-// same names. The rules here are needed only for a program that we did not write.
+// A check throws a violation, which ends the run and is shown to the student. Most rules are shared with our own Raft
+// (RaftInvariants.swift) and the simulator (RuleViolation.swift), and keep their names. This file defines the extra
+// ones needed for a program that we didn't write. They cover the line protocol (P), Raft itself (R), timers and
+// progress (T), and the key-value store (K).
 //
 // READ NEXT  RaftChecker.swift
 
 import Raft
 import Simulation
 
+/// A broken rule, with an explanation for the student.
 package struct CourseViolation: Error {
     package enum Rule: String {
         /// Each input is answered by one line of the protocol.
@@ -16,7 +19,7 @@ package struct CourseViolation: Error {
         case everyInputIsAnswered = "Course-P2"
         /// The effects depend only on the inputs since the last `start`.
         case sameInputsSameEffects = "Course-P3"
-        /// The program does not end while it has inputs.
+        /// The program doesn't exit instead of answering.
         case programKeepsRunning = "Course-P4"
         /// A member accepts no entries from the leader of an earlier term.
         case oldLeadersAreRejected = "Course-R1"
@@ -32,23 +35,23 @@ package struct CourseViolation: Error {
         case logsAreCompacted = "Course-R6"
         /// A snapshot has nothing from the entries after its index.
         case snapshotsEndAtTheirIndex = "Course-R7"
-        /// Without faults, a leader stays in office.
+        /// Without faults, the leader doesn't change.
         case workingLeaderStays = "Course-T1"
         /// Without a timer or a request, the members stop sending.
         case messagesComeToAnEnd = "Course-T2"
-        /// The election timer restarts for the current leader and for a vote, and for no member that is refused.
+        /// The election timer restarts for the current leader and for a granted vote, but not for a rejected sender.
         case timersFollowTheLeader = "Course-T3"
-        /// A majority that is connected elects a leader and serves clients, without the other members.
+        /// A connected majority elects a leader and serves clients, without the other members.
         case bareMajorityIsEnough = "Course-T4"
         /// A write that was refused never takes effect.
         case refusedWritesHaveNoEffect = "Course-K1"
     }
 
-    /// Such as "Raft-E2".
+    /// The rule's identifier, such as "Raft-E2".
     let label: String
-    /// Such as "Raft-E2 (one vote per term)".
+    /// The rule's identifier and name, such as "Raft-E2 (one vote per term)".
     package let rule: String
-    /// What was observed, and what to look at.
+    /// What the program did, often with a hint about the likely bug.
     package let explanation: String
     /// The broken rule, if it's one of those above.
     private var courseRule: Rule?
@@ -79,7 +82,7 @@ package struct CourseViolation: Error {
     /// nondeterministic one would behave differently each time.
     package var isReproducible: Bool { courseRule != .everyInputIsAnswered && courseRule != .sameInputsSameEffects }
 
-    /// Whether the cluster has failed to make progress, so that no single input is to blame.
+    /// Whether the cluster failed to make progress, in which case no single input is to blame.
     package var isLivenessFailure: Bool {
         courseRule == .messagesComeToAnEnd || courseRule == .bareMajorityIsEnough || clusterRule == .clusterRecovers
     }

@@ -1,17 +1,22 @@
-// FaultInjector.swift: the random steps of a run.
+// FaultInjector.swift: generates random test runs for a student's Raft.
 //
-// Uniform choices hardly ever finish an election, so a run consists of episodes. In each, the network is split in some
-// way, and one side gets far enough to elect a leader and commit something. An episode ends after a random number of
-// steps, often in the middle of an exchange, and what was on its way then may arrive much later.
+// Picking steps uniformly at random would hardly ever finish an election, so a run is divided into episodes. Each one
+// partitions or heals the network, then mostly delivers messages so that one side can elect a leader and commit
+// something. An episode ends after a random number of steps, often in the middle of an exchange, and the messages that
+// were in flight may arrive much later.
 //
-// Each run also draws how often each fault occurs. Some mistakes need many crashes, and others a long time without one:
-// a restart repairs whatever a member has wrong in its memory. A long run therefore has no crash, and many leaders.
+// Each run also draws its own fault rates. Some bugs take many crashes to expose. Others need a long time without one,
+// because a restart wipes out incorrect in-memory state. For those there are long runs, which have many leader changes
+// and no crashes.
+//
+// The probabilities are judgment calls. More faults reach stranger states, but leave fewer steps for making progress.
 //
 // READ NEXT  LivenessPhase.swift
 
 import RandomGenerator
 import Simulation
 
+/// Performs random steps on a cluster for one run.
 final class FaultInjector {
     /// The probabilities that vary from run to run, per mille. `delay` applies to each message, the rest to each step.
     private struct Rates {
@@ -90,6 +95,7 @@ final class FaultInjector {
 
     // MARK: - Episodes
 
+    /// Runs all episodes, stopping at the first violation.
     func run() {
         let continuesScript = cluster.stepCount > 0
         let episodes = drawEpisodeCount(continuesScript: continuesScript)
@@ -131,8 +137,8 @@ final class FaultInjector {
         }
     }
 
-    /// Connects a bare majority, and requires it to work, in whatever state the episode has left its members. In a long
-    /// run, a chosen member then has to lead.
+    /// Connects a random bare majority and requires it to make progress from whatever state the episode left it in. A
+    /// long run then forces a random voter to lead.
     private func requireProgressOfBareMajority() {
         queueNewMessages()
         let voters = cluster.checker.voters(of: cluster.newestLeader ?? 1).shuffled(using: &random)
@@ -146,8 +152,8 @@ final class FaultInjector {
         nextToQueue = cluster.sent.count
     }
 
-    /// A leader's entries reach only a minority, another leader replaces them, and the first one leads again. Its old
-    /// messages now fit its role but not its log. Chance alone gets here in one of thousands of runs.
+    /// Tries to get a partitioned leader's entries overwritten, and then reelects it. Replies from its first term now
+    /// look relevant, but describe a log it no longer has. Chance alone only gets here once in thousands of runs.
     private func deposeAndReelect(_ leader: Int) {
         let maxLostPuts = 4
         let redeliveries = 3
@@ -168,6 +174,7 @@ final class FaultInjector {
         cluster.perform(.timeout(leader))
         deliver(until: { cluster.newestLeader == leader })
 
+        // Before it can commit anything in its new term, send it a read and bring back some old messages.
         if cluster.stage >= .reads { cluster.perform(.request(.get(random.pick(["a", "b"])), at: leader)) }
         for _ in 0..<redeliveries where !cluster.sent.isEmpty {
             cluster.perform(cluster.delivery(of: pickOldMessage()))
@@ -267,6 +274,7 @@ final class FaultInjector {
         deliver(until: { false })
     }
 
+    /// Delivers in-flight messages in order, until `isDone` or none are left.
     private func deliver(until isDone: () -> Bool) {
         for _ in 0..<Self.maxDeliveries where !isDone() {
             queueNewMessages()
@@ -293,7 +301,8 @@ final class FaultInjector {
         cluster.canReach(cluster.sent[position].from, cluster.sent[position].to)
     }
 
-    /// A delayed message or a duplicate. A reply is most dangerous when its receiver waits for another one like it.
+    /// Returns the position of a message to deliver late or twice. It comes from one of three equally likely pools:
+    /// replies that could be miscounted, delayed messages, or all messages of a random kind.
     private func pickOldMessage() -> Int {
         let sent = cluster.sent
         let kindsSent = StudentMessage.Kind.allCases.filter { kind in sent.contains { $0.kind == kind } }

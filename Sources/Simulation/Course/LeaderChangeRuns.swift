@@ -1,8 +1,11 @@
-// LeaderChangeRuns.swift: stories in which one particular member has to lead, with a bare majority and without a restart.
+// LeaderChangeRuns.swift: scripted test runs that expose a follower's hidden bugs by making it the leader.
 //
-// A follower shows little of its memory. With a wrong list of members or a wrong state machine, it still
-// votes and acknowledges, and its next restart removes the evidence. These stories first give a member a past: it has
-// led before, lost entries, restored a snapshot, or left the cluster. Then they make it the only one that can lead.
+// A follower reveals little of its in-memory state. It can have the wrong membership or a corrupt state machine and
+// still vote and acknowledge normally, and its next restart destroys the evidence.
+//
+// These scripts first put a member through something that's easy to get wrong: leading an earlier term, losing entries,
+// restoring a snapshot or leaving the cluster. Then, without restarting it, they connect a bare majority that depends
+// on it. The actions are defined in ScriptActions.swift, and n1 means the member with ID 1.
 //
 // READ NEXT  FaultInjector.swift
 

@@ -1,12 +1,12 @@
-// LivenessPhase.swift: the times in a run in which the cluster must work.
+// LivenessPhase.swift: checks that a student's Raft makes progress when the faults stop.
 //
-// A program that does nothing breaks no rule of safety, so the faults pause, and time passes in heartbeat intervals.
-// Every message now arrives at once, and an election timer fires only when it is due. Within 100 intervals the members
-// must elect a leader, commit a put, and show each feature of their stage: answer a get, bring all watches up to date,
-// and answer a repeated put. A program cannot pass by ignoring an input.
+// A program that does nothing never breaks a safety rule, so we also have to check liveness. During a progress check,
+// time passes in heartbeat intervals, messages arrive immediately, and election timers only fire when they're due.
+// Before a deadline, the members must elect a leader and demonstrate the features of their stage: commit a put, answer
+// a retried put and a get, and bring all watches up to date. A program can't pass by ignoring an input.
 //
-// The step `requireProgress` demands this of one side of a split network. The calm at the end of every run demands it of all
-// members, which must also change their list and take a snapshot.
+// The `requireProgress` step runs this check on one side of a partition. The liveness phase, which ends every run,
+// heals the network and checks the whole cluster. It also tests membership changes, snapshots and leader stability.
 //
 // READ NEXT  QuorumPartition.swift
 
@@ -43,12 +43,14 @@ extension StudentCluster {
     /// One run in this many retests the features of earlier stages, since each costs as much as a put.
     private static let earlierFeaturePeriod: UInt64 = 4
 
+    /// The leader with the highest term, or nil if no member claims to lead.
     var newestLeader: Int? { newestLeader(among: ids) }
 
     func newestLeader(among side: [Int]) -> Int? {
         side.filter { checker[$0].role == .leader }.max { checker[$0].term < checker[$1].term }
     }
 
+    /// Heals the network and requires the whole cluster to recover.
     func runLivenessPhase() throws(CourseViolation) {
         try execute(.partition([]))
         try requireProgress(for: ids, changesMembers: testsFeature(.membership))
@@ -70,10 +72,11 @@ extension StudentCluster {
         }
     }
 
-    /// Lets time pass for these members until they work. The others get no input.
+    /// Runs the members in `side` until they serve clients, and throws if they take too long. The rest get no input.
     func requireProgress(for side: [Int], changesMembers: Bool = false) throws(CourseViolation) {
         trace?.beginProgressCheck()
 
+        // Start with no messages in flight and all election timers at zero.
         nextToDeliver = sent.count
         electionElapsed = [:]
         let firstMessage = sent.count
@@ -102,6 +105,7 @@ extension StudentCluster {
         stage == feature || (stage > feature && seed % Self.earlierFeaturePeriod == 0)
     }
 
+    /// Tells each member to compact its log, and requires a snapshot of everything it has applied.
     private func compactAll() throws(CourseViolation) {
         for id in ids {
             let applied = checker[id].applied
@@ -114,8 +118,7 @@ extension StudentCluster {
         }
     }
 
-    /// The members take turns at having the shortest timer, because perhaps only one of them can be elected. With
-    /// random timers, a correct program would fail in the rare run in which that member is never first.
+    /// Simulates one heartbeat interval: leaders send heartbeats, and the other members' election timers advance.
     private func runInterval(_ interval: Int, for side: [Int]) throws(CourseViolation) {
         // The members take turns having the short timeout, because it may be that only one of them can win. With
         // random timeouts, a correct program would fail in the rare run where that member never goes first.
@@ -125,7 +128,6 @@ extension StudentCluster {
                 try execute(.heartbeat(id))
             } else if hasRunningTimer(id, among: side) {
                 let timeout = id == quickest ? Intervals.shortTimeout : Intervals.longTimeout
-                // A removed member is left out: an operator would switch it off before it disturbs the leader.
                 electionElapsed[id, default: 0] += 1
                 guard electionElapsed[id]! >= timeout else { continue }
                 electionElapsed[id] = 0
@@ -141,9 +143,11 @@ extension StudentCluster {
         return checker.voters(of: leader).contains(id)
     }
 
-    /// Sends the next request that the cluster must serve. Returns what does not work yet, or nil.
+    /// Tests whether `side` works, sending client requests as needed. Describes the first thing that doesn't work yet,
+    /// or returns nil if everything does. Requests before position `firstRequest` don't count as served.
     private func probe(_ side: [Int], since firstRequest: Int, changesMembers: Bool) throws(CourseViolation) -> String?
     {
+        // There must be a leader that all reachable voters follow.
         guard let leader = newestLeader(among: side) else { return "there is no leader" }
         let voters = checker.voters(of: leader).filter(side.contains)
         guard voters.contains(leader) else { return "n\(leader) is still the leader, although it was removed" }

@@ -1,17 +1,21 @@
-// QuorumChecks.swift: whose majority counts while the members change.
+// QuorumChecks.swift: decides which voters make up a quorum for a student's Raft while its membership changes.
 //
-// There are two correct answers. In Ongaro's dissertation, a member uses a change as soon as it is in its log. In etcd,
-// it uses a change when it applies it. A program need not say which it does. The checker begins each run with both
-// explanations, and drops one when an election or a commit contradicts it. A program that mixes them is left with none.
+// A membership change is a log entry, and there are two correct times to activate it. In the Raft thesis, a member uses
+// the new voters as soon as the entry is in its log. In etcd, it waits until it applies the entry.
+//
+// Students don't have to say which design they chose. The checker starts each run by allowing both, and rules one out
+// when an election, a commit or a membership change contradicts it. A program that mixes the designs ends up
+// contradicting both, which is a violation.
 //
 // READ NEXT  TimerChecks.swift
 
 import Raft
 
+/// When a membership change takes effect: as soon as its entry is written to the log, or once it's applied.
 enum MembershipActivation: CaseIterable { case written, applied }
 
 extension RaftChecker {
-    /// The members according to the last change in a log, committed or not.
+    /// The voters according to the last membership change in a member's log up to `index`, committed or not.
     func voters(of id: Int, upTo index: Int = .max) -> [Int] {
         guard stage >= .membership, let change = self[id].log.prefix(index).last(where: isMembershipChange) else {
             return initialVoters
@@ -19,23 +23,25 @@ extension RaftChecker {
         return clients[change.request]?.members ?? initialVoters
     }
 
+    /// The voters that a member is using now, assuming the given design.
     func voters(of id: Int, _ activation: MembershipActivation) -> [Int] {
         voters(of: id, upTo: activation == .written ? .max : self[id].applied)
     }
 
-    /// Each list that a member may use from now on, with the entries that it has. The oldest comes first.
+    /// Every configuration a member could use with its current log: the applied one, then each unapplied change.
     func possibleVoters(of id: Int) -> [[Int]] {
         let changes = self[id].log.dropFirst(self[id].applied).compactMap { clients[$0.request]?.members }
         return [voters(of: id, .applied)] + changes
     }
 
+    /// Advice to add to a violation that the wrong voters could explain. Empty before the membership stage.
     var membershipHint: String {
         stage >= .membership ? " Membership also changes when an entry is replaced or a snapshot arrives." : ""
     }
 
     func isMembershipChange(_ entry: StudentEntry) -> Bool { clients[entry.request]?.members != nil }
 
-    /// Drops the explanations that do not allow what a member has done. False, without a change, if none allows it.
+    /// Rules out the designs that don't allow what a member just did. If none does, keeps them and returns false.
     func narrowActivations(_ allows: (MembershipActivation) -> Bool) -> Bool {
         let remaining = possibleActivations.filter(allows)
         guard !remaining.isEmpty else { return false }
@@ -68,6 +74,8 @@ extension RaftChecker {
         return mayApplyChange && replicas.isMajority(of: voters(of: leader, upTo: changeIndex))
     }
 
+    /// Checks that a leader may append a membership change. Only one can be pending at a time, because configurations
+    /// that are two changes apart can have majorities that don't overlap (thesis 4.1).
     func checkMembershipChange(by id: Int) throws(CourseViolation) {
         let state = self[id]
         if let last = state.log.lastIndex(where: isMembershipChange), !hasCommitted(id, at: last + 1) {
@@ -113,5 +121,6 @@ extension RaftChecker {
 }
 
 extension [Int] {
+    /// Whether these member IDs include more than half of `voters`.
     func isMajority(of voters: [Int]) -> Bool { voters.count(where: contains) > voters.count / 2 }
 }

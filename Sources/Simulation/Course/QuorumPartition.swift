@@ -1,16 +1,20 @@
-// QuorumPartition.swift: which side of a split network must work without the other, and why it has no leader.
+// QuorumPartition.swift: decides which side of a network partition a student's Raft has to keep working on.
 //
-// Raft promises that any majority is enough. If all members are connected, a spare one hides many mistakes: it gives
-// the vote that another has wrongly refused, or leads in place of a member that cannot. A bare majority has no spare.
+// Raft guarantees that any majority can make progress. Testing with all members connected hides many bugs, because a
+// spare member can cast a vote that another wrongly denied, or lead when another can't. So we also require progress
+// from a bare majority, where every member is needed (LivenessPhase.swift).
 //
-// While the members change, even a correct program can need more. A leader removes itself from [1, 2, 3, 4], and only
-// its own log has that entry. On the side [1, 2, 3] it no longer campaigns, and rightly refuses the other two, which
-// need three votes. Nothing is demanded of such a side.
+// During a membership change, though, even a correct program can need more than that. Suppose leader n1 removes itself
+// from [1, 2, 3, 4], only its own log has that entry, and n4 is cut off. Now n1 no longer campaigns, and it rightly
+// denies its vote to n2 and n3, whose logs are older. They still need three votes, so nobody can win. We don't require
+// progress in such cases.
+//
+// If a side that should work has no leader, `diagnoseFailedElection` tells the student where the election got stuck.
 //
 // READ NEXT  StudentTrace.swift
 
 extension StudentCluster {
-    /// The connected members on which every correct program makes progress, if there are any.
+    /// The connected members with which any correct program makes progress, or nil if neither side qualifies.
     var quorumPartition: [Int]? {
         if partitioned.isEmpty { return ids }
         let cutOff = ids.filter(partitioned.contains)
@@ -21,6 +25,8 @@ extension StudentCluster {
     private func mustMakeProgress(_ side: [Int]) -> Bool {
         guard let mostUpToDate = mostUpToDateMember(among: side) else { return false }
 
+        // The progress check commits a put on this side only. In these stages the program can't repair diverging logs
+        // yet, so this side's leader must not be deposed by a higher term when the partition heals.
         if stage == .replication || stage == .persistence {
             let highestTerm = side.map { checker[$0].term }.max()!
             guard side.isMajority(of: ids), ids.allSatisfy({ checker[$0].term <= highestTerm }) else { return false }
@@ -28,6 +34,8 @@ extension StudentCluster {
             return mayLoseLeader
         }
 
+        // The side must be a majority of every configuration its members might be using. Each member must also either
+        // be able to campaign, or be a non-voter whose log is too old to block the best candidate.
         return side.allSatisfy { id in
             let configurations = checker.possibleVoters(of: id)
             let appliedVoters = configurations[0]
@@ -44,7 +52,8 @@ extension StudentCluster {
 
     private func mostUpToDateMember(among side: [Int]) -> Int? { side.max { lastEntry(of: $0) < lastEntry(of: $1) } }
 
-    /// Follows the campaigns of the member that all others would have to vote for, up to the first thing that is missing.
+    /// Explains why `side` has no leader, based on the messages in `sent` from `firstMessage` on. Returns an empty
+    /// string if no member there considers itself a voter.
     func diagnoseFailedElection(among side: [Int], since firstMessage: Int) -> String {
         // Everyone should be willing to vote for the member with the most up-to-date log, so follow its campaigns.
         guard let id = mostUpToDateMember(among: side.filter { checker.voters(of: $0).contains($0) }) else { return "" }
@@ -60,6 +69,7 @@ extension StudentCluster {
         if asked.isEmpty { return "\(intro) But on a `timeout`, n\(id) does not ask for votes." }
         if !others.allSatisfy(asked.contains) { return "\(intro) But n\(id) asks only \(asked.sorted()).\(advice)" }
 
+        // If they all granted their votes, the candidate failed to count them.
         let grants = messages.filter { $0.to == id && $0.ok && [.voteReply, .preVoteReply].contains($0.kind) }
         let supporters = grants.map(\.from)
         guard let refuser = others.first(where: { !supporters.contains($0) }) else {

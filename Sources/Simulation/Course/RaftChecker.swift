@@ -1,35 +1,42 @@
-// RaftChecker.swift: Raft's rules, checked from outside the members.
+// RaftChecker.swift: checks a student's program against Raft's safety rules, from the outside.
 //
-// The checker cannot look into a student's program. It knows what each member has sent, written and applied, and the
-// role and term that the member reports. A report is never enough: a leader must have received the votes, and a
+// The checker can't look inside the program. It builds a model of each member from what the member sends, writes and
+// applies, and from the role and term it reports. Claims need evidence: a leader must have received the votes, and a
 // committed entry must be on a majority of the disks.
 //
-// A rule is checked at the first effect that breaks it, which is usually long before a client would notice. The run is
-// then short, and its last step is the one with the mistake.
+// For each answer, `StudentCluster` calls `begin` and then `execute` for each effect. A violation is thrown at the
+// first effect that breaks a rule, usually long before a client would notice. That keeps failing runs short, and puts
+// the mistake in their last step.
 //
-// READ NEXT  QuorumChecks.swift
+// This file holds the model and checks elections and commits. Extensions check messages (SentMessageChecks.swift), disk
+// writes (DiskWriteChecks.swift), quorums (QuorumChecks.swift) and timers (TimerChecks.swift).
+//
+// READ NEXT  SentMessageChecks.swift
 
 import JSON
 import Raft
 import Simulation
 
-/// What is known of one member.
+/// What the checker knows about one member, including the contents of its simulated disk.
 struct ObservedMember {
     var role = StudentAnswer.Role.follower
     var term = 0
+    /// The index of the last entry it applied.
     var applied = 0
     /// The members whose votes for this term have arrived.
     var votes: Set<Int> = []
-    /// The highest index of each member whose acknowledgement has arrived in this term.
+    /// For each follower, the highest index whose acknowledgement has reached this member in this term.
     var acknowledged: [Int: Int] = [:]
-    /// The highest index that this member has acknowledged, and in which term. A crash does not take that back.
+    /// The highest index that this member has acknowledged to a leader, and in which term. This survives a crash,
+    /// because the leader may still be counting on it.
     var promised = (term: 0, index: 0)
 
+    /// The last `save` effect, with any extra fields. Nil if there hasn't been one.
     var saved: JSONValue?
     var savedTerm = 0
     var savedVote = 0
     var snapshot: StudentSnapshot
-    /// The log from index 1 on, with the entries that the snapshot has replaced.
+    /// The log from index 1 on, including the entries that the snapshot has replaced.
     var log: [StudentEntry] = []
     /// The log is on disk up to here. A leader may send entries before it writes them.
     var durable = 0
@@ -41,14 +48,18 @@ struct ObservedMember {
     }
 }
 
+/// Tracks all members during one run, and throws a `CourseViolation` when one of them breaks a rule.
 final class RaftChecker {
-    /// One answer, while its effects are executed.
+    /// The context for checking the effects in one answer.
     struct Turn {
+        /// The member that answered.
         let id: Int
-        /// The message that was the input.
+        /// The message being answered, or nil for any other input.
         let cause: StudentMessage?
-        /// A leader that removes itself acts and steps down in one answer.
+        /// Whether the member leads its current term, or did until this answer. A leader that removes itself from the
+        /// cluster can commit and step down in the same answer.
         let actsAsLeader: Bool
+        /// The highest index that this answer applies, or 0 if it applies nothing.
         let lastApplied: Int
         let effects: [StudentAnswer.Effect]
     }
@@ -84,9 +95,9 @@ final class RaftChecker {
     let trace: StudentTrace?
     /// All entries that any leader has committed, starting with index 1.
     private(set) var committed: [CommittedEntry] = []
-    /// When the program may put a membership change into effect, judged by the run so far (QuorumChecks.swift).
+    /// The membership designs that are consistent with the run so far (QuorumChecks.swift). Never empty.
     var possibleActivations = MembershipActivation.allCases
-    /// For each sender, the number of its newest message that has arrived anywhere.
+    /// For each sender, the position in `StudentCluster.sent` of its newest message that was delivered to anyone.
     var newestDelivered: [Int: Int] = [:]
     /// The candidate that each vote went to.
     var votesCast: [Ballot: Int] = [:]
@@ -109,11 +120,13 @@ final class RaftChecker {
         _modify { yield &states[id - 1] }
     }
 
+    /// Whether an entry is committed at `index` and this member's log has it. The member may not know it's committed.
     func hasCommitted(_ id: Int, at index: Int) -> Bool {
         if index == 0 { return true }
         return index <= committed.count && self[id].term(at: index) == committed[index - 1].entry.term
     }
 
+    /// Resets a member's log, term and applied index to what's on its disk, and makes it a follower.
     func restart(_ id: Int) {
         self[id].log.removeSubrange(self[id].durable...)
         let disk = self[id]
@@ -124,8 +137,9 @@ final class RaftChecker {
         trace?.start(id, self[id], voters: voters(of: id))
     }
 
-    // MARK: Roles
+    // MARK: Answers and elections
 
+    /// Checks and records the role and term in an answer. Returns the context for executing its effects.
     func begin(_ id: Int, _ answer: StudentAnswer, cause: StudentMessage?) throws(CourseViolation) -> Turn {
         let term = self[id].term
         let wasLeader = self[id].role == .leader && self[id].term == answer.term
@@ -134,6 +148,7 @@ final class RaftChecker {
                 raft: .termNeverFalls, "n\(id) was in term \(term), and is now in term \(answer.term).")
         }
 
+        // Collect the votes and acknowledgements that the member may count. They're only valid in their own term.
         if answer.term > term {
             self[id].votes = []
             self[id].acknowledged = [:]
@@ -145,6 +160,7 @@ final class RaftChecker {
             }
         }
 
+        // Accept the new role and term. A member that has just become the leader must have won an election.
         let hasChanged = answer.term > term || answer.role != self[id].role
         self[id].role = answer.role
         self[id].term = answer.term
@@ -163,6 +179,7 @@ final class RaftChecker {
     private func checkElection(_ id: Int) throws(CourseViolation) {
         let term = self[id].term
 
+        // It needs votes from a majority, counting its own.
         let voters = voters(of: id, possibleActivations[0])
         let supporters = ids.filter { $0 == id || self[id].votes.contains($0) }
         guard narrowActivations({ supporters.isMajority(of: self.voters(of: id, $0)) }) else {
@@ -178,6 +195,7 @@ final class RaftChecker {
             throw CourseViolation(raft: .oneLeaderPerTerm, "n\(other) and n\(id) are both leaders in term \(term).")
         }
 
+        // The leader must have every entry that was committed in an earlier term (paper, 5.4.1).
         for index in committed.indices where committed[index].inTerm < term && !hasCommitted(id, at: index + 1) {
             throw CourseViolation(
                 raft: .leadersAreComplete,
@@ -186,6 +204,7 @@ final class RaftChecker {
         }
     }
 
+    /// Checks one effect and updates the model with it.
     func execute(_ effect: StudentAnswer.Effect, in turn: Turn) throws(CourseViolation) {
         switch effect {
         case .resetTimer: break
@@ -205,7 +224,7 @@ final class RaftChecker {
         }
     }
 
-    // MARK: Messages
+    // MARK: Commits
 
     /// Checks and records a leader's commit. A leader shows its commit index in its messages, and by applying entries.
     func commit(upTo index: Int, by id: Int) throws(CourseViolation) {
@@ -215,6 +234,7 @@ final class RaftChecker {
         let state = self[id]
         let voters = voters(of: id, possibleActivations[0])
 
+        // A majority must have the entry on disk, and the leader must have heard so.
         guard narrowActivations({ mayCommit(index, leader: id, $0) }) else {
             let replicas = durableReplicas(of: index, leader: id).filter(voters.contains)
             throw CourseViolation(
@@ -225,6 +245,7 @@ final class RaftChecker {
             )
         }
 
+        // Counting replicas is only safe for an entry from the leader's own term (paper, 5.4.2).
         guard stage < .repair || state.term(at: index) == state.term else {
             throw CourseViolation(
                 raft: .leaderCommitsOwnTerm,
@@ -232,6 +253,7 @@ final class RaftChecker {
                     + "\(state.log[index - 1].term) by counting replicas. Another leader could still replace it.")
         }
 
+        // The new entries must extend what's already committed.
         guard hasCommitted(id, at: committed.count) else {
             throw CourseViolation(
                 raft: .stateMachinesAgree, "n\(id) commits a different entry at index \(committed.count).")
@@ -244,6 +266,7 @@ final class RaftChecker {
         }
     }
 
+    /// Checks that a member applies exactly the committed entries, in order.
     private func apply(_ index: Int, in turn: Turn) throws(CourseViolation) {
         let id = turn.id
         let applied = self[id].applied
@@ -252,8 +275,11 @@ final class RaftChecker {
                 raft: .indexesNeverFall, "n\(id) applies entry \(index), but was already at \(applied).")
         }
 
+        // A leader commits everything it applies in this answer at once. Taken one at a time, entries from earlier
+        // terms would appear to be committed without one from the leader's own term.
         if turn.actsAsLeader { try commit(upTo: turn.lastApplied, by: id) }
 
+        // One trace event covers the whole batch, unless this entry is about to be reported.
         if index == turn.lastApplied || !hasCommitted(id, at: index) { trace?.apply(id, index, self[id]) }
 
         guard index == applied + 1, index <= committed.count else {

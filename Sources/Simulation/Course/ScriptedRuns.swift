@@ -1,19 +1,26 @@
-// ScriptedRuns.swift: runs that bring about a rare order of events on purpose.
+// ScriptedRuns.swift: test runs that force a student's Raft through a rare order of events.
 //
-// Chance needs thousands of runs until a leader is deposed, is elected again, and then receives the one old reply that
-// fits. A story goes there directly. It knows nothing about the program: it cuts and heals links, and delivers
-// whatever was sent. The checks are the same as in any other run, so a story cannot reject a correct program.
+// It takes thousands of random runs before a leader is deposed, gets reelected and then receives just the wrong reply
+// from its first term. A script goes there directly. It assumes nothing about the program's design: it partitions and
+// heals the network, and delivers whatever was sent. Scripts have no assertions of their own. The checks are the same
+// as in any other run, so a script can't fail a correct program.
 //
-// Each story belongs to the stage that introduces its danger, and is repeated in all later ones. Random runs also
-// continue it from any of its steps (PrefixSearch.swift).
+// Each script belongs to the stage where its bug first becomes possible, and is repeated in all later stages. Random
+// runs also branch off from any of its steps (PrefixSearch.swift). The examiner's output calls scripts "stories".
 //
-// READ NEXT  LeaderChangeRuns.swift
+// Members are numbered from 1, and the comments call them n1, n2 and so on. ScriptActions.swift defines the actions.
+//
+// READ NEXT  ScriptActions.swift
 
+/// A script that drives a new cluster into a situation where a particular bug would show.
 struct ScriptedRun {
+    /// The first stage that runs this script.
     let stage: Stage
+    /// How many voters the cluster starts with.
     var voters = 3
     let play: (StudentCluster) -> Void
 
+    /// The scripts for a stage. Their order determines their seeds.
     static func all(upTo stage: Stage) -> [ScriptedRun] {
         let groups = [elections, logs, snapshots, reads, changes, clients, leaderChanges]
         return groups.joined().filter { $0.stage <= stage }
@@ -233,6 +240,7 @@ struct ScriptedRun {
         }
     }
 
+    // MARK: - Membership changes
 
     private static var changes: [ScriptedRun] {
         [changesOnNewLeader, leaderRemovesItself, compactionDuringChange, removedMemberReplies, changeFromSnapshot]

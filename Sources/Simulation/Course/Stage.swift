@@ -1,17 +1,22 @@
-// Stage.swift: the stages of the course, the steps of a run, and the goal of each stage.
+// Stage.swift: the nine stages of the course, and the basic test scenarios for each.
 //
-// A stage has all faults and requests of the earlier ones, and adds its own. Its goal is a short run without bad luck,
-// which is the first test of the stage and the diagram on its page.
+// Students build their Raft one feature at a time. Each stage is tested with all the faults and client requests of the
+// earlier stages, plus its own.
 //
-// READ NEXT  StudentProtocol.swift
+// Scenarios are lists of steps (CourseSteps.swift) in which members are numbered from 1. The ones here start with three
+// voters, n1 to n3, and use the keys "a" and "b".
+//
+// READ NEXT  CourseSteps.swift
 
+/// A stage of the course. Its raw value is the number that students see.
 package enum Stage: Int, CaseIterable, Comparable, Sendable {
     case elections = 1
     case replication, persistence, repair, snapshots, reads, membership, store, retries
 
     package static func < (left: Stage, right: Stage) -> Bool { left.rawValue < right.rawValue }
 
-    /// The moments from which all orders of the next steps are tried. Each has messages of the feature in flight.
+    /// The starting points for the exhaustive search, which tries every ordering of the next few steps. Each one stops
+    /// while messages for this stage's feature are in flight.
     var searchPrefixes: [[Step]] {
         let election = elect(1)
         let put = Step.request(.put("a"), at: 1)

@@ -1,16 +1,21 @@
-// StudentCluster.swift: one run: the network, the disks and the crashes around a student's processes.
+// StudentCluster.swift: simulates the network, disks and crashes around a student's Raft processes.
 //
-// A step becomes one input of one member. The effects in the answer are executed in order, and each is checked before
-// the next one. A write is durable as soon as it is executed, so "on disk before the reply" is a matter of order.
+// The cluster turns each step of a test run into inputs for its members. It executes the effects in each answer in
+// order, and `RaftChecker` checks each effect before the next. A write is durable as soon as it's executed, so "persist
+// before replying" just means that the write has to come earlier in the list.
 //
-// A CRASH does not kill the process, because starting Python or Java takes longer than a whole run. The member moves to
-// a spare process instead, which gets `start` with the contents of the disk. What the member had in memory stays in
-// the process that it has left.
+// The network is a list of every message ever sent. Nothing is removed from it, so a later step can deliver any message
+// late or twice.
+//
+// A simulated crash doesn't kill the process, because starting Python or Java takes longer than a whole run. Instead,
+// the member moves to a spare process, which gets a `start` input with the contents of its disk. The member's in-memory
+// state stays behind in the old process, which becomes the spare.
 //
 // READ NEXT  CourseViolation.swift
 
 import JSON
 
+/// The cluster for one test run, and the record of what has happened in it.
 package final class StudentCluster {
     /// One input and its answer.
     package struct Exchange {
@@ -32,27 +37,33 @@ package final class StudentCluster {
     /// The first rule that was broken. It ends the run.
     package internal(set) var violation: CourseViolation?
     package private(set) var transcript: [Exchange] = []
+    /// Nil unless this run is going to be drawn.
     package let trace: StudentTrace?
-    /// The steps that have happened.
+    /// The steps performed so far, without the impossible ones that were skipped.
     private(set) var steps: [Step] = []
     package var stepCount: Int { steps.count }
 
     let stage: Stage
+    /// The IDs of all members, including any that aren't voters.
     let ids: [Int]
     let checker: RaftChecker
+    /// Every message sent so far. A message is identified by its position here.
     private(set) var sent: [StudentMessage] = []
-    /// The messages before this one have arrived or are lost, as far as `settle` is concerned.
+    /// Where in-order delivery continues in `sent`. Earlier messages have been delivered, dropped or held back.
     var nextToDeliver = 0
+    /// The positions of the messages that have been delivered at least once.
     private(set) var delivered: Set<Int> = []
+    /// The members on one side of the partition. Empty if the network is healthy.
     private(set) var partitioned: [Int] = []
-    /// Heartbeat intervals since each member's election timer was reset. They pass only in LivenessPhase.swift.
+    /// Heartbeat intervals since each member's election timer was reset. Time only passes in LivenessPhase.swift.
     var electionElapsed: [Int: Int] = [:]
-    /// The term in which a wait has sent its last request.
+    /// The leader's term when a progress check last sent it a request.
     var probedTerm = 0
     private let program: StudentProgram
-    /// The process of each member. The spare one is at position 0.
+    /// Process numbers, indexed by member ID. The spare process is at position 0.
     private var processes: [Int]
 
+    /// Starts the members with empty disks. `firstProcess` rotates the assignment of members to processes.
     init(_ exam: Exam, seed: UInt64, voters: Int, firstProcess: Int = 0, trace: StudentTrace? = nil) {
         stage = exam.stage
         program = exam.program
@@ -65,6 +76,7 @@ package final class StudentCluster {
         recordingViolation { () throws(CourseViolation) in for id in ids { try start(id) } }
     }
 
+    /// Performs and records a step. Does nothing if the step is impossible or the run has already failed.
     func perform(_ step: Step) {
         guard violation == nil, isPossible(step) else { return }
         steps.append(step)
@@ -79,11 +91,13 @@ package final class StudentCluster {
         }
     }
 
-    /// Before the stage of repair, leaders change only while all logs are equal.
+    /// Whether the program can be expected to handle a leader change now. Until the repair stage it can't reconcile
+    /// diverging logs, so we only allow a change while all logs are equal.
     var mayLoseLeader: Bool {
         stage >= .repair || stage == .elections || ids.allSatisfy { checker[$0].log == checker[1].log }
     }
 
+    /// Whether a step makes sense in the current state, and is fair to a program at this stage.
     private func isPossible(_ step: Step) -> Bool {
         switch step {
         case .timeout(let id): return checker[id].role != .leader && mayLoseLeader
@@ -105,6 +119,7 @@ package final class StudentCluster {
         }
     }
 
+    /// Carries out a step without recording it. Compound steps, such as the liveness phase, use this for their parts.
     func execute(_ step: Step) throws(CourseViolation) {
         switch step {
         case .timeout(let id):
@@ -137,6 +152,7 @@ package final class StudentCluster {
 
     func canReach(_ from: Int, _ to: Int) -> Bool { partitioned.contains(from) == partitioned.contains(to) }
 
+    /// Finds the message in `sent` that a `deliver` step refers to, or returns nil if there is none.
     private func position(of kind: StudentMessage.Kind, from: Int, to: Int, age: Int) -> Int? {
         var newerMatches = 0
         for position in sent.indices.reversed() where sent[position].matches(kind, from, to) {
@@ -167,7 +183,6 @@ package final class StudentCluster {
     }
 
     private func deliverAll() throws(CourseViolation) {
-        // A follower may catch up one entry at a time, which takes many messages after a long run.
         let first = nextToDeliver
         let limit = Self.baseMessageLimit + Self.messageLimitPerEntry * checker.committed.count
         while nextToDeliver < sent.count {
@@ -189,6 +204,7 @@ package final class StudentCluster {
 
     // MARK: The processes
 
+    /// Starts or restarts a member by sending it the contents of its disk.
     private func start(_ id: Int) throws(CourseViolation) {
         checker.restart(id)
         let disk = checker[id]
@@ -204,9 +220,12 @@ package final class StudentCluster {
         try feed(id, .object(input.members! + extraFields))
     }
 
+    /// Sends one input to a member, then checks and executes up to `limit` effects from its answer. `cause` is set if
+    /// the input is a message, and `isRequest` if it's a client request or `compact`.
     private func feed(
         _ id: Int, _ input: JSONValue, cause: StudentMessage? = nil, isRequest: Bool = false, effects limit: Int = .max
     ) throws(CourseViolation) {
+        // Record the input first, so that it's in the transcript even if the program never answers.
         let line = input.line
         transcript.append(Exchange(member: id, input: line))
         let output = try program.ask(processes[id], line)
@@ -217,6 +236,7 @@ package final class StudentCluster {
         try checker.checkTermAndTimer(of: id, answer, cause: cause, isRequest: isRequest)
         let turn = try checker.begin(id, answer, cause: cause)
 
+        // We handle the timers and the network here. The checker keeps track of the disks and the clients.
         for effect in answer.effects.prefix(limit) {
             if case .resetTimer = effect { electionElapsed[id] = 0 }
             if case .send(var message) = effect {

@@ -1,26 +1,37 @@
-// StudentProtocol.swift: reading the line with which a student's program answers an input.
+// StudentProtocol.swift: parses the answers of a student's Raft program.
 //
-// Nothing in that line is trusted. A missing field or a wrong type becomes a finding that names the field, and numbers
-// are limited so that no later arithmetic can overflow. Unknown fields are kept: messages, entries and snapshots reach
-// their receiver as they were written.
+// The program answers each input with one line of JSON that gives its role, its term and the effects it wants:
+//
+//     {"role":"candidate","term":1,"effects":[{"type":"vote","to":2,"term":1,"lastIndex":0,"lastTerm":0}]}
+//
+// Nothing in that line is trusted. If a required field is missing or has the wrong type, we report a violation that
+// names it. Terms and indexes are limited to 32 bits so that later arithmetic can't overflow. Students may add their
+// own fields, so messages, entries and snapshots keep their original JSON, which is what their receiver gets.
 //
 // READ NEXT  StudentCluster.swift
 
 import Bytes
 import JSON
 
+/// One line of output: a member's role and term after handling an input, and its effects in order.
 struct StudentAnswer {
     enum Role: String, CaseIterable { case follower, candidate, leader }
 
+    /// Something the program asks the simulator to do, or reports having done.
     enum Effect {
+        /// Restarts the election timer.
         case resetTimer
         case send(StudentMessage)
-        /// `start` returns all fields of the last one.
+        /// Persists the term and vote. Any extra fields in the JSON are also handed back after a restart.
         case save(term: Int, vote: Int, JSONValue)
+        /// Replaces the on-disk log from `index` onward.
         case write(index: Int, [StudentEntry])
         case saveSnapshot(StudentSnapshot)
+        /// Reports that the entry at this index was applied to the key-value store.
         case apply(Int)
+        /// Replies to the client request `id`.
         case reply(id: Int, ok: Bool, value: String, revision: Int)
+        /// Notifies the watch `id` of a change.
         case event(id: Int, value: String, revision: Int)
     }
 
@@ -39,6 +50,7 @@ struct StudentAnswer {
                     + "output is only for answers: print everything else to standard error.")
         }
         role = try json.field("role", "follower, candidate or leader") {
+            // A pre-candidate hasn't started a new term or voted, so we check it as a follower.
             $0.string == "preCandidate" ? .follower : $0.string.flatMap(Role.init)
         }
         term = try json.number("term")
@@ -61,6 +73,7 @@ struct StudentAnswer {
             return .reply(id: try json.number("id"), ok: try json.flag("ok"), value: value, revision: revision)
         case "event": return .event(id: try json.number("id"), value: value, revision: revision)
         default:
+            // Any other type has to be a message.
             let kind = try json.field("type", "an effect or a message from the Protocol section of the course README") {
                 _ in StudentMessage.Kind(rawValue: type)
             }
@@ -69,23 +82,24 @@ struct StudentAnswer {
     }
 }
 
-/// Two entries are equal if their terms and requests are.
+/// A log entry. Two entries are equal if they have the same term and request, whatever else their JSON holds.
 struct StudentEntry: Equatable {
     let term: Int
-    /// The id of the client's request, or 0 in an empty entry.
+    /// The ID of the client's request, or 0 in an empty entry.
     let request: Int
     let json: JSONValue
 
     static func == (left: Self, right: Self) -> Bool { left.term == right.term && left.request == right.request }
 }
 
+/// A snapshot of the state machine and the membership, up to the log entry with this `index` and `term`.
 struct StudentSnapshot {
     let index: Int
     let term: Int
     let members: [Int]
     let json: JSONValue
 
-    /// What a member has before its first entry.
+    /// Creates the empty snapshot that a new member starts with.
     init(members: [Int]) {
         index = 0
         term = 0
@@ -106,7 +120,7 @@ struct StudentMessage {
     enum Kind: String, CaseIterable {
         case vote, voteReply, append, appendReply, snapshot, preVote, preVoteReply, other
 
-        /// The other messages promise nothing, so a program can use them as it likes.
+        /// Whether Raft's rules apply to this kind. The others commit the sender to nothing, so any use is allowed.
         var isChecked: Bool { ![.preVote, .preVoteReply, .other].contains(self) }
     }
 
@@ -114,14 +128,18 @@ struct StudentMessage {
     let from: Int
     let to: Int
     let term: Int
-    /// The entry that the message refers to: the last one, the one before `entries`, or the one that matches.
+    /// The log index that the message refers to: the last entry of a candidate or a snapshot, the entry just before
+    /// an append's `entries`, or the last matching entry in a successful append reply.
     var index = 0
+    /// The term of the entry at `index`. Replies don't have one.
     var logTerm = 0
     var entries: [StudentEntry] = []
     var snapshot: StudentSnapshot?
+    /// The leader's commit index, in an append.
     var commit = 0
+    /// False if this is a reply that denies a vote or rejects an append.
     var ok = true
-    /// For diagrams: the index of the message that a rejection answers.
+    /// The `index` of the message that this one answers. Diagrams show it for rejected appends.
     var rejectedIndex = 0
     let json: JSONValue
 
@@ -166,7 +184,7 @@ struct StudentMessage {
         }
     }
 
-    /// The message as its receiver reads it.
+    /// The message as an input for its receiver, with `from` in place of `to`.
     var input: JSONValue {
         let otherFields = (json.members ?? []).filter { $0.name != "type" && $0.name != "to" && $0.name != "from" }
         return .object([.init("type", json["type"]!), .init("from", .int(from))] + otherFields)
@@ -176,10 +194,12 @@ struct StudentMessage {
 extension JSONValue {
     static func int(_ number: Int) -> JSONValue { .number(String(number)) }
 
+    /// Builds an object, leaving out the fields that are nil.
     static func fields(_ fields: KeyValuePairs<String, JSONValue?>) -> JSONValue {
         .object(fields.compactMap { name, value in value.map { Member(name, $0) } })
     }
 
+    /// This value as one line of JSON text.
     var line: String {
         var writer = JSONWriter()
         writer.value(self)
@@ -205,6 +225,7 @@ extension JSONValue {
         return []
     }
 
+    /// Reads a required field. If it's missing or `read` returns nil, the violation says what was `expected`.
     fileprivate func field<Value>(_ name: String, _ expected: String, _ read: (JSONValue) -> Value?)
         throws(CourseViolation) -> Value
     {

@@ -1,16 +1,19 @@
-// StudentTrace.swift: a student's run as trace events, so that the visualizer can draw it.
+// StudentTrace.swift: translates a run of a student's Raft into trace events that the visualizer can draw.
 //
-// The program records nothing itself. Each event here stands for an input or an effect that the simulator has seen.
-// Pictures explain some events with Raft's reasons, such as "synced before it replies" or "a majority has it". A
-// faulty program may have had other reasons, so the effect that breaks a rule is followed by the checker's message.
+// The student's program doesn't record a trace. Instead, the simulator reports the inputs and effects it sees, and we
+// record the events that our own server would emit for them. Fields we can't observe, such as sizes, get placeholders.
 //
-// This is the last file of the module. The program that prints a finding is examiner.swift.
+// Diagrams explain some events with Raft's reasons, such as "a majority has it". Those may not hold for a buggy
+// program, so we follow the effect that breaks a rule with the checker's explanation.
+//
+// This is the last file in the module. See examiner.swift for how a violation is printed and drawn.
 
 package import Bytes
 import Identifiers
 import JSON
 import Trace
 
+/// The trace of one run. In its methods, `id` is a member's ID and `state` is what the checker knows about that member.
 package final class StudentTrace {
     /// How far a member's trace has got. Each restart begins a new epoch, whose events are numbered from 1.
     private struct Position {
@@ -33,24 +36,28 @@ package final class StudentTrace {
 
     private var records: [TraceRecord] = []
     private var positions: [Int: Position] = [:]
-    /// The name of each message, by its position in `StudentCluster.sent`.
+    /// The name that links a message's send and receive events, by its position in `StudentCluster.sent`.
     private var messageNames: [Int: MessageName] = [:]
+    /// The event in which each client request arrived, by request ID.
     private var requestEvents: [Int: EventSequence] = [:]
+    /// Each member's voters as of its last start or append, for detecting changes.
     private var shownVoters: [Int: [Int]] = [:]
     /// The index after the last entry that a leader sent to a follower.
     private var nextIndexes: [ReplicationLink: Int] = [:]
     private var milliseconds: Int64 = 0
-    /// The number of the event with the checker's message, counted from 1.
+    /// The number of the event that reports the violation, counting from 1. Nil if the run passed.
     package private(set) var violationEventNumber: Int?
-    /// The number of events before the last wait.
+    /// How many events were recorded before the latest progress check began (LivenessPhase.swift).
     package private(set) var eventsBeforeProgressCheck = 0
 
+    /// The trace as newline-delimited JSON.
     package func lines() -> ByteBuffer { LineTranscoder.lines(records) }
 
     func advanceClock() { milliseconds += Self.millisecondsPerInput }
 
     func beginProgressCheck() { eventsBeforeProgressCheck = records.count }
 
+    /// Adds an event to a member's trace and returns its sequence number.
     @discardableResult
     private func record(_ id: Int, _ event: Event, message: MessageName? = nil) -> EventSequence {
         positions[id]!.sequence += 1
@@ -65,6 +72,7 @@ package final class StudentTrace {
 
     // MARK: Faults and roles
 
+    /// Records a start or restart, along with the state that the member found on its disk.
     func start(_ id: Int, _ state: ObservedMember, voters: [Int]) {
         let previousEpoch = positions[id]?.epoch ?? 0
         positions[id] = Position(epoch: previousEpoch + 1)
@@ -104,6 +112,7 @@ package final class StudentTrace {
         }
     }
 
+    /// Records which peers each member can't reach. An empty `side` means that the network has healed.
     func partition(_ side: [Int], among ids: [Int]) {
         for id in ids {
             let others = ids.filter { side.contains($0) != side.contains(id) }.map(\.asMemberID)
@@ -131,6 +140,7 @@ package final class StudentTrace {
 
     // MARK: Messages
 
+    /// Records a sent message. `number` is its position in `StudentCluster.sent`.
     func send(_ message: StudentMessage, number: Int, _ state: ObservedMember) {
         // Diagrams draw a granted vote as a storage event, so only record it if the vote really is on disk.
         let isVoteSaved = state.savedTerm == message.term && state.savedVote == message.to
@@ -174,7 +184,7 @@ package final class StudentTrace {
             message.to, .raftMessageReceived(RaftMessageReceived(message: message.traced)),
             message: messageNames[number])
 
-        // Pictures do not show the term of a reply, so add a remark if it differs from the receiver's.
+        // Diagrams don't show a reply's term, so add a remark if it differs from the receiver's.
         guard [.voteReply, .appendReply].contains(message.kind), message.term != state.term else { return }
         addRemark(message.to, "is in term \(state.term), and this reply is from term \(message.term)")
     }
@@ -192,10 +202,12 @@ package final class StudentTrace {
         record(id, .writeDurable(WriteDurable(ticket: UInt64(records.count), index: state.durable.asLogIndex)))
     }
 
+    /// Records the entries that a member has appended from index `first` on, and any resulting change to its voters.
     func append(_ id: Int, _ state: ObservedMember, from first: Int, voters: [Int], _ clients: ClientChecker) {
         let last = state.log.count
         guard first <= last else { return }
 
+        // Link each request that this leader received to the entry it became.
         for (index, entry) in zip(first..., state.log[(first - 1)...]) where clients[entry.request]?.member == id {
             guard state.role == .leader, let request = requestEvents[entry.request] else { continue }
             let proposed = RequestProposed(
@@ -213,6 +225,7 @@ package final class StudentTrace {
         }
     }
 
+    /// Records a snapshot as a compaction if the member keeps its log, or as a restore if the snapshot replaces it.
     func saveSnapshot(_ id: Int, _ snapshot: StudentSnapshot, keepsLog: Bool) {
         let index = snapshot.index
         let term = snapshot.term.asTerm
@@ -225,7 +238,7 @@ package final class StudentTrace {
         }
     }
 
-    /// The diagram of the logs ends with the commit, so it needs a remark before it.
+    /// Records a commit that breaks a rule. The remark goes first, because the log diagram ends at the commit.
     func recordInvalidCommit(_ id: Int, _ index: Int, _ state: ObservedMember) {
         addRemark(id, "breaks a rule: it may not commit entry \(index)")
         commit(id, index, state)
@@ -277,6 +290,7 @@ package final class StudentTrace {
     }
 }
 
+// The line protocol uses plain integers, while trace events have a distinct type for each kind of number.
 extension Int {
     fileprivate var asMemberID: MemberID { MemberID(rawValue: UInt64(clamping: self)) }
     fileprivate var asTerm: Term { Term(rawValue: UInt64(self)) }
@@ -320,6 +334,7 @@ extension StudentMessage {
         message.reject = !ok
         if kind == .snapshot { message.snapshotIndex = index.asLogIndex }
 
+        // In etcd, a rejection repeats the append's index and carries the follower's hint in a separate field.
         if kind == .appendReply, !ok {
             message.index = rejectedIndex.asLogIndex
             message.rejectHint = index.asLogIndex

@@ -1,19 +1,19 @@
-// TimerChecks.swift: what one input requires of the term and of the election timer (figure 2 of the paper).
+// TimerChecks.swift: checks how a student's Raft updates its term and election timer (paper, figure 2).
 //
-// A mistake here loses no data. It causes needless elections, or prevents one that is needed, and only in an unlucky
-// order of timeouts. The answer itself is therefore checked, and only where all correct designs agree:
+// Mistakes here don't lose data. They cause needless elections or prevent necessary ones, and only when timeouts happen
+// in an unlucky order. Instead of waiting for that, we check each answer directly, wherever all correct designs agree:
 //
-//     must reset the timer        the leader's append or snapshot; a vote that is given for the first time
-//     must not reset the timer    a message of an earlier term; a refused candidate of this term; a client's request
-//     may do either               everything else, such as a new term, or a message of the program's own
+//     must reset the timer        an append or snapshot from the leader; granting the first vote in a term
+//     must not reset the timer    a message from an earlier term; denying a vote in this term; a client request
+//     may do either               everything else, such as moving to a new term or receiving a custom message
 //
 // READ NEXT  ClientChecker.swift
 
 import Raft
 
 extension RaftChecker {
-    /// Checks how an answer changes the term and the election timer. Call this before the answer changes the member's
-    /// seat.
+    /// Checks an answer against the member's previous state, so it must be called before `begin`. `cause` is the
+    /// message being answered, if any. `isRequest` is true for a client request or `compact`.
     func checkTermAndTimer(of id: Int, _ answer: StudentAnswer, cause: StudentMessage?, isRequest: Bool)
         throws(CourseViolation)
     {
@@ -29,6 +29,7 @@ extension RaftChecker {
             return try forbidReset(by: id, answer, input: "a candidate that it refuses")
         }
 
+        // A member that hears from the leader of its term has to follow it.
         let isFromLeader = [.append, .snapshot].contains(cause.kind) && answer.term == cause.term
         if isFromLeader, answer.role != .follower {
             throw CourseViolation(

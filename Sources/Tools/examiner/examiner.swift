@@ -3,9 +3,9 @@
 // Students can write their Raft in any language, because the examiner runs it in child processes and talks to it one
 // line at a time over standard input and output.
 //
-// The test scenarios and the rules they check are in the Course module, which does no I/O. This file supplies the rest:
-// it starts the student's processes, reports the first rule that's broken, and runs the visualizer to draw the failing
-// run.
+// The test scenarios and the rules they check are in the Course module, which does no I/O. This tool supplies the rest:
+// it starts the student's processes (StudentProcesses.swift), reports the first rule that's broken, and runs the
+// visualizer to draw the failing run (LastRunDirectory.swift).
 //
 // READ NEXT  Course.swift
 
@@ -50,6 +50,7 @@ struct Examiner {
         static let thorough = Effort(randomRuns: 3000, searchDepth: 5)
     }
 
+    // The command-line options, as described in `help`. Nil means that the option wasn't given.
     var directory = "."
     var selectedStage: Int?
     var selectedSeed: Int?
@@ -87,7 +88,7 @@ struct Examiner {
         ThisProcess.exit(examiner.examine() ? 0 : 1)
     }
 
-    /// Returns whether all runs have passed.
+    /// Tests the selected stages in order, stopping at the first failure. Returns whether they all passed.
     private func examine() -> Bool {
         let stages = Stage.allCases.filter { selectedStage == nil || $0.rawValue == selectedStage }
         let hasSeedWithoutStage = selectedSeed != nil && selectedStage == nil
@@ -134,6 +135,7 @@ struct Examiner {
         return true
     }
 
+    /// Prints the average traffic per write. Returns false if the program can't commit writes yet.
     private func printCost(_ exam: Exam) -> Bool {
         guard let cost = exam.measureWriteCost() else {
             report("The program does not acknowledge puts yet.")
@@ -165,6 +167,7 @@ struct Examiner {
         Self.printLine(json.buffer.view.lossyText)
     }
 
+    /// Shrinks and draws a failed run, then prints what went wrong and how to reproduce it.
     private func explain(_ failed: StudentCluster, of exam: Exam, _ stage: Stage) {
         var run = failed
         if failed.violation?.isReproducible == true {
@@ -186,6 +189,7 @@ struct Examiner {
 
     static func printLine(_ text: String) { StandardStream.output.write(text + "\n") }
 
+    /// Exits with status 2, for a usage error or a program that can't be started.
     static func quit(_ reason: String) -> Never {
         StandardStream.error.write("examiner: \(reason)\n")
         ThisProcess.exit(2)
