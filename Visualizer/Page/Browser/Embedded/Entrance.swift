@@ -40,12 +40,12 @@ private func reply(to request: String) -> String {
         return sandbox!.completions(of: String(decoding: request.utf8.dropFirst(9), as: UTF8.self)).joined(
             separator: "\n")
     case "animation": return sandbox!.animation
-    default: return demo(KnownScenario.named(words[1])!, seed: UInt64(words[2])!, asReplay: words[0] == "replay")
+    default: return demo(BuiltInScenario.named(words[1])!, seed: UInt64(words[2])!, asReplay: words[0] == "replay")
     }
     return ""
 }
 
-private func demo(_ demo: KnownScenario, seed: UInt64, asReplay: Bool) -> String {
+private func demo(_ demo: BuiltInScenario, seed: UInt64, asReplay: Bool) -> String {
     let trace = ClusterTrace()
     let scenario = Scenario(tracingTo: trace)
     do { _ = try scenario.run(demo.script(seed: seed)) } catch { return error.description }
