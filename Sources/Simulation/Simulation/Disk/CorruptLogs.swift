@@ -37,29 +37,42 @@ package struct LastSyncs {
         logIn directory: String, on disk: SimulatedDisk, random: inout RandomGenerator
     ) throws(DiskError) -> Bool {
         guard let beforeLast else { return false }
+
         let segments = try SegmentName.list(in: directory, on: disk).filter { $0 <= beforeLast.segment }
         guard let newest = segments.last else { return false }
         let segment = random.pick([newest, newest, random.pick(segments)])
         let file = try disk.open(joinPath(directory, segment.description), .writing)
-        let sectors = try (segment == beforeLast.segment ? beforeLast.offset : file.size()) / Frame.sectorBytes
-        guard sectors > 0 else { return false }
-        // Choose the last sector in half the cases. Corruption there is the hardest to tell from a torn write, because
-        // the fewest sync marks follow it.
-        let start = random.pick([sectors - 1, random.roll(sectors)]) * Frame.sectorBytes
-        var bytes = ByteBuffer()
-        if random.roll(3) > 0 {
-            bytes.append(zeros: Frame.sectorBytes)
-        } else {
-            _ = try file.read(Frame.sectorBytes, at: start, into: &bytes)
-            var changed = (0..<bytes.count).map { bytes.view[$0] }
-            // A lower bit could turn the type of a record into another valid one, and no checksum covers that field.
-            changed[random.roll(changed.count)] ^= 1 << random.roll(3...7)
-            bytes.removeAll()
-            bytes.append(changed)
-        }
-        try file.write(bytes.view, at: start)
-        try file.sync()
+
+        // Pick a sector, and in half the cases the last one. Corruption there is the hardest to tell from a torn write,
+        // because it's followed by the least evidence of later fsyncs.
+        let eligibleBytes = try segment == beforeLast.segment ? beforeLast.offset : file.size()
+        let sectorCount = eligibleBytes / Frame.sectorBytes
+        guard sectorCount > 0 else { return false }
+        let sector = random.pick([sectorCount - 1, random.roll(sectorCount)])
+
+        try corruptSector(at: sector * Frame.sectorBytes, of: file, random: &random)
         return true
+    }
+
+    /// Flips one bit in the sector that starts at `offset`, or zeroes all of it.
+    private func corruptSector(at offset: Int, of file: SimulatedFile, random: inout RandomGenerator) throws(DiskError)
+    {
+        var sector = ByteBuffer()
+        if random.once(in: 3) {
+            _ = try file.read(Frame.sectorBytes, at: offset, into: &sector)
+            var bytes = (0..<sector.count).map { sector.view[$0] }
+
+            // Flipping a lower bit could turn a record's type into another valid one, and no checksum covers that
+            // field.
+            let detectableBits = 3...7
+            bytes[random.roll(bytes.count)] ^= 1 << random.roll(detectableBits)
+            sector.removeAll()
+            sector.append(bytes)
+        } else {
+            sector.append(zeros: Frame.sectorBytes)
+        }
+        try file.write(sector.view, at: offset)
+        try file.sync()
     }
 }
 
@@ -82,21 +95,27 @@ extension Cluster {
     package func startWithCorruptLog(_ id: MemberID) {
         let member = self.member(id)
         guard firstViolation == nil, !member.isUp, !member.wasRemoved else { return }
-        let subdirectories = ["/data/member/wal", "/data/member/snap"]
+        let walDirectory = "/data/member/wal"
+        let dataDirectories = [walDirectory, "/data/member/snap"]
+
         let intactDisk = member.disk.afterCrash(.killed, random: &random)
         member.disk.crashAt(point: .max)
         do throws(DiskError) {
-            guard try member.lastSyncs.corrupt(logIn: subdirectories[0], on: member.disk, random: &random) else {
+            guard try member.lastSyncs.corrupt(logIn: walDirectory, on: member.disk, random: &random) else {
                 return start(id)
             }
             counts[.corruptLogs] += 1
-            let before = try member.disk.files(in: subdirectories)
+
+            // Starting the member also checks that it has recovered everything it had fsynced. If it refuses to start
+            // instead, it must leave its files as they were.
+            let filesBeforeStart = try member.disk.files(in: dataDirectories)
             guard let refusal = tryToStart(member) else { return }
             if refusal.hasLostDurableData { return fail(.recoveryKeepsWhatWasSynced, "member \(id): \(refusal)") }
-            guard try member.disk.files(in: subdirectories) == before else {
+            guard try member.disk.files(in: dataDirectories) == filesBeforeStart else {
                 return fail(.refusedStartsChangeNothing, "member \(id) has changed its files, although \(refusal)")
             }
         } catch { preconditionFailure("the simulated disk of member \(id) has failed: \(error)") }
+
         counts[.refusedStarts] += 1
         member.endProcess(.killed, random: &random)
         member.disk = intactDisk

@@ -20,7 +20,6 @@
 // READ NEXT  DiskFaults.swift
 
 import Disk
-package import RandomGenerator
 
 /// A file or a directory.
 enum DiskNode {
@@ -40,7 +39,8 @@ final class DirectoryNode {
     func contains(_ other: DirectoryNode) -> Bool {
         if self === other { return true }
         return entries.values.contains { node in
-            if case .directory(let inner) = node { inner.contains(other) } else { false }
+            guard case .directory(let subdirectory) = node else { return false }
+            return subdirectory.contains(other)
         }
     }
 }
@@ -64,18 +64,21 @@ struct DirectoryChange {
     var number: Int
     var assignments: [Assignment]
 
+    /// The directories that this change modifies.
+    var directoryIDs: [ObjectIdentifier] { assignments.map { ObjectIdentifier($0.directory) } }
+
     func touches(_ directories: Set<ObjectIdentifier>) -> Bool {
         assignments.contains { directories.contains(ObjectIdentifier($0.directory)) }
     }
 }
 
 extension SimulatedDisk {
-    /// Applies a change, which is not durable yet, and reports a crash point.
-    func change(
+    /// Makes a change visible to programs, records it as unsynced, and reports a crash point.
+    func changeEntries(
         _ assignments: [DirectoryChange.Assignment], _ operation: DiskOperation, _ path: String, _ call: DiskError.Call
     ) throws(DiskError) {
         for assignment in assignments { assignment.directory.entries[assignment.name] = assignment.node }
-        changes.append(DirectoryChange(number: operationNumber, assignments: assignments))
+        directoryChanges.append(DirectoryChange(number: operationNumber, assignments: assignments))
         try reachCrashPoint(operation, path, call)
     }
 
@@ -83,10 +86,12 @@ extension SimulatedDisk {
     func makeDurable(_ directory: DirectoryNode) {
         // Find those directories, beginning with the latest change.
         var directories: Set = [ObjectIdentifier(directory)]
-        for change in changes.reversed() where change.touches(directories) {
-            directories.formUnion(change.assignments.map { ObjectIdentifier($0.directory) })
+        for change in directoryChanges.reversed() where change.touches(directories) {
+            directories.formUnion(change.directoryIDs)
         }
-        changes.removeAll { change in
+
+        // Apply their changes to the durable entries in order, and take them off the list.
+        directoryChanges.removeAll { change in
             guard change.touches(directories) else { return false }
             for assignment in change.assignments {
                 assignment.directory.durableEntries[assignment.name] = assignment.node
@@ -95,137 +100,6 @@ extension SimulatedDisk {
         }
     }
 
-    // MARK: The crash
-
-    /// The number of unsynced bytes in all files that have a name.
-    package var unsyncedBytes: Int { reachableImages().reduce(0) { $0 + $1.unsyncedBytes } }
-
-    /// The number of name changes that are not durable.
-    package var unsyncedDirectoryChanges: Int { changes.count }
-
-    /// All files that have a name now, or could have one after a crash.
-    private func reachableImages() -> [FileImage] {
-        var seen: Set<ObjectIdentifier> = []
-        var images: [FileImage] = []
-        func visit(_ node: DiskNode) {
-            switch node {
-            case .file(let image):
-                if seen.insert(ObjectIdentifier(image)).inserted { images.append(image) }
-            case .directory(let directory):
-                guard seen.insert(ObjectIdentifier(directory)).inserted else { return }
-                // Sort the names, because the order of a dictionary differs from run to run (Simulation-D1).
-                for entries in [directory.entries, directory.durableEntries] {
-                    for name in entries.keys.sorted() { if let node = entries[name] { visit(node) } }
-                }
-            }
-        }
-        visit(.directory(root))
-        for change in changes { for assignment in change.assignments { if let node = assignment.node { visit(node) } } }
-        return images
-    }
-
-    /// Returns the disk that a crash at this moment leaves. This disk does not change, so a test can look at many
-    /// crashes in one run. `random` decides what survives where `survival` leaves a choice.
-    package func afterCrash(_ survival: CrashMode, random: inout RandomGenerator) -> SimulatedDisk {
-        let cut = cut(survival, random: &random)
-        let names = survivingNames(survival, cut, random: &random)
-        var settings = settings
-        settings.errorsPerMille = [:]
-        let space = DiskSpace(capacityBytes: settings.capacityBytes)
-        // Each file and each directory is copied once.
-        var files: [ObjectIdentifier: FileImage] = [:]
-        var directories: [ObjectIdentifier: DirectoryNode] = [:]
-        func copy(_ node: DiskNode) -> DiskNode {
-            switch node {
-            case .directory(let directory): return .directory(copy(directory))
-            case .file(let image):
-                let copied =
-                    files[ObjectIdentifier(image)]
-                    ?? image.afterCrash(
-                        survival, cut, sectorBytes: settings.sectorBytes, random: &random, space: space)
-                files[ObjectIdentifier(image)] = copied
-                return .file(copied)
-            }
-        }
-        func copy(_ directory: DirectoryNode) -> DirectoryNode {
-            if let copied = directories[ObjectIdentifier(directory)] { return copied }
-            let copied = DirectoryNode(permissions: directory.permissions)
-            directories[ObjectIdentifier(directory)] = copied
-            copied.entries = copy(names[ObjectIdentifier(directory)] ?? directory.durableEntries)
-            copied.durableEntries = survival == .killed ? copy(directory.durableEntries) : copied.entries
-            return copied
-        }
-        func copy(_ entries: [String: DiskNode]) -> [String: DiskNode] {
-            var copied: [String: DiskNode] = [:]
-            // Sort the names, because the order of a dictionary differs from run to run (Simulation-D1).
-            for (name, node) in entries.sorted(by: { $0.key < $1.key }) { copied[name] = copy(node) }
-            return copied
-        }
-        let left = SimulatedDisk(
-            settings, random: random.fork("disk after a crash"), root: copy(root), space: space)
-        if survival == .killed {
-            // The unsynced name changes are still unsynced, and later operations must get higher numbers.
-            left.operationNumber = operationNumber
-            left.changes = changes.map { change in
-                DirectoryChange(
-                    number: change.number,
-                    assignments: change.assignments.map {
-                        DirectoryChange.Assignment(copy($0.directory), $0.name, $0.node.map { copy($0) })
-                    })
-            }
-        }
-        return left
-    }
-
-    /// The surviving names of each directory that has unsynced changes.
-    private func survivingNames(
-        _ survival: CrashMode, _ cut: CrashCutoff, random: inout RandomGenerator
-    ) -> [ObjectIdentifier: [String: DiskNode]] {
-        var names: [ObjectIdentifier: [String: DiskNode]] = [:]
-        var stopped: Set<ObjectIdentifier> = []
-        let perMille = random.pick([100, 500, 900])
-        for change in changes {
-            let survives =
-                survival == .anySectors
-                ? !change.touches(stopped) && random.happens(perMille: perMille) : change.number < cut.number
-            guard survives else {
-                stopped.formUnion(change.assignments.map { ObjectIdentifier($0.directory) })
-                continue
-            }
-            for assignment in change.assignments {
-                let key = ObjectIdentifier(assignment.directory)
-                names[key, default: assignment.directory.durableEntries][assignment.name] = assignment.node
-            }
-        }
-        return names
-    }
-
-    /// The unsynced operation at which the disk stopped, and how many of its bytes were written. Earlier ones survive.
-    /// `anySectors` does not use it, because there the order does not matter.
-    typealias CrashCutoff = (number: Int, bytes: Int)
-
-    private func cut(_ survival: CrashMode, random: inout RandomGenerator) -> CrashCutoff {
-        let writes = reachableImages().flatMap(\.unsynced).sorted { $0.number < $1.number }
-        switch survival {
-        case .firstBytes(var bytes):
-            for write in writes where write.arenaOffset != nil {
-                if bytes < write.range.count { return (write.number, bytes) }
-                bytes -= write.range.count
-            }
-            return (operationNumber + 1, 0)
-        case .inOrder:
-            let numbers = Set(writes.map(\.number) + changes.map(\.number)).sorted() + [operationNumber + 1]
-            let number = random.pick(numbers)
-            guard let write = writes.first(where: { $0.number == number }), !write.range.isEmpty else {
-                return (number, 0)
-            }
-            let bytes = random.roll(write.range.count + 1)
-            guard settings.sectorsAreAtomic, bytes < write.range.count else { return (number, bytes) }
-            // A sector cannot be torn, so the write ends at the start of this sector.
-            let end = (write.range.lowerBound + bytes) / settings.sectorBytes * settings.sectorBytes
-            return (number, max(end - write.range.lowerBound, 0))
-        case .synced, .anySectors: return (0, 0)
-        case .killed, .everything: return (operationNumber + 1, 0)
-        }
-    }
+    /// The number of directory changes that a power failure could still undo.
+    package var unsyncedDirectoryChanges: Int { directoryChanges.count }
 }

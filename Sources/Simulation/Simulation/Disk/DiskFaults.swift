@@ -93,7 +93,9 @@ package struct DiskAction: Hashable, Sendable, CustomStringConvertible {
 
     /// `#17 write wal/0.wal [512, 1024)`
     package var description: String {
-        let range = count > 0 ? " [\(offset), \(offset + count))" : ""
-        return "#\(number) \(operation.rawValue) \(path)\(range)" + (failure.map { ": \($0)" } ?? "")
+        var text = "#\(number) \(operation.rawValue) \(path)"
+        if count > 0 { text += " [\(offset), \(offset + count))" }
+        if let failure { text += ": \(failure)" }
+        return text
     }
 }

@@ -37,8 +37,8 @@ struct UnsyncedWrite {
     var number: Int
     /// The changed bytes.
     var range: Range<Int>
-    /// The position of their new content in `arena`, or nil for zeros.
-    var arenaOffset: Int?
+    /// Where the written bytes start in the file's `unsyncedData`. Nil for a size change, which zeroes `range`.
+    var dataOffset: Int?
     /// The size of the file after this change.
     var sizeAfter: Int
 }
@@ -51,62 +51,64 @@ final class FileImage {
     var locks: [LockKind: Set<ObjectIdentifier>] = [:]
     let space: DiskSpace
 
-    private var bytes = StableBytes(zeros: 0)
-    /// The volatile image contains only zeros from here on.
-    private var used = 0
+    private var volatile = StableBytes(zeros: 0)
+    /// The volatile image is all zeros from this offset on, so that part needn't be stored or copied.
+    private var volatileDataEnd = 0
     private var isMapped = false
-    /// Whether the volatile image must still be copied from the durable one, because the file was not used yet.
-    private var needsCopy = true
+    /// True until the file is first used. Creating the volatile image lazily saves copying every file at every crash.
+    private var needsVolatileImage = true
 
     private var durable: StableBytes
-    private var durableUsed: Int
+    /// The durable image is all zeros from this offset on.
+    private var durableDataEnd: Int
     private(set) var durableSize: Int
 
-    private(set) var unsynced: [UnsyncedWrite] = []
-    private var arena = ByteBuffer()
-    /// The space that this file uses on the disk.
-    private var takenBytes: Int
+    private(set) var unsyncedWrites: [UnsyncedWrite] = []
+    /// The bytes of all unsynced writes, back to back.
+    private var unsyncedData = ByteBuffer()
+    /// How much of the disk's capacity this file uses.
+    private var allocatedBytes: Int
 
     /// Creates a file that is empty, or that a crash has left. `durable` may be shared with the file before the crash.
     /// While it is shared, it is never changed, but replaced by a copy (Simulation-D3).
     init(
-        space: DiskSpace, permissions: FilePermissions, durable: StableBytes = StableBytes(zeros: 0), used: Int = 0,
+        space: DiskSpace, permissions: FilePermissions, durable: StableBytes = StableBytes(zeros: 0), dataEnd: Int = 0,
         size: Int = 0
     ) {
         self.space = space
         self.permissions = permissions
         self.durable = durable
-        durableUsed = used
+        durableDataEnd = dataEnd
         durableSize = size
         self.size = size
-        takenBytes = size
+        allocatedBytes = size
         space.usedBytes += size
     }
 
-    deinit { space.usedBytes -= takenBytes }
+    deinit { space.usedBytes -= allocatedBytes }
 
     // MARK: What programs see
 
-    /// Creates the volatile image of a file that survived a crash. Called when the file is used for the first time.
-    private func copyDurable() {
-        guard needsCopy else { return }
-        needsCopy = false
-        bytes = StableBytes(zeros: durableUsed)
-        bytes.write(durable[0..<durableUsed], at: 0)
-        used = durableUsed
+    /// Creates the volatile image from the durable one, unless it already exists.
+    private func loadVolatileImage() {
+        guard needsVolatileImage else { return }
+        needsVolatileImage = false
+        volatile = StableBytes(zeros: durableDataEnd)
+        volatile.write(durable[0..<durableDataEnd], at: 0)
+        volatileDataEnd = durableDataEnd
     }
 
     /// Whether the file can have this size. Once it is mapped, it cannot grow beyond the reserved address range.
-    func canHold(_ size: Int) -> Bool { !isMapped || size <= bytes.capacity }
+    func canHold(_ size: Int) -> Bool { !isMapped || size <= volatile.capacity }
 
     /// Ensures that the volatile image has at least this capacity.
-    private func reserve(_ capacity: Int) {
-        copyDurable()
-        guard bytes.capacity < capacity else { return }
+    private func reserveVolatile(_ capacity: Int) {
+        loadVolatileImage()
+        guard volatile.capacity < capacity else { return }
         precondition(!isMapped, "a mapped file outgrew the addresses reserved for it")
-        let larger = StableBytes(zeros: max(capacity, bytes.capacity * 2))
-        larger.write(bytes[0..<used], at: 0)
-        bytes = larger
+        let larger = StableBytes(zeros: max(capacity, volatile.capacity * 2))
+        larger.write(volatile[0..<volatileDataEnd], at: 0)
+        volatile = larger
     }
 
     /// Appends up to `count` bytes at `offset` to the buffer and returns their number, which is lower at the end of the
@@ -114,121 +116,138 @@ final class FileImage {
     func read(_ count: Int, at offset: Int, into buffer: inout ByteBuffer) -> Int {
         let end = min(offset + count, size)
         guard offset < end else { return 0 }
-        copyDurable()
-        // Bytes beyond the capacity of the image are zeros.
-        let held = min(end, bytes.capacity)
-        if offset < held { buffer.append(bytes[offset..<held]) }
-        buffer.append(zeros: end - max(offset, held))
+        loadVolatileImage()
+
+        // The file can be longer than the memory allocated for it. The rest reads as zeros.
+        let storedEnd = min(end, volatile.capacity)
+        if offset < storedEnd { buffer.append(volatile[offset..<storedEnd]) }
+        buffer.append(zeros: end - max(offset, storedEnd))
         return end - offset
     }
 
     /// The largest size up to `end` for which the disk has space.
     func sizeThatFits(_ end: Int) -> Int {
-        let free = space.capacityBytes - space.usedBytes
-        return end <= takenBytes || end - takenBytes <= free ? end : takenBytes + max(free, 0)
+        let freeBytes = space.capacityBytes - space.usedBytes
+        let neededBytes = end - allocatedBytes
+        if neededBytes <= 0 || neededBytes <= freeBytes { return end }
+        return allocatedBytes + max(freeBytes, 0)
     }
 
-    private func take(_ end: Int) {
-        guard end > takenBytes else { return }
-        space.usedBytes += end - takenBytes
-        takenBytes = end
+    /// Sets how much disk space this file uses, and updates the disk's total.
+    private func setAllocatedBytes(_ count: Int) {
+        space.usedBytes += count - allocatedBytes
+        allocatedBytes = count
     }
 
-    /// Writes, and makes the file longer if necessary. The caller has checked the space.
-    func write(_ view: ByteView, at offset: Int, number: Int, limit: Int) {
+    private func allocateSpace(upTo end: Int) {
+        if end > allocatedBytes { setAllocatedBytes(end) }
+    }
+
+    /// Writes to the volatile image as operation `number`, extending the file if necessary. Doesn't check for free
+    /// space.
+    func write(_ view: ByteView, at offset: Int, number: Int, unsyncedLimit: Int) {
         let end = offset + view.count
-        reserve(end)
-        take(end)
-        bytes.write(view, at: offset)
-        used = max(used, end)
+        reserveVolatile(end)
+        allocateSpace(upTo: end)
+        volatile.write(view, at: offset)
+        volatileDataEnd = max(volatileDataEnd, end)
         size = max(size, end)
-        unsynced.append(UnsyncedWrite(number: number, range: offset..<end, arenaOffset: arena.count, sizeAfter: size))
-        arena.append(view)
-        // An operating system may write data back at any time to free memory, so this is allowed without a sync.
-        if arena.count > limit { sync() }
+
+        unsyncedWrites.append(
+            UnsyncedWrite(number: number, range: offset..<end, dataOffset: unsyncedData.count, sizeAfter: size))
+        unsyncedData.append(view)
+
+        // Bound our memory use. An operating system may also flush its cache at any time, without an fsync.
+        if unsyncedData.count > unsyncedLimit { sync() }
     }
 
-    /// Changes the size. Removed and new bytes are zeros.
-    func resize(to newSize: Int, number: Int, taking: Bool) {
-        copyDurable()
-        if newSize < size, newSize < used {
-            bytes.zero(newSize..<used)
-            unsynced.append(
-                UnsyncedWrite(number: number, range: newSize..<used, arenaOffset: nil, sizeAfter: newSize))
-            used = newSize
-        } else {
-            unsynced.append(UnsyncedWrite(number: number, range: 0..<0, arenaOffset: nil, sizeAfter: newSize))
+    /// Truncates the file or extends it with zeros, as operation `number`. Unless `allocatingSpace` is set, the
+    /// extension is sparse and uses no disk space.
+    func resize(to newSize: Int, number: Int, allocatingSpace: Bool) {
+        loadVolatileImage()
+        let isShrinking = newSize < size
+
+        // Record a truncation as a write of zeros over the removed data, because a crash may leave any of those sectors
+        // as they were.
+        var zeroedRange = 0..<0
+        if isShrinking, newSize < volatileDataEnd {
+            zeroedRange = newSize..<volatileDataEnd
+            volatile.zero(zeroedRange)
+            volatileDataEnd = newSize
         }
-        if newSize < size, newSize < takenBytes {
-            space.usedBytes -= takenBytes - newSize
-            takenBytes = newSize
-        }
-        if taking { take(newSize) }
+        unsyncedWrites.append(UnsyncedWrite(number: number, range: zeroedRange, dataOffset: nil, sizeAfter: newSize))
+
+        if isShrinking, newSize < allocatedBytes { setAllocatedBytes(newSize) }
+        if allocatingSpace { allocateSpace(upTo: newSize) }
         size = newSize
     }
 
     /// Returns the volatile image, which has a fixed address from now on. Nil if the file was mapped before with a
     /// smaller reservation.
     func map(reserving reservation: Int) -> StableBytes? {
-        if isMapped { return reservation <= bytes.capacity ? bytes : nil }
-        reserve(max(reservation, size))
+        if isMapped { return reservation <= volatile.capacity ? volatile : nil }
+        reserveVolatile(max(reservation, size))
         isMapped = true
-        return bytes
+        return volatile
     }
 
     /// Flips a bit in both images, as if the storage medium were damaged.
     func flip(_ bit: Int, at offset: Int) {
         precondition(offset < size && (0..<8).contains(bit), "there is no bit \(bit) at \(offset)")
-        reserve(offset + 1)
-        bytes.write(bytes.view[offset] ^ (1 << UInt8(bit)), at: offset)
-        used = max(used, offset + 1)
+        reserveVolatile(offset + 1)
+        volatile.write(volatile.view[offset] ^ (1 << UInt8(bit)), at: offset)
+        volatileDataEnd = max(volatileDataEnd, offset + 1)
+
         guard offset < durableSize else { return }
         reserveDurable(offset + 1)
         durable.write(durable.view[offset] ^ (1 << UInt8(bit)), at: offset)
-        durableUsed = max(durableUsed, offset + 1)
+        durableDataEnd = max(durableDataEnd, offset + 1)
     }
 
     // MARK: What is durable
 
     /// The number of bytes that were written but not synced.
-    var unsyncedBytes: Int { arena.count }
+    var unsyncedBytes: Int { unsyncedData.count }
 
     /// Ensures that the durable image has at least this capacity and is not shared.
     private func reserveDurable(_ capacity: Int) {
         if durable.capacity >= capacity, isKnownUniquelyReferenced(&durable) { return }
-        let own = StableBytes(
-            zeros: max(capacity, durable.capacity < capacity ? durable.capacity * 2 : durable.capacity))
-        own.write(durable[0..<durableUsed], at: 0)
-        durable = own
+
+        let newCapacity = durable.capacity < capacity ? max(capacity, durable.capacity * 2) : durable.capacity
+        let privateCopy = StableBytes(zeros: newCapacity)
+        privateCopy.write(durable[0..<durableDataEnd], at: 0)
+        durable = privateCopy
     }
 
     /// Makes all writes durable.
     func sync() {
-        for write in unsynced where !write.range.isEmpty {
+        for write in unsyncedWrites where !write.range.isEmpty {
             // The volatile image has the latest content, and zeros where the file was shortened.
             reserveDurable(write.range.upperBound)
-            durable.write(bytes[write.range], at: write.range.lowerBound)
-            durableUsed = max(durableUsed, write.range.upperBound)
+            durable.write(volatile[write.range], at: write.range.lowerBound)
+            durableDataEnd = max(durableDataEnd, write.range.upperBound)
         }
         durableSize = size
         forgetUnsynced()
     }
 
     private func forgetUnsynced() {
-        unsynced.removeAll(keepingCapacity: true)
-        arena.removeAll()
+        unsyncedWrites.removeAll(keepingCapacity: true)
+        unsyncedData.removeAll()
     }
 
     /// Simulates a failed sync: a random version of each sector is durable, and the next sync does not write the others
     /// again.
     func failSync(sectorBytes: Int, random: inout RandomGenerator) {
-        let left = afterCrash(
-            .anySectors, (0, 0), sectorBytes: sectorBytes, random: &random, space: DiskSpace(capacityBytes: .max))
-        // Programs still see the unsynced data, but it is no longer recorded as unsynced.
-        copyDurable()
-        durable = left.durable
-        durableUsed = left.durableUsed
-        durableSize = left.durableSize
+        let crashedFile = afterCrash(
+            .anySectors, .beforeAllOperations, sectorBytes: sectorBytes, random: &random,
+            space: DiskSpace(capacityBytes: .max))
+
+        // Only replace the durable image. Programs can still read everything they wrote, which hides the loss.
+        loadVolatileImage()
+        durable = crashedFile.durable
+        durableDataEnd = crashedFile.durableDataEnd
+        durableSize = crashedFile.durableSize
         forgetUnsynced()
     }
 
@@ -236,92 +255,108 @@ final class FileImage {
 
     /// Returns the file that a crash leaves.
     func afterCrash(
-        _ survival: CrashMode, _ cut: SimulatedDisk.CrashCutoff, sectorBytes: Int, random: inout RandomGenerator,
+        _ mode: CrashMode, _ cutoff: SimulatedDisk.CrashCutoff, sectorBytes: Int, random: inout RandomGenerator,
         space: DiskSpace
     ) -> FileImage {
         let file = FileImage(
-            space: space, permissions: permissions, durable: durable, used: durableUsed, size: durableSize)
-        if survival == .killed {
-            if !needsCopy { file.takeMemory(of: self) }
+            space: space, permissions: permissions, durable: durable, dataEnd: durableDataEnd, size: durableSize)
+
+        // Killing the process doesn't affect the operating system's cache.
+        if mode == .killed {
+            if !needsVolatileImage { file.copyCachedState(of: self) }
             return file
         }
-        guard !unsynced.isEmpty else { return file }
-        if survival == .anySectors {
-            applySectors(sectorBytes, random: &random, to: file)
+
+        // A power failure loses the cache, except for the writes that happened to reach the disk.
+        guard !unsyncedWrites.isEmpty else { return file }
+        if mode == .anySectors {
+            applyRandomSectors(sectorBytes, random: &random, to: file)
         } else {
-            for write in unsynced where write.number <= cut.number {
-                let isTorn = write.number == cut.number
-                apply(write, isTorn ? write.range.prefix(cut.bytes) : write.range, to: file)
+            for write in unsyncedWrites where write.number <= cutoff.operationNumber {
+                let isTorn = write.number == cutoff.operationNumber
+                apply(write, isTorn ? write.range.prefix(cutoff.writtenBytes) : write.range, to: file)
             }
         }
-        file.setSize(file.durableSize)
+        file.setSizeAfterCrash(file.durableSize)
         return file
     }
 
     /// Copies the volatile image and the unsynced writes of a file whose process was killed.
-    private func takeMemory(of other: FileImage) {
-        needsCopy = false
-        // An unsynced write of zeros, from shortening the file, may be after its end.
-        bytes = StableBytes(zeros: other.unsynced.reduce(other.used) { max($0, $1.range.upperBound) })
-        bytes.write(other.bytes[0..<other.used], at: 0)
-        used = other.used
+    private func copyCachedState(of other: FileImage) {
+        needsVolatileImage = false
+
+        // `sync` reads every unsynced range from the volatile image, and a truncation's range can lie past the end of
+        // the file.
+        let capacity = other.unsyncedWrites.reduce(other.volatileDataEnd) { max($0, $1.range.upperBound) }
+        volatile = StableBytes(zeros: capacity)
+        volatile.write(other.volatile[0..<other.volatileDataEnd], at: 0)
+        volatileDataEnd = other.volatileDataEnd
         size = other.size
-        unsynced = other.unsynced
-        arena.append(other.arena.view)
-        space.usedBytes += size - takenBytes
-        takenBytes = size
+        unsyncedWrites = other.unsyncedWrites
+        unsyncedData.append(other.unsyncedData.view)
+        setAllocatedBytes(size)
     }
 
-    private func applySectors(_ sectorBytes: Int, random: inout RandomGenerator, to file: FileImage) {
-        // Choose the probability first. If it were always 50%, crashes that lose almost all sectors or almost none
-        // would be very rare.
-        let perMille = random.pick([100, 500, 900])
-        // Once a sector has missed a write, it misses the later ones too.
-        var stopped: Set<Int> = []
-        let sizes = [durableSize] + unsynced.map(\.sizeAfter)
-        for write in unsynced where !write.range.isEmpty {
-            for sector in (write.range.lowerBound / sectorBytes)...((write.range.upperBound - 1) / sectorBytes) {
-                if stopped.contains(sector) { continue }
-                guard random.happens(perMille: perMille) else {
-                    stopped.insert(sector)
+    /// Gives `file` a random version of each modified sector, as if the disk had reordered the unsynced writes.
+    private func applyRandomSectors(_ sectorBytes: Int, random: inout RandomGenerator, to file: FileImage) {
+        let survivalRate = random.pick(SimulatedDisk.survivalRatesPerMille)
+        var sectorsWithLostWrite: Set<Int> = []
+
+        for write in unsyncedWrites where !write.range.isEmpty {
+            let firstSector = write.range.lowerBound / sectorBytes
+            let lastSector = (write.range.upperBound - 1) / sectorBytes
+            for sector in firstSector...lastSector {
+                // Once a sector has lost a write, it loses the later ones too. Otherwise it could end up with contents
+                // that it never had in the cache.
+                if sectorsWithLostWrite.contains(sector) { continue }
+                guard random.happens(perMille: survivalRate) else {
+                    sectorsWithLostWrite.insert(sector)
                     continue
                 }
                 let part = write.range.clamped(to: (sector * sectorBytes)..<((sector + 1) * sectorBytes))
                 apply(write, part, to: file)
             }
         }
-        file.setSize(random.pick(sizes))
+
+        // The size reaches the disk independently of the data, so it can be any that the file has had since the last
+        // fsync.
+        let possibleSizes = [durableSize] + unsyncedWrites.map(\.sizeAfter)
+        file.setSizeAfterCrash(random.pick(possibleSizes))
     }
 
     /// Applies a part of one write to the image after a crash.
     private func apply(_ write: UnsyncedWrite, _ part: Range<Int>, to file: FileImage) {
         if !part.isEmpty {
-            if let arenaOffset = write.arenaOffset {
+            if let dataOffset = write.dataOffset {
                 file.reserveDurable(part.upperBound)
-                let start = arenaOffset + part.lowerBound - write.range.lowerBound
-                file.durable.write(arena.view[start..<(start + part.count)], at: part.lowerBound)
-                file.durableUsed = max(file.durableUsed, part.upperBound)
+                let start = dataOffset + part.lowerBound - write.range.lowerBound
+                file.durable.write(unsyncedData.view[start..<(start + part.count)], at: part.lowerBound)
+                file.durableDataEnd = max(file.durableDataEnd, part.upperBound)
             } else {
-                let end = min(part.upperBound, file.durableUsed)
+                // This is a truncation, which zeroes the data it removes.
+                let end = min(part.upperBound, file.durableDataEnd)
                 file.reserveDurable(end)
                 if part.lowerBound < end { file.durable.zero(part.lowerBound..<end) }
             }
         }
-        // A torn write makes the file longer only as far as its bytes were written.
-        let isWhole = part == write.range
-        file.durableSize = isWhole ? write.sizeAfter : max(file.durableSize, part.isEmpty ? 0 : part.upperBound)
+
+        // A torn write only extends the file as far as the bytes that were written.
+        if part == write.range {
+            file.durableSize = write.sizeAfter
+        } else if !part.isEmpty {
+            file.durableSize = max(file.durableSize, part.upperBound)
+        }
     }
 
-    /// Sets the size of the image after a crash. All bytes after it become zeros.
-    private func setSize(_ newSize: Int) {
-        if newSize < durableUsed {
-            reserveDurable(durableUsed)
-            durable.zero(newSize..<durableUsed)
-            durableUsed = newSize
+    /// Sets the size of a file that `afterCrash` is building, and zeroes any data beyond it.
+    private func setSizeAfterCrash(_ newSize: Int) {
+        if newSize < durableDataEnd {
+            reserveDurable(durableDataEnd)
+            durable.zero(newSize..<durableDataEnd)
+            durableDataEnd = newSize
         }
         durableSize = newSize
         size = newSize
-        space.usedBytes += newSize - takenBytes
-        takenBytes = newSize
+        setAllocatedBytes(newSize)
     }
 }

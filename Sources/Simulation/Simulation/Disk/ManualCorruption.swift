@@ -22,17 +22,25 @@ extension Cluster {
 
     /// Like a server, a member without a log first asks the others whether it has run before (Joining.swift).
     package func startUnlessDataIsLost(_ id: MemberID) {
-        let own = member(id)
-        guard (try? own.directory.hasLog()) == false else { return start(id) }
-        // If all members have lost their data, a new cluster begins. Its members must publish their client URLs,
-        // because nothing else shows which of them have run in it.
-        if !ids.contains(where: { member($0).hasData }) { settings.announces = true }
-        let asked = ids.filter { member($0).isRunning && !network.cutLinks.contains(Link(from: id, to: $0)) }
-        let objections = asked.compactMap {
-            // Every server publishes its client URLs after its first election. A scripted run leaves these entries out.
-            rejoinError(of: member($0), toReturnOf: peer(id), allHaveRun: !settings.announces && !member($0).hasNewLog)
+        let startingMember = member(id)
+        let isLogMissing = (try? startingMember.directory.hasLog()) == false
+        guard isLogMissing else { return start(id) }
+
+        // If every member has lost its data, this is the start of a new cluster. Its members have to publish their
+        // client URLs, because that's the only evidence of which ones have run in it.
+        let anyMemberHasData = ids.contains { member($0).hasData }
+        if !anyMemberHasData { settings.announces = true }
+
+        // Ask each reachable member whether it has seen this one before.
+        let reachableIDs = ids.filter { member($0).isRunning && !network.cutLinks.contains(Link(from: id, to: $0)) }
+        let errors = reachableIDs.compactMap { otherID in
+            // A real server publishes its client URLs after its first election, but scripted runs omit those log
+            // entries. There we assume that all members have run once the log has grown beyond its initial entries.
+            let otherMember = member(otherID)
+            let allHaveRun = !settings.announces && !otherMember.hasNewLog
+            return rejoinError(of: otherMember, toReturnOf: peer(id), allHaveRun: allHaveRun)
         }
-        own.failure = objections.first
-        if own.failure == nil { start(id) }
+        startingMember.failure = errors.first
+        if errors.isEmpty { start(id) }
     }
 }

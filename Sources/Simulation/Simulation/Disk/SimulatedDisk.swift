@@ -73,7 +73,7 @@ package final class SimulatedDisk: Disk {
     /// The settings, which may change at any time.
     package var settings: Settings {
         didSet {
-            chanceOfErrors = !settings.errorsPerMille.isEmpty
+            injectsRandomErrors = !settings.errorsPerMille.isEmpty
             space.capacityBytes = settings.capacityBytes
         }
     }
@@ -87,10 +87,12 @@ package final class SimulatedDisk: Disk {
     var random: RandomGenerator
     let space: DiskSpace
     var root: DirectoryNode
-    var changes: [DirectoryChange] = []
+    /// The directory changes that haven't been fsynced yet, oldest first.
+    var directoryChanges: [DirectoryChange] = []
     var faults: [DiskFault] = []
-    private var chanceOfErrors: Bool
-    private var crashesAt = Int.max
+    /// Whether `errorsPerMille` has any entries. Cached because every operation checks it.
+    private var injectsRandomErrors: Bool
+    private var scheduledCrashPoint = Int.max
     package private(set) var isCrashed = false
     /// The number of the last operation. It orders all unsynced writes and name changes.
     var operationNumber = 0
@@ -106,31 +108,34 @@ package final class SimulatedDisk: Disk {
         self.random = random
         self.root = root
         self.space = space
-        chanceOfErrors = !settings.errorsPerMille.isEmpty
+        injectsRandomErrors = !settings.errorsPerMille.isEmpty
     }
 
     // MARK: The crash
 
-    /// Lets the disk crash at crash point number `point`, counted from 1. That call and all later ones throw.
-    package func crashAt(point: Int) { crashesAt = point }
+    /// Schedules a crash at crash point number `point`, counting from 1. The operation that reaches it throws
+    /// `.crashed`, and so do all later ones. Pass `.max` to cancel a crash that hasn't happened yet.
+    package func crashAt(point: Int) { scheduledCrashPoint = point }
 
-    /// Begins an operation. Throws if the disk has crashed, or if the operation is to fail.
-    func begin(_ operation: DiskOperation, _ path: String, _ call: DiskError.Call) throws(DiskError) {
+    /// Numbers a new operation. Throws if the disk has crashed or injects an error. `call` is the system call to name
+    /// in that error.
+    func beginOperation(_ operation: DiskOperation, _ path: String, _ call: DiskError.Call) throws(DiskError) {
         operationNumber += 1
         if isCrashed { throw DiskError(call, path, .crashed) }
-        if faults.isEmpty, !chanceOfErrors { return }
-        guard let kind = fault(operation, path) else { return }
+        if faults.isEmpty, !injectsRandomErrors { return }
+        guard let kind = injectedError(operation, path) else { return }
         addToJournal(operation, path, failure: kind)
         throw DiskError(call, path, kind)
     }
 
-    /// The error with which this operation is to fail, if any.
-    private func fault(_ operation: DiskOperation, _ path: String) -> DiskError.Kind? {
+    /// Returns the error to inject into this operation, or nil if it should go ahead.
+    private func injectedError(_ operation: DiskOperation, _ path: String) -> DiskError.Kind? {
         if let position = faults.firstIndex(where: { $0.operation == operation && path.hasSuffix($0.pathSuffix) }) {
             faults[position].after -= 1
             if faults[position].after < 0 { return faults.remove(at: position).kind }
         }
-        if chanceOfErrors, let chance = settings.errorsPerMille[operation], random.happens(perMille: chance) {
+
+        if injectsRandomErrors, let chance = settings.errorsPerMille[operation], random.happens(perMille: chance) {
             return .inputOutput
         }
         return nil
@@ -155,33 +160,34 @@ package final class SimulatedDisk: Disk {
         crashPoints[operation] += 1
         let number = crashPoints.total
         atCrashPoint?(CrashPoint(number: number, kind: operation, path: path))
-        guard number >= crashesAt else { return }
+
+        guard number >= scheduledCrashPoint else { return }
         isCrashed = true
         throw DiskError(call, path, .crashed)
     }
 
     // MARK: Names
 
-    /// Splits a path. A path without a leading slash also begins at the root.
-    private func parts(_ path: String, _ call: DiskError.Call) throws(DiskError) -> [Substring] {
-        let parts = path.split(separator: "/").filter { $0 != "." }
-        if parts.contains("..") { throw DiskError(call, path, .notSupported) }
-        return parts
+    /// Splits a path at its slashes. There's no working directory, so relative paths also start at the root.
+    private func pathComponents(_ path: String, _ call: DiskError.Call) throws(DiskError) -> [Substring] {
+        let components = path.split(separator: "/").filter { $0 != "." }
+        if components.contains("..") { throw DiskError(call, path, .notSupported) }
+        return components
     }
 
     /// The file or directory at a path, or nil if nothing exists there. Throws if a part before the last one is a file.
     func find(_ path: String, _ call: DiskError.Call) throws(DiskError) -> DiskNode? {
         var node = DiskNode.directory(root)
-        for part in try parts(path, call) {
+        for component in try pathComponents(path, call) {
             guard case .directory(let directory) = node else { throw DiskError(call, path, .notADirectory) }
-            guard let next = directory.entries[String(part)] else { return nil }
+            guard let next = directory.entries[String(component)] else { return nil }
             node = next
         }
         return node
     }
 
-    /// Returns what was found at a path if it is a directory, and throws otherwise.
-    private func directory(
+    /// Unwraps the result of a lookup, and throws unless it's a directory.
+    private func requireDirectory(
         _ found: DiskNode?, _ path: String, _ call: DiskError.Call
     ) throws(DiskError) -> DirectoryNode {
         switch found {
@@ -191,48 +197,54 @@ package final class SimulatedDisk: Disk {
         }
     }
 
-    /// The parent directory of a path, and the last name in the path.
-    private func locate(_ path: String, _ call: DiskError.Call) throws(DiskError) -> (DirectoryNode, String) {
-        let parts = try parts(path, call)
-        guard let last = parts.last else { throw DiskError(call, path, .alreadyExists) }
-        let parent = try find(parts.dropLast().joined(separator: "/"), call)
-        return (try directory(parent, path, call), String(last))
+    /// Returns the directory that contains `path`, and the path's last component. Only the directory has to exist.
+    private func parentAndName(_ path: String, _ call: DiskError.Call) throws(DiskError) -> (
+        parent: DirectoryNode, name: String
+    ) {
+        let components = try pathComponents(path, call)
+        guard let last = components.last else { throw DiskError(call, path, .alreadyExists) }
+        let parent = try find(components.dropLast().joined(separator: "/"), call)
+        return (try requireDirectory(parent, path, call), String(last))
     }
 
-    package func open(_ path: String, _ how: OpenMode) throws(DiskError) -> SimulatedFile {
-        try begin(.open, path, .open)
-        let (directory, name) = try locate(path, .open)
+    // MARK: - File system operations
+
+    package func open(_ path: String, _ mode: OpenMode) throws(DiskError) -> SimulatedFile {
+        try beginOperation(.open, path, .open)
+        let (directory, name) = try parentAndName(path, .open)
+
         let image: FileImage
         switch directory.entries[name] {
-        case .some where how.creation == .mustCreate: throw DiskError(.open, path, .alreadyExists)
+        case .some where mode.creation == .mustCreate: throw DiskError(.open, path, .alreadyExists)
         case .directory: throw DiskError(.open, path, .isADirectory)
         case .file(let existing): image = existing
         case nil:
-            guard how.creation != .never else { throw DiskError(.open, path, .notFound) }
-            image = FileImage(space: space, permissions: how.permissions)
-            try change([.init(directory, name, .file(image))], .create, path, .open)
+            guard mode.creation != .never else { throw DiskError(.open, path, .notFound) }
+            image = FileImage(space: space, permissions: mode.permissions)
+            try changeEntries([.init(directory, name, .file(image))], .create, path, .open)
         }
-        let file = SimulatedFile(disk: self, image: image, path: path, writable: how.writable)
-        if how.truncating, image.size > 0 { try file.truncate(to: 0) }
+
+        let file = SimulatedFile(disk: self, image: image, path: path, writable: mode.writable)
+        if mode.truncating, image.size > 0 { try file.truncate(to: 0) }
         return file
     }
 
     package func createDirectory(_ path: String, permissions: FilePermissions) throws(DiskError) {
-        try begin(.create, path, .mkdir)
-        let (directory, name) = try locate(path, .mkdir)
+        try beginOperation(.create, path, .mkdir)
+        let (directory, name) = try parentAndName(path, .mkdir)
         guard directory.entries[name] == nil else { throw DiskError(.mkdir, path, .alreadyExists) }
-        let new = DirectoryNode(permissions: permissions)
-        try change([.init(directory, name, .directory(new))], .create, path, .mkdir)
+        let created = DirectoryNode(permissions: permissions)
+        try changeEntries([.init(directory, name, .directory(created))], .create, path, .mkdir)
     }
 
     package func list(_ path: String) throws(DiskError) -> [String] {
-        try begin(.list, path, .readdir)
-        let names = try directory(find(path, .readdir), path, .readdir).entries.keys
+        try beginOperation(.list, path, .readdir)
+        let names = try requireDirectory(find(path, .readdir), path, .readdir).entries.keys
         return names.sorted { $0.utf8.lexicographicallyPrecedes($1.utf8) }
     }
 
     package func status(of path: String) throws(DiskError) -> FileStatus? {
-        try begin(.list, path, .stat)
+        try beginOperation(.list, path, .stat)
         let found: DiskNode?
         do {
             found = try find(path, .stat)
@@ -248,53 +260,60 @@ package final class SimulatedDisk: Disk {
         }
     }
 
-    /// Renames a file or directory. Like Linux, this replaces a file, or an empty directory by a directory.
-    package func rename(_ old: String, to new: String) throws(DiskError) {
-        try begin(.rename, old, .rename)
-        let (source, oldName) = try locate(old, .rename)
-        let (target, newName) = try locate(new, .rename)
-        guard let node = source.entries[oldName] else { throw DiskError(.rename, old, .notFound) }
-        // Like Linux, first reject renames that would move a directory into itself or replace a parent directory, and
-        // only then those between a file and a directory.
-        if case .directory(let moved) = node, moved.contains(target) { throw DiskError(.rename, new, .notSupported) }
-        if case .directory(let replaced) = target.entries[newName], replaced.contains(source) {
-            throw DiskError(.rename, new, .notEmpty)
+    /// Atomically renames a file or directory. As on Linux, a file can replace a file, and a directory can replace an
+    /// empty directory.
+    package func rename(_ oldPath: String, to newPath: String) throws(DiskError) {
+        try beginOperation(.rename, oldPath, .rename)
+        let (source, oldName) = try parentAndName(oldPath, .rename)
+        let (target, newName) = try parentAndName(newPath, .rename)
+        guard let node = source.entries[oldName] else { throw DiskError(.rename, oldPath, .notFound) }
+
+        // A directory can't move into itself, and nothing can replace one of its own ancestors. Linux checks these
+        // cases first, so we do too in order to fail for the same reason.
+        if case .directory(let moved) = node, moved.contains(target) {
+            throw DiskError(.rename, newPath, .notSupported)
         }
+        if case .directory(let replaced) = target.entries[newName], replaced.contains(source) {
+            throw DiskError(.rename, newPath, .notEmpty)
+        }
+
         switch (node, target.entries[newName]) {
         case (_, nil): break
         case (.file(let image), .file(let replaced)): if image === replaced { return }
         case (.directory(let moved), .directory(let replaced)):
             if moved === replaced { return }
-            guard replaced.entries.isEmpty else { throw DiskError(.rename, new, .notEmpty) }
-        case (.file, .directory): throw DiskError(.rename, new, .isADirectory)
-        case (.directory, .file): throw DiskError(.rename, new, .notADirectory)
+            guard replaced.entries.isEmpty else { throw DiskError(.rename, newPath, .notEmpty) }
+        case (.file, .directory): throw DiskError(.rename, newPath, .isADirectory)
+        case (.directory, .file): throw DiskError(.rename, newPath, .notADirectory)
         }
-        try change([.init(source, oldName, nil), .init(target, newName, node)], .rename, old, .rename)
+
+        // Both entries change together, so a crash can't keep one half of the rename.
+        try changeEntries([.init(source, oldName, nil), .init(target, newName, node)], .rename, oldPath, .rename)
     }
 
     package func remove(_ path: String) throws(DiskError) {
-        try begin(.remove, path, .unlink)
-        let (directory, name) = try locate(path, .unlink)
+        try beginOperation(.remove, path, .unlink)
+        let (directory, name) = try parentAndName(path, .unlink)
         switch directory.entries[name] {
         case .file: break
         case .directory: throw DiskError(.unlink, path, .isADirectory)
         case nil: throw DiskError(.unlink, path, .notFound)
         }
-        try change([.init(directory, name, nil)], .remove, path, .unlink)
+        try changeEntries([.init(directory, name, nil)], .remove, path, .unlink)
     }
 
     package func removeDirectory(_ path: String) throws(DiskError) {
-        try begin(.remove, path, .rmdir)
-        let (parent, name) = try locate(path, .rmdir)
-        let removed = try directory(parent.entries[name], path, .rmdir)
+        try beginOperation(.remove, path, .rmdir)
+        let (parent, name) = try parentAndName(path, .rmdir)
+        let removed = try requireDirectory(parent.entries[name], path, .rmdir)
         guard removed.entries.isEmpty else { throw DiskError(.rmdir, path, .notEmpty) }
-        try change([.init(parent, name, nil)], .remove, path, .rmdir)
+        try changeEntries([.init(parent, name, nil)], .remove, path, .rmdir)
     }
 
     /// Makes a directory's names durable. If this fails, none of them has become durable.
     package func syncDirectory(_ path: String) throws(DiskError) {
-        try begin(.syncDirectory, path, .syncDirectory)
-        let directory = try directory(find(path, .syncDirectory), path, .syncDirectory)
+        try beginOperation(.syncDirectory, path, .syncDirectory)
+        let directory = try requireDirectory(find(path, .syncDirectory), path, .syncDirectory)
         try reachCrashPoint(.syncDirectory, path, .syncDirectory)
         makeDurable(directory)
     }

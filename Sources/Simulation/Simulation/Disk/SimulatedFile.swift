@@ -27,56 +27,62 @@ package final class SimulatedFile: DiskFile {
         self.writable = writable
     }
 
-    deinit { release([.openFileDescription, .exclusive, .shared]) }
+    deinit { releaseLocks([.openFileDescription, .exclusive, .shared]) }
 
-    private func needWritable(_ call: DiskError.Call) throws(DiskError) {
+    private func requireWritable(_ call: DiskError.Call) throws(DiskError) {
         guard writable else { throw DiskError(call, path, .readOnly) }
     }
 
     /// Throws if the file would outgrow its mapping. With a real file, only the mapping's next `updateCount` would
     /// fail. Here the mapping is the volatile image itself, so the error comes a little earlier.
-    private func needAddresses(_ size: Int, _ call: DiskError.Call) throws(DiskError) {
+    private func requireRoomInMapping(_ size: Int, _ call: DiskError.Call) throws(DiskError) {
         guard image.canHold(size) else { throw DiskError(call, path, .tooLarge) }
     }
 
     package func size() throws(DiskError) -> Int {
-        try disk.begin(.list, path, .stat)
+        try disk.beginOperation(.list, path, .stat)
         return image.size
     }
 
     /// Reads from the volatile image, which includes unsynced writes.
     package func read(_ count: Int, at offset: Int, into buffer: inout ByteBuffer) throws(DiskError) -> Int {
         precondition(count >= 0 && offset >= 0, "reading \(count) bytes at \(offset)")
-        try disk.begin(.read, path, .read)
+        try disk.beginOperation(.read, path, .read)
         return image.read(count, at: offset, into: &buffer)
     }
 
     package func write(_ bytes: ByteView, at offset: Int) throws(DiskError) {
         precondition(offset >= 0, "writing at \(offset)")
-        try needWritable(.write)
+        try requireWritable(.write)
         do {
-            try disk.begin(.write, path, .write)
+            try disk.beginOperation(.write, path, .write)
         } catch {
-            // A failed write may have written some of its bytes.
-            if error.kind != .crashed { put(bytes.prefix(disk.random.roll(bytes.count + 1)), at: offset) }
+            // An injected error strikes partway through the write.
+            if error.kind != .crashed {
+                let writtenCount = disk.random.roll(bytes.count + 1)
+                writeToImage(bytes.prefix(writtenCount), at: offset)
+            }
             throw error
         }
         guard !bytes.isEmpty else { return }
-        try needAddresses(offset + bytes.count, .write)
-        let end = image.sizeThatFits(offset + bytes.count)
-        if end < offset + bytes.count {
-            // Like a real system, write what fits and then report that the disk is full.
-            if end > offset { put(bytes.prefix(end - offset), at: offset) }
+        let end = offset + bytes.count
+        try requireRoomInMapping(end, .write)
+
+        // If space runs out, do what a real system does: write what fits, and then report that the disk is full.
+        let endThatFits = image.sizeThatFits(end)
+        if endThatFits < end {
+            if endThatFits > offset { writeToImage(bytes.prefix(endThatFits - offset), at: offset) }
             disk.addToJournal(.write, path, at: offset, count: bytes.count, failure: .noSpace)
             throw DiskError(.write, path, .noSpace)
         }
-        put(bytes, at: offset)
+
+        writeToImage(bytes, at: offset)
         try disk.reachCrashPoint(.write, path, .write, at: offset, count: bytes.count)
     }
 
-    private func put(_ bytes: ByteView, at offset: Int) {
+    private func writeToImage(_ bytes: ByteView, at offset: Int) {
         guard !bytes.isEmpty else { return }
-        image.write(bytes, at: offset, number: disk.operationNumber, limit: disk.settings.unsyncedLimitBytes)
+        image.write(bytes, at: offset, number: disk.operationNumber, unsyncedLimit: disk.settings.unsyncedLimitBytes)
     }
 
     /// Writes the pieces one after the other. A crash can happen between them, as it can during the single call of a
@@ -96,69 +102,77 @@ package final class SimulatedFile: DiskFile {
 
     private func sync(_ call: DiskError.Call) throws(DiskError) {
         do {
-            try disk.begin(.sync, path, call)
+            try disk.beginOperation(.sync, path, call)
         } catch {
             if error.kind != .crashed { image.failSync(sectorBytes: disk.settings.sectorBytes, random: &disk.random) }
             throw error
         }
         try disk.reachCrashPoint(.sync, path, call)
-        if !disk.settings.ignoresSyncsOf.contains(where: path.hasSuffix) { image.sync() }
+
+        let isIgnored = disk.settings.ignoresSyncsOf.contains(where: path.hasSuffix)
+        if !isIgnored { image.sync() }
     }
 
     package func truncate(to size: Int) throws(DiskError) {
         precondition(size >= 0, "a file of \(size) bytes")
-        try needWritable(.truncate)
-        try disk.begin(.truncate, path, .truncate)
+        try requireWritable(.truncate)
+        try disk.beginOperation(.truncate, path, .truncate)
         guard size != image.size else { return }
-        try needAddresses(size, .truncate)
-        image.resize(to: size, number: disk.operationNumber, taking: false)
+        try requireRoomInMapping(size, .truncate)
+        image.resize(to: size, number: disk.operationNumber, allocatingSpace: false)
         try disk.reachCrashPoint(.truncate, path, .truncate, at: size)
     }
 
     /// Reserves space on the disk, and makes the file longer if it is shorter than `size`.
     package func preallocate(_ size: Int) throws(DiskError) {
-        try needWritable(.fallocate)
-        try disk.begin(.preallocate, path, .fallocate)
-        try needAddresses(size, .fallocate)
+        try requireWritable(.fallocate)
+        try disk.beginOperation(.preallocate, path, .fallocate)
+        try requireRoomInMapping(size, .fallocate)
         guard image.sizeThatFits(size) >= size else {
             disk.addToJournal(.preallocate, path, at: size, failure: .noSpace)
             throw DiskError(.fallocate, path, .noSpace)
         }
-        image.resize(to: max(size, image.size), number: disk.operationNumber, taking: true)
+        image.resize(to: max(size, image.size), number: disk.operationNumber, allocatingSpace: true)
         try disk.reachCrashPoint(.preallocate, path, .fallocate, at: size)
     }
 
     /// Takes a lock, unless another open file has it.
     package func tryLock(_ kind: LockKind) throws(DiskError) -> Bool {
-        try disk.begin(.lock, path, .lock)
-        if kind == .openFileDescription { try needWritable(.lock) }
-        let me = ObjectIdentifier(self)
-        // Locks of two open files exclude each other, unless both are shared.
-        for held in related(to: kind) where held != .shared || kind != .shared {
-            if image.locks[held]?.contains(where: { $0 != me }) == true { return false }
+        try disk.beginOperation(.lock, path, .lock)
+        if kind == .openFileDescription { try requireWritable(.lock) }
+        let thisHandle = ObjectIdentifier(self)
+
+        // Two handles' locks conflict if they're in the same family, unless both are shared.
+        for heldKind in lockFamily(of: kind) {
+            if heldKind == .shared, kind == .shared { continue }
+            let holders = image.locks[heldKind, default: []]
+            if holders.contains(where: { $0 != thisHandle }) { return false }
         }
-        release(related(to: kind))
-        image.locks[kind, default: []].insert(me)
+
+        // The new lock replaces any that this handle already holds in the family.
+        releaseLocks(lockFamily(of: kind))
+        image.locks[kind, default: []].insert(thisHandle)
         return true
     }
 
     package func unlock(_ kind: LockKind) throws(DiskError) {
-        try disk.begin(.lock, path, .lock)
-        release(related(to: kind))
+        try disk.beginOperation(.lock, path, .lock)
+        releaseLocks(lockFamily(of: kind))
     }
 
-    /// The kinds of locks that can conflict with this one. An open file holds at most one of them.
-    private func related(to kind: LockKind) -> [LockKind] {
+    /// The lock kinds that can conflict with `kind`. As on Linux, open file description locks (fcntl) are independent
+    /// of shared and exclusive ones (flock).
+    private func lockFamily(of kind: LockKind) -> [LockKind] {
         kind == .openFileDescription ? [kind] : [.exclusive, .shared]
     }
 
-    private func release(_ kinds: [LockKind]) {
+    private func releaseLocks(_ kinds: [LockKind]) {
         for kind in kinds { image.locks[kind]?.remove(ObjectIdentifier(self)) }
     }
 
     /// Maps the volatile image. The first mapping of a file decides how large the file can become.
     package func map(reserving reservation: Int) throws(DiskError) -> SimulatedMapping {
-        try disk.begin(.map, path, .mmap)
+        try disk.beginOperation(.map, path, .mmap)
         guard image.size <= reservation, let bytes = image.map(reserving: reservation) else {
             throw DiskError(.mmap, path, .tooLarge)
         }
@@ -209,7 +223,7 @@ extension SimulatedDisk {
     package func flipRandomBit(of path: String) throws(DiskError) -> Int {
         guard case .file(let image) = try find(path, .open) else { throw DiskError(.open, path, .notFound) }
         let offset = random.roll(image.size)
-        image.flip(random.roll(8), at: offset)
+        image.flip(random.roll(UInt8.bitWidth), at: offset)
         return offset
     }
 }

@@ -7,53 +7,85 @@
 
 /// The kinds of events in a simulated cluster. The raw values are for reports.
 package enum ClusterEvent: String, CaseIterable, Sendable {
-    /// Turns of members, messages that arrived, and messages that the network lost.
-    case turns, messages, lost = "lost messages"
-    /// Responses to clients.
-    case puts, deletions, swaps = "guarded writes", reads, localReads = "serializable reads", compactions
-    /// Leases that were granted, renewed, and revoked because they had expired.
-    case leases, renewals, expirations = "expired leases"
+    /// A member handled an input, such as a message or a clock tick.
+    case turns
+    /// The network delivered a message.
+    case messages
+    case lost = "lost messages"
+
+    // Client activity. A request is counted when its response arrives.
+    case puts
+    case deletions
+    /// Compare-and-swap transactions.
+    case swaps = "guarded writes"
+    case reads
+    /// Reads that a member served without checking that it was up to date.
+    case localReads = "serializable reads"
+    case compactions
+    /// A lease was granted.
+    case leases
+    case renewals
+    case expirations = "expired leases"
     /// Locks that a client got.
     case locks
     /// Requests that a member rejected.
     case rejected = "rejected requests"
-    /// Events that watchers received, and watches that were started again.
-    case watchEvents = "watch events", resumed = "resumed watches"
-    /// Crashes of only the process, and power failures.
-    case kills, powerFailures = "power failures"
+    case watchEvents = "watch events"
+    case resumed = "resumed watches"
+
+    // Faults.
+    /// A process crashed, but its machine kept running.
+    case kills
+    case powerFailures = "power failures"
     /// Power failures of members whose previous crash was a kill.
     case powerFailuresAfterKill = "power failures after a kill"
-    /// Crashes of both kinds during a disk operation, and starts after crashes.
-    case tornCrashes = "crashes within a write", restarts
-    /// Logs that have lost synced bytes, and starts that were refused because of that.
-    case corruptLogs = "damaged logs", refusedStarts = "refused starts"
+    /// A kill or power failure interrupted a disk operation.
+    case tornCrashes = "crashes within a write"
+    case restarts
+    /// Fsynced data in a write-ahead log was corrupted (CorruptLogs.swift).
+    case corruptLogs = "damaged logs"
+    /// A member detected that corruption and refused to start.
+    case refusedStarts = "refused starts"
     /// Crashes after which too few voters were left to elect a leader.
     case quorumLosses = "quorum losses"
-    /// Paused processes, and partitions or cut links.
-    case pauses, partitions
+    case pauses
+    /// The network was partitioned, or a single link was cut.
+    case partitions
     /// Disks that stopped responding for a while.
     case hangs = "hanging disks"
-    /// Snapshots that members saved, and those that followers received because the leader no longer had the
-    /// entries.
-    case snapshots, restores = "recoveries by snapshot"
+
+    // Storage and maintenance.
+    /// A member saved a snapshot.
+    case snapshots
+    /// A follower received a snapshot, because the leader no longer had the log entries it needed.
+    case restores = "recoveries by snapshot"
     /// Page batches written to databases. A batch contains the pages that one commit writes.
     case batches = "page batches"
     /// Databases that were made smaller.
     case defragmentations
     /// Expensive writes that ran as background jobs.
     case jobs
-    /// Alarms that operators raised, and hashes that a leader compared with its own.
-    case alarms = "alarms raised", comparisons = "compared hashes"
+    case alarms = "alarms raised"
+    /// A leader compared another member's data hash with its own.
+    case comparisons = "compared hashes"
     /// Users that operators deleted.
     case guests = "deleted users"
-    /// Leaders that were elected, and those of them that got the leadership by a transfer.
-    case elections, transfers = "leadership transfers"
-    /// Membership changes that took effect.
-    case votersAdded = "voters added", learnersAdded = "learners added", promotions, removals
+
+    // Leadership changes, and membership changes that took effect.
+    /// A leader was elected. This includes `transfers`.
+    case elections
+    case transfers = "leadership transfers"
+    case votersAdded = "voters added"
+    case learnersAdded = "learners added"
+    case promotions
+    case removals
     case joint = "joint configurations"
-    /// Changes of the cluster version, and the two ways in which a downgrade ends.
-    case upgrades, downgrades, completedDowngrades = "completed downgrades", cancelledDowngrades =
-        "cancelled downgrades"
+
+    // Cluster version changes, and the two ways in which a downgrade can end.
+    case upgrades
+    case downgrades
+    case completedDowngrades = "completed downgrades"
+    case cancelledDowngrades = "cancelled downgrades"
 }
 
 /// The number of events of each kind, in one run or in many.

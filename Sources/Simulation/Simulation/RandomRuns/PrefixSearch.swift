@@ -13,32 +13,41 @@
 package import RandomGenerator
 
 package struct PrefixSearch<Step> {
-    private var beginnings: [[Step]] = []
+    /// The chance, per thousand, that a run starts from a prefix. It trades exploring known risky states against
+    /// discovering new ones.
+    private static var reusePerMille: Int { 500 }
+
+    private var prefixes: [[Step]] = []
 
     package init() {}
 
-    package mutating func addPrefix(_ beginning: [Step]) { beginnings.append(beginning) }
+    package mutating func addPrefix(_ prefix: [Step]) { prefixes.append(prefix) }
 
     /// The steps with which the next random run begins. They may be none.
     package func randomPrefix(using random: inout RandomGenerator) -> [Step] {
-        !beginnings.isEmpty && random.happens(perMille: 500) ? random.pick(beginnings) : []
+        guard !prefixes.isEmpty, random.happens(perMille: Self.reusePerMille) else { return [] }
+        return random.pick(prefixes)
     }
 
     /// Continues a beginning with all sequences of up to `depth` steps, until `visit` returns nil for one of them.
     /// Otherwise `visit` returns the state after these steps, and the steps that are possible in it. Many orders lead
     /// to the same state, and only the first of them is continued.
     package static func exploreAllOrderings<State: Hashable>(
-        after beginning: [Step], depth: Int, visit: ([Step]) -> (state: State, next: [Step])?
+        after prefix: [Step], depth: Int, visit: ([Step]) -> (state: State, next: [Step])?
     ) {
-        var runs = [beginning]
-        var seen = Set<State>()
+        var runs = [prefix]
+        var seenStates = Set<State>()
+
         for level in 0...depth {
-            var longer: [[Step]] = []
+            var extendedRuns: [[Step]] = []
             for steps in runs {
-                guard let (state, next) = visit(steps) else { return }
-                if level < depth, seen.insert(state).inserted { longer += next.map { steps + [$0] } }
+                guard let (state, nextSteps) = visit(steps) else { return }
+
+                // Many orderings lead to the same state, so only extend the first one that reaches it.
+                guard level < depth, seenStates.insert(state).inserted else { continue }
+                extendedRuns += nextSteps.map { steps + [$0] }
             }
-            runs = longer
+            runs = extendedRuns
         }
     }
 }

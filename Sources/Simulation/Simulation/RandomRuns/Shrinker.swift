@@ -23,26 +23,31 @@ package struct Shrinker<Run, Step> {
 
     /// Passes once over the run for each length, and tries to delete a stretch at every `stride` steps.
     package func removingChunks(_ run: Run, _ passes: [(length: Int, stride: Int)]) -> Run {
-        var best = run
+        var shortest = run
         for pass in passes {
-            // From the end, so that a deletion does not move the steps that are tried next.
-            for first in stride(from: steps(best).count - pass.length, through: 0, by: -pass.stride) {
-                var rest = steps(best)
-                guard first + pass.length <= rest.count else { continue }
-                rest.removeSubrange(first..<(first + pass.length))
-                best = attempt(rest) ?? best
+            // Work backward, so that a removal doesn't shift the steps we try next.
+            let lastStart = steps(shortest).count - pass.length
+            for start in stride(from: lastStart, through: 0, by: -pass.stride) {
+                var remaining = steps(shortest)
+                let end = start + pass.length
+                guard end <= remaining.count else { continue }
+
+                remaining.removeSubrange(start..<end)
+                if let shorter = attempt(remaining) { shortest = shorter }
             }
         }
-        return best
+        return shortest
     }
 
     /// The run without the first two steps that can be deleted together; nil if no pair can.
     package func removingPair(_ run: Run) -> Run? {
-        let all = steps(run)
-        for second in all.indices {
+        let allSteps = steps(run)
+        for second in allSteps.indices {
             for first in 0..<second {
-                let rest = all.indices.filter { $0 != first && $0 != second }.map { all[$0] }
-                if let shorter = attempt(rest) { return shorter }
+                var remaining = allSteps
+                remaining.remove(at: second)
+                remaining.remove(at: first)
+                if let shorter = attempt(remaining) { return shorter }
             }
         }
         return nil

@@ -14,6 +14,11 @@ internal import Member
 internal import RandomGenerator
 
 extension Cluster {
+    /// The upper limit on a stall, in Raft clock ticks.
+    private static let maxStallTicks = 4
+    /// A crash after a stall interrupts one of the member's next this many disk operations.
+    private static let maxOperationsBeforeCrash = 8
+
     /// From now on, stalls the WAL and the database of every member that receives a snapshot, each for a random time.
     package func stallSnapshots() {
         onSnapshot = { [unowned self] member in
@@ -24,15 +29,19 @@ extension Cluster {
 
     private func stall(_ member: SimulatedMember, _ setStalled: @escaping (Bool) -> Void) {
         setStalled(true)
-        schedule(after: random.roll(4 * settings.tickTime)) { [unowned self] in
+        schedule(after: random.roll(Self.maxStallTicks * settings.tickTime)) { [unowned self] in
             setStalled(false)
-            if member.isUp, onSnapshot != nil { resumeWriter(of: member) }
+
+            // A random run clears `onSnapshot` when its fault phase ends, and we mustn't cause crashes after that.
+            let isInjectingFaults = onSnapshot != nil
+            if member.isUp, isInjectingFaults { resumeWriter(of: member) }
         }
     }
 
     /// Lets a writer start on its backlog, and may crash the member in the middle of that.
     private func resumeWriter(of member: SimulatedMember) {
-        if random.once(in: 4) { crashWhileWriting(member.id, after: random.roll(1...8)) }
+        if random.once(in: 4) { crashWhileWriting(member.id, after: random.roll(1...Self.maxOperationsBeforeCrash)) }
+
         turn(member) { _, _ in }
 
         // The WAL's backlog has now been written but not fsynced, so a power failure can tear it.

@@ -23,20 +23,34 @@ import RandomGenerator
 struct VersionHistory {
     /// The members that were restarted with another setting than the one in `Settings.member`.
     var settings: [MemberID: ClusterVersion?] = [:]
-    fileprivate var highestChoice = ClusterVersion.oldest
+    fileprivate var highestChosenVersion = ClusterVersion.oldest
     /// The cluster version after the newest entry that any member has applied.
     fileprivate var version: ClusterVersion?
-    fileprivate var downgrade: ClusterVersion?
-    /// The last storage version that each member has reported, and the entry that it had applied then.
-    fileprivate var storage: [MemberID: (version: ClusterVersion, applied: LogIndex)] = [:]
+    /// The target of the downgrade in progress as of that entry, if any.
+    fileprivate var downgradeTarget: ClusterVersion?
+    /// Each member's latest report since it started.
+    fileprivate var storageReports: [MemberID: StorageReport] = [:]
+
+    fileprivate struct StorageReport {
+        let version: ClusterVersion
+        /// The last log entry that the member had applied when it first reported this version.
+        let applied: LogIndex
+    }
 }
 
 // MARK: - The operator
 
 final class VersionOperator {
+    private static let stepInterval = 200...4000
+    /// Each member restarts after its own delay. The range overlaps `stepInterval`, so steps can interleave.
+    private static let restartDelay = 1...1500
+    /// During `makeRoundTrip`, each stage gets 30 seconds before we consider the cluster stuck.
+    private static let maxPolls = 60
+    private static let pollInterval = 500
+
     private unowned let cluster: Cluster
     private var random: RandomGenerator
-    private var isOver = false
+    private var isStopped = false
     private(set) var hasMadeRoundTrip = false
 
     init(of cluster: Cluster, seed: UInt64) {
@@ -46,39 +60,56 @@ final class VersionOperator {
 
     /// Plans the next step, and all later ones.
     func scheduleNextStep() {
-        cluster.schedule(after: random.roll(200...4000)) { [unowned self] in
-            if isOver { return }
-            let member = cluster.leader ?? random.pick(cluster.ids)
-            let version = cluster.versions.version ?? .v3_5
-            switch random.roll(10) {
-            case 0..<3 where version > .v3_5:
-                send(.enable, version.previous, to: random.pick([member, random.pick(cluster.ids)]))
-            case 3: send(.cancel, version, to: member)
-            case 4..<7: restartAll(with: random.pick([nil, nil, version]))
-            default: restartAll(with: random.pick([min(version.next, .v3_7), .v3_7]))
-            }
+        cluster.schedule(after: random.roll(Self.stepInterval)) { [unowned self] in
+            if isStopped { return }
+            takeRandomStep()
             scheduleNextStep()
         }
     }
 
-    func stop() { isOver = true }
+    private func takeRandomStep() {
+        let leader = cluster.leader ?? random.pick(cluster.ids)
+        let version = cluster.versions.version ?? .v3_5
 
-    private func send(_ action: DowngradeRequest.DowngradeAction, _ target: ClusterVersion, to member: MemberID) {
+        // The width of each range is that step's chance out of 10.
+        switch random.roll(10) {
+        case 0..<3 where version > .v3_5:
+            let recipient = random.pick([leader, random.pick(cluster.ids)])
+            sendDowngradeRequest(.enable, version.previous, to: recipient)
+        case 3: sendDowngradeRequest(.cancel, version, to: leader)
+        case 4..<7:
+            // Restart without asking for a newer version.
+            restartAll(with: random.pick([nil, nil, version]))
+        default:
+            // Upgrade, either by one version or straight to the newest.
+            restartAll(with: random.pick([min(version.next, .v3_7), .v3_7]))
+        }
+    }
+
+    func stop() { isStopped = true }
+
+    private func sendDowngradeRequest(
+        _ action: DowngradeRequest.DowngradeAction, _ target: ClusterVersion, to member: MemberID
+    ) {
         cluster.request(.downgrade, DowngradeRequest(action: action, version: target.short), of: member)
     }
 
     private func restartAll(with setting: ClusterVersion?) {
         for id in cluster.ids {
-            cluster.schedule(after: random.roll(1...1500)) { [unowned self] in if !isOver { restart(id, with: setting) }
+            cluster.schedule(after: random.roll(Self.restartDelay)) { [unowned self] in
+                if !isStopped { restart(id, with: setting) }
             }
         }
     }
 
     private func restart(_ id: MemberID, with setting: ClusterVersion?) {
         cluster.versions.settings.updateValue(setting, forKey: id)
-        // To start a new cluster without the setting is to choose the newest version.
-        let choice = setting ?? (cluster.versions.version == nil ? .v3_7 : .oldest)
-        cluster.versions.highestChoice = max(cluster.versions.highestChoice, choice)
+
+        // In a new cluster, omitting the flag selects the newest version. In an existing one, it allows no upgrade.
+        let isNewCluster = cluster.versions.version == nil
+        let impliedVersion: ClusterVersion = isNewCluster ? .v3_7 : .oldest
+        cluster.versions.highestChosenVersion = max(cluster.versions.highestChosenVersion, setting ?? impliedVersion)
+
         cluster.crash(id, cluster.randomCrashMode())
         cluster.start(id)
     }
@@ -86,9 +117,12 @@ final class VersionOperator {
     /// Takes a cluster without faults to 3.7, down to 3.5, and up again.
     func makeRoundTrip() {
         hasMadeRoundTrip = true
-        restartAndWait(with: .v3_7, for: .v3_7) { send(.cancel, .v3_7, to: $0) }
+
+        // Get to a known state, canceling any downgrade left over from the random steps.
+        restartAndWait(with: .v3_7, for: .v3_7) { sendDowngradeRequest(.cancel, .v3_7, to: $0) }
+
         for target in [ClusterVersion.v3_6, .v3_5] {
-            wait(for: target, isDowngrading: true) { send(.enable, target, to: $0) }
+            wait(for: target, isDowngrading: true) { sendDowngradeRequest(.enable, target, to: $0) }
             restartAndWait(with: random.pick([nil, target]), for: target)
         }
         restartAndWait(with: .v3_7, for: .v3_7)
@@ -102,14 +136,21 @@ final class VersionOperator {
     }
 
     private func wait(for version: ClusterVersion, isDowngrading: Bool, repeating request: (MemberID) -> Void) {
-        var found: [Versions?] = []
-        for _ in 0..<60 where cluster.firstViolation == nil {
+        var reports: [Versions?] = []
+        for _ in 0..<Self.maxPolls where cluster.firstViolation == nil {
             if let leader = cluster.leader { request(leader) }
-            cluster.run(for: 500)
-            found = cluster.configuration.allMembers.map { cluster.member($0).member?.summary.versions }
-            if found.allSatisfy({ $0?.storage == version && ($0?.downgrade != nil) == isDowngrading }) { return }
+            cluster.run(for: Self.pollInterval)
+
+            reports = cluster.configuration.allMembers.map { cluster.member($0).member?.summary.versions }
+            let isComplete = reports.allSatisfy { report in
+                guard let report else { return false }
+                let reportsDowngrade = report.downgrade != nil
+                return report.storage == version && reportsDowngrade == isDowngrading
+            }
+            if isComplete { return }
         }
-        let reached = found.map { $0?.storage?.short ?? "none" }.joined(separator: ", ")
+
+        let reached = reports.map { $0?.storage?.short ?? "none" }.joined(separator: ", ")
         cluster.fail(
             .clusterRecovers, "the members have not reached version \(version), but \(reached)")
     }
@@ -122,6 +163,7 @@ extension Cluster {
     func versionReplies(for leader: MemberID) -> [MemberID: String] {
         // In a cluster that never changes its version, a lost reply would only delay the start.
         guard settings.changesVersions else { return Dictionary(uniqueKeysWithValues: ids.map { ($0, "3.5.0") }) }
+
         var replies: [MemberID: String] = [:]
         for id in ids where member(id).isRunning && !network.cutLinks.contains(Link(from: id, to: leader)) {
             replies[id] = member(id).member?.release.text
@@ -132,39 +174,51 @@ extension Cluster {
     /// Checks Simulation-C11 for the member that has applied the newest entry, and counts the changes.
     func checkClusterVersion(of summary: Member.Summary) {
         guard let version = summary.membership.version?.decided else { return }
-        let allowed = max(versions.highestChoice, settings.member.version ?? .v3_7)
+        let allowed = max(versions.highestChosenVersion, settings.member.version ?? .v3_7)
         if version > allowed {
             fail(.versionsRiseOnRequest, "the cluster has version \(version), although the operator chose \(allowed)")
         }
-        if let old = versions.version, old != version { counts[version > old ? .upgrades : .downgrades] += 1 }
-        if let target = versions.downgrade, summary.versions.downgrade == nil {
-            counts[summary.versions.announced.version == target ? .completedDowngrades : .cancelledDowngrades] += 1
+
+        if let previous = versions.version, previous != version {
+            counts[version > previous ? .upgrades : .downgrades] += 1
         }
-        (versions.version, versions.downgrade) = (version, summary.versions.downgrade)
+        if let target = versions.downgradeTarget, summary.versions.downgrade == nil {
+            let reachedTarget = summary.versions.announced.version == target
+            counts[reachedTarget ? .completedDowngrades : .cancelledDowngrades] += 1
+        }
+        versions.version = version
+        versions.downgradeTarget = summary.versions.downgrade
     }
 
     /// Remembers what a member promises about its directory.
     func recordStorageVersion(of id: MemberID, _ summary: Member.Summary) {
-        guard let version = summary.versions.storage, version == summary.membership.version,
-            versions.storage[id]?.version != version
-        else { return }
-        versions.storage[id] = (version, summary.applied)
+        guard let version = summary.versions.storage, version == summary.membership.version else { return }
+        guard versions.storageReports[id]?.version != version else { return }
+        versions.storageReports[id] = VersionHistory.StorageReport(version: version, applied: summary.applied)
     }
 
     /// Checks Simulation-C12 for a member that has just read its files.
     func checkStorageVersion(of member: SimulatedMember) {
-        guard let (version, applied) = versions.storage.removeValue(forKey: member.id),
-            var members = member.member?.summary.membership, let log = member.raft?.log, log.base.index <= applied
-        else { return }
-        var isReadable = members.version ?? .oldest <= version
-        for entry in log.entries where entry.index <= applied {
-            guard let form = members.readAnnouncement(entry) else { continue }
-            if !Release(version).reads.contains(form) || members.version ?? .oldest > version { isReadable = false }
+        guard let report = versions.storageReports.removeValue(forKey: member.id) else { return }
+        guard var membership = member.member?.summary.membership, let log = member.raft?.log else { return }
+
+        // If a later snapshot has replaced the part of the log that the report covered, there's nothing left to check.
+        guard log.base.index <= report.applied else { return }
+
+        // Replay the log up to the report, as the reported version of etcd would. It panics if it meets a newer cluster
+        // version, or an entry in a format that it doesn't support.
+        var isReadable = (membership.version ?? .oldest) <= report.version
+        for entry in log.entries where entry.index <= report.applied {
+            guard let format = membership.readAnnouncement(entry) else { continue }
+            let supportsFormat = Release(report.version).reads.contains(format)
+            let supportsClusterVersion = (membership.version ?? .oldest) <= report.version
+            if !supportsFormat || !supportsClusterVersion { isReadable = false }
         }
         if isReadable { return }
+
         fail(
             .storageVersionsAreTrue,
-            "member \(member.id) reported storage version \(version) at entry \(applied), but that etcd would panic at "
-                + "its log, which begins after entry \(log.base.index)")
+            "member \(member.id) reported storage version \(report.version) at entry \(report.applied), "
+                + "but that etcd would panic at its log, which begins after entry \(log.base.index)")
     }
 }

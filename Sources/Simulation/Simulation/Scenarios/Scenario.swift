@@ -31,33 +31,57 @@ import RaftMessages
 package import Trace
 
 package final class Scenario {
+    private static let reliableNetwork = NetworkConditions(
+        dropPerMille: 0, doublePerMille: 0, delay: 2...2, latePerMille: 0, lateDelay: 1...1)
+    private static let roughNetwork = NetworkConditions(
+        dropPerMille: 100, doublePerMille: 50, delay: 1...50, latePerMille: 50, lateDelay: 100...500)
+    /// The `elect` command checks for a win every 10 ms, and gives up after one second.
+    private static let electionPollInterval = 10
+    private static let maxElectionPolls = 100
+    private static let timeColumnWidth = 6
+
     package private(set) var transcript: [String] = []
     /// Returns the line of the transcript for an event, given the names of the members.
     package var describe: (TraceRecord, [MemberID: String]) -> String? = { _, _ in nil }
+
     /// The cluster, which the command `members` creates.
     private var cluster: Cluster?
-    /// The IDs of the members by name. They are numbered in the order in which the script mentions them.
-    private var names: [String: MemberID] = [:]
+    /// Members are numbered in the order in which the script introduces them.
+    private var idsByName: [String: MemberID] = [:]
     private var settings = Cluster.Settings()
     private var seed: UInt64 = 1
-    private var losses: [DropRule] = []
-    private let alsoTrace: (any TraceSink)?
+    private var dropRules: [DropRule] = []
+    private let externalSink: (any TraceSink)?
     private let whatIf: WhatIf?
-    private var wording = TranscriptFormatter()
+    private var formatter = TranscriptFormatter()
+    /// False until the cluster has been created, which keeps its startup events out of the transcript.
+    private var isRecordingEvents = false
 
     private struct DropRule {
-        var count: Int
+        var remainingCount: Int
         let type: MessageType
         let link: Link?
+
+        func matches(_ message: Message) -> Bool {
+            guard message.type == type else { return false }
+            return link == nil || link == Link(from: message.from, to: message.to)
+        }
+    }
+
+    /// Why a command failed. `perform` adds the line number.
+    private struct Failure: Error {
+        let reason: String
     }
 
     /// Creates a scenario without a cluster. If there is a `sink`, it receives all events of all members. A
     /// `ClusterTrace` also identifies their messages. `whatIf` names the messages and crashes, or skips one of them.
     package init(tracingTo sink: (any TraceSink)? = nil, whatIf: WhatIf? = nil) {
         self.whatIf = whatIf
-        alsoTrace = sink
-        settings.conditions = NetworkConditions(
-            dropPerMille: 0, doublePerMille: 0, delay: 2...2, latePerMille: 0, lateDelay: 1...1)
+        externalSink = sink
+
+        // Keep transcripts short and predictable: fixed latencies, no log entries that announce client URLs, and in
+        // practice no snapshots unless the script asks for them.
+        settings.conditions = Self.reliableNetwork
         settings.syncTime = 1...1
         settings.announces = false
         settings.member.snapshotCount = 100_000
@@ -74,132 +98,160 @@ package final class Scenario {
     package func perform(_ command: ScenarioCommand) throws(ScenarioError) {
         transcript.append("> \(command.text)")
         whatIf?.line = command.line
-        do throws(Failure) { try execute(command.action) } catch {
-            guard whatIf?.hasSkipped == true else { throw ScenarioError(line: command.line, reason: error.reason) }
-            whatIf?.failedCommands.append("`\(command.text)`: \(error.reason)")
-        }
-        if let broken = cluster?.firstViolation { throw ScenarioError(line: command.line, reason: "\(broken)") }
-    }
 
-    private struct Failure: Error { let reason: String }
+        do throws(Failure) {
+            try execute(command.action)
+        } catch {
+            // Once a what-if run has skipped its event, the script's assumptions may no longer hold. That's the result
+            // we're after, so record it and carry on.
+            guard let whatIf, whatIf.hasSkipped else { throw ScenarioError(line: command.line, reason: error.reason) }
+            whatIf.failedCommands.append("`\(command.text)`: \(error.reason)")
+        }
+        if let violation = cluster?.firstViolation { throw ScenarioError(line: command.line, reason: "\(violation)") }
+    }
 
     // MARK: Commands
 
     private func execute(_ action: ScenarioCommand.Action) throws(Failure) {
         switch action {
-        case .members(let initialMembers): return try found(initialMembers)
-        case .seed, .option, .snapshots: return try set(action)
-        case .expectLeader, .expectRole, .expectValue, .expectCommit, .expectVoters:
-            return try check(action, try existingCluster())
-        default: break
+        case .seed, .option, .snapshots: try applySetting(action)
+        case .members(let names): try createCluster(of: names)
+        case .expectLeader(let name): try expectLeader(name, in: existingCluster())
+        case .expectRole(let role, let names): try expectRole(role, of: names, in: existingCluster())
+        case .expectValue(let key, let value, let names):
+            try expectValue(value, for: key, on: names, in: existingCluster())
+        case .expectCommit(let index, let names): try expectCommitIndex(index, on: names, in: existingCluster())
+        case .expectVoters(let names): try expectVoters(names, in: existingCluster())
+        default:
+            let cluster = try existingCluster()
+            try executeOperation(action, in: cluster)
+
+            // Process the events that are due immediately, so that the transcript lists them under this command.
+            cluster.run(for: 0)
         }
-        let cluster = try existingCluster()
+    }
+
+    /// Runs a command that advances time, prints something or sends a request. Any other is passed to `executeFault`.
+    private func executeOperation(_ action: ScenarioCommand.Action, in cluster: Cluster) throws(Failure) {
         switch action {
         case .tick(let count): cluster.run(for: count * settings.tickTime)
-        case .run(let time): cluster.run(for: time)
-        case .heal:
-            cluster.network.heal()
-            cluster.traceLinkChanges()
-        case .show: show(cluster)
+        case .run(let milliseconds): cluster.run(for: milliseconds)
+        case .show: showMembers(of: cluster)
         case .say(let text): transcript.append("   \(text)")
-        case .conditions(let name): cluster.network.conditions = name == "reliable" ? settings.conditions : Self.rough
-        case .partition(let groups):
-            var parts: [[MemberID]] = []
-            for group in groups { parts.append(try ids(group)) }
-            cluster.network.partition(parts)
+        case .campaign(let name): cluster.operate(try id(name), .campaign)
+        case .elect(let name): try elect(name, in: cluster)
+        case .put(let name, let key, let value): cluster.put(at: try id(name), key: key, value: value)
+        case .read(let name, let key): cluster.read(at: try id(name), key: key)
+        case .transfer(let from, let to): cluster.operate(try id(from), .transferLeadership(to: try id(to)))
+        case .change(let name, let changes, let transition):
+            try changeMembership(at: name, changes, transition, in: cluster)
+        case .leave(let name):
+            // An empty change asks Raft to leave the joint configuration.
+            cluster.operate(try id(name), .proposeChange(.several(ConfChangeV2())))
+        default: try executeFault(action, in: cluster)
+        }
+    }
+
+    /// Runs a command that starts or ends a network, process or disk fault.
+    private func executeFault(_ action: ScenarioCommand.Action, in cluster: Cluster) throws(Failure) {
+        switch action {
+        case .conditions(.reliable): cluster.network.conditions = Self.reliableNetwork
+        case .conditions(.rough): cluster.network.conditions = Self.roughNetwork
+        case .partition(let nameGroups):
+            var groups: [[MemberID]] = []
+            for names in nameGroups { groups.append(try ids(names)) }
+            cluster.network.partition(groups)
             cluster.traceLinkChanges()
         case .cut(let from, let to):
             cluster.network.cut(Link(from: try id(from), to: try id(to)))
             cluster.traceLinkChanges()
-        case .lose(let count, let type, let from, let to): try lose(count, type, from, to)
-        case .campaign(let name): cluster.operate(try id(name), .campaign)
-        case .elect(let name): try elect(name, cluster)
-        case .put(let name, let key, let value): cluster.put(at: try id(name), key: key, value: value)
-        case .read(let name, let key): cluster.read(at: try id(name), key: key)
-        case .transfer(let from, let to): cluster.operate(try id(from), .transferLeadership(to: try id(to)))
-        case .leave(let name): cluster.operate(try id(name), .proposeChange(.several(ConfChangeV2())))
-        case .change(let name, let changes, let transition): try change(at: name, changes, transition, cluster)
-        default: try executeFault(action, cluster)
-        }
-        // Handle the events that are due now, so that the transcript shows them after this command.
-        cluster.run(for: 0)
-    }
+        case .heal:
+            cluster.network.heal()
+            cluster.traceLinkChanges()
+        case .lose(let count, let keyword, let from, let to):
+            try addDropRule(count: count, keyword: keyword, from: from, to: to)
 
-    private func set(_ setting: ScenarioCommand.Action) throws(Failure) {
-        guard cluster == nil else {
-            throw Failure(reason: "put this before `members`: it cannot change while the cluster runs")
-        }
-        switch setting {
-        case .seed(let value): seed = value
-        case .option("prevote", let on): settings.member.raft.preVote = on
-        case .option("checkquorum", let on): settings.member.raft.checkQuorum = on
-        case .option(_, let on): settings.member.raft.readMode = on ? .leaseBased : .safe
-        case .snapshots(let count): settings.member.snapshotCount = count
-        default: preconditionFailure("not a setting: \(setting)")
-        }
-    }
-
-    private func executeFault(_ action: ScenarioCommand.Action, _ cluster: Cluster) throws(Failure) {
-        switch action {
-        case .crash(let name, _) where whatIf?.skips("\(name)-crash", at: cluster.now) == true: break
-        case .crash(let name, torn: false): cluster.crash(try id(name), .synced)
-        case .crash(let name, torn: true):
-            cluster.crashWhileWriting(try id(name), after: 1)
+        case .crash(let name, let torn):
+            if let whatIf, whatIf.skips("\(name)-crash", at: cluster.now) { return }
+            if torn {
+                cluster.crashWhileWriting(try id(name), after: 1)
+            } else {
+                cluster.crash(try id(name), .synced)
+            }
         case .restart(let name):
             let id = try id(name)
             guard !cluster.member(id).isUp else { throw Failure(reason: "\(name) is already running") }
             cluster.start(id)
         case .pause(let name): cluster.pause(try id(name))
         case .resume(let name): cluster.resume(try id(name))
-        case .disk(let name, let time):
-            cluster.setSyncTime(of: try id(name), time ?? settings.syncTime)
+        case .disk(let name, let syncTime): cluster.setSyncTime(of: try id(name), syncTime ?? settings.syncTime)
         default: preconditionFailure("a command without a meaning: \(action)")
         }
     }
 
-    private func found(_ initialMembers: [String]) throws(Failure) {
-        guard cluster == nil else { throw Failure(reason: "the cluster already exists: add members with `change`") }
-        for name in initialMembers { _ = learn(name) }
-        settings.size = initialMembers.count
-        settings.names = wording.names
-        let cluster = Cluster(settings, seed: seed, tracingTo: sink(), whatIf: whatIf)
-        self.cluster = cluster
-        (alsoTrace as? ClusterTrace)?.attach(to: cluster)
-        cluster.onExternalEvent = { [unowned self] event in report(wording.format(for: event)) }
-        cluster.dropsOnSend = { [unowned self] message in isLost(message) || isSkipped(message) }
-        wording.isReporting = true
+    // MARK: - Setting up the cluster
+
+    private func applySetting(_ setting: ScenarioCommand.Action) throws(Failure) {
+        guard cluster == nil else {
+            throw Failure(reason: "put this before `members`: it cannot change while the cluster runs")
+        }
+        switch setting {
+        case .seed(let value): seed = value
+        case .option(.preVote, let isOn): settings.member.raft.preVote = isOn
+        case .option(.checkQuorum, let isOn): settings.member.raft.checkQuorum = isOn
+        case .option(.leaseRead, let isOn): settings.member.raft.readMode = isOn ? .leaseBased : .safe
+        case .snapshots(let count): settings.member.snapshotCount = count
+        default: preconditionFailure("not a setting: \(setting)")
+        }
     }
 
-    /// Returns the ID of a member. A name that is new in the script gets the next ID.
-    private func learn(_ name: String) -> MemberID {
-        if let id = names[name] { return id }
-        let id = MemberID(rawValue: UInt64(names.count + 1))
-        names[name] = id
-        wording.names[id] = name
+    private func createCluster(of names: [String]) throws(Failure) {
+        guard cluster == nil else { throw Failure(reason: "the cluster already exists: add members with `change`") }
+        for name in names { _ = registerMember(name) }
+        settings.size = names.count
+        settings.names = formatter.names
+        let cluster = Cluster(settings, seed: seed, tracingTo: makeTraceSink(), whatIf: whatIf)
+        self.cluster = cluster
+
+        (externalSink as? ClusterTrace)?.attach(to: cluster)
+        cluster.onExternalEvent = { [unowned self] event in recordEvent(formatter.format(event)) }
+        cluster.dropsOnSend = { [unowned self] message in applyDropRules(to: message) || applyWhatIf(to: message) }
+        isRecordingEvents = true
+    }
+
+    /// Returns the ID for a member name, assigning the next free one if the name is new.
+    private func registerMember(_ name: String) -> MemberID {
+        if let id = idsByName[name] { return id }
+        let id = MemberID(rawValue: UInt64(idsByName.count + 1))
+        idsByName[name] = id
+        formatter.names[id] = name
         cluster?.settings.names[id] = name
         return id
     }
 
-    private func elect(_ name: String, _ cluster: Cluster) throws(Failure) {
+    // MARK: - Elections and membership changes
+
+    /// Makes a member campaign, and runs the cluster until it has won.
+    private func elect(_ name: String, in cluster: Cluster) throws(Failure) {
         let id = try id(name)
         cluster.operate(id, .campaign)
-        for _ in 0..<100 where cluster.firstViolation == nil {
+        for _ in 0..<Self.maxElectionPolls where cluster.firstViolation == nil {
             if cluster.member(id).role == .leader { return }
-            cluster.run(for: 10)
+            cluster.run(for: Self.electionPollInterval)
         }
+
         if cluster.firstViolation == nil { throw Failure(reason: "\(name) is still not the leader after one second") }
     }
 
-    private func change(
-        at name: String, _ changes: [String], _ transition: ConfChangeTransition, _ cluster: Cluster
+    private func changeMembership(
+        at name: String, _ changes: [ScenarioCommand.MemberChange], _ transition: ConfChangeTransition,
+        in cluster: Cluster
     ) throws(Failure) {
-        let types: [Character: ConfChangeType] = ["+": .addNode, "-": .removeNode, "~": .addLearnerNode]
-        let steps = changes.map { change in
-            ConfChangeSingle(type: types[change.first!]!, nodeID: learn(String(change.dropFirst())))
-        }
+        let steps = changes.map { ConfChangeSingle(type: $0.type, nodeID: registerMember($0.member)) }
         if steps.count == 1, transition == .auto {
             return cluster.changeMembership(at: try id(name), steps[0].type, steps[0].nodeID)
         }
+
         for step in steps where cluster.members[step.nodeID] == nil { cluster.add(step.nodeID) }
         let change = ConfChangeV2(transition: transition, changes: steps)
         cluster.operate(try id(name), .proposeChange(.several(change)))
@@ -207,98 +259,109 @@ package final class Scenario {
 
     // MARK: Losses
 
-    private static let rough = NetworkConditions(
-        dropPerMille: 100, doublePerMille: 50, delay: 1...50, latePerMille: 50, lateDelay: 100...500)
-
-    private func lose(_ count: Int, _ type: String, _ from: String?, _ to: String?) throws(Failure) {
-        guard let type = TranscriptFormatter.messageTypes.first(where: { $0.word == type })?.type else {
-            let known = TranscriptFormatter.messageTypes.map(\.word).joined(separator: ", ")
-            throw Failure(reason: "`\(type)` is not a message type: \(known)")
+    private func addDropRule(count: Int, keyword: String, from: String?, to: String?) throws(Failure) {
+        guard let type = TranscriptFormatter.messageTypes.first(where: { $0.keyword == keyword })?.type else {
+            let validKeywords = TranscriptFormatter.messageTypes.map(\.keyword).joined(separator: ", ")
+            throw Failure(reason: "`\(keyword)` is not a message type: \(validKeywords)")
         }
         var link: Link?
         if let from, let to { link = Link(from: try id(from), to: try id(to)) }
-        losses.append(DropRule(count: count, type: type, link: link))
+        dropRules.append(DropRule(remainingCount: count, type: type, link: link))
     }
 
-    private func isLost(_ message: Message) -> Bool {
-        let link = Link(from: message.from, to: message.to)
-        guard
-            let position = losses.firstIndex(where: { $0.type == message.type && ($0.link == nil || $0.link == link) })
-        else { return false }
-        losses[position].count -= 1
-        if losses[position].count == 0 { losses.remove(at: position) }
+    /// Returns whether a `lose` command drops this message, and if so, counts it against that command.
+    private func applyDropRules(to message: Message) -> Bool {
+        guard let index = dropRules.firstIndex(where: { $0.matches(message) }) else { return false }
+        dropRules[index].remainingCount -= 1
+        if dropRules[index].remainingCount == 0 { dropRules.remove(at: index) }
         return true
     }
 
-    /// Only a message that would arrive gets a name, because losing another one changes nothing.
-    private func isSkipped(_ message: Message) -> Bool {
-        guard let whatIf, let cluster, cluster.members[message.to]?.isUp == true,
-            !cluster.network.cutLinks.contains(Link(from: message.from, to: message.to))
-        else { return false }
-        let type = TranscriptFormatter.messageTypes.first { $0.type == message.type }?.word ?? "message"
-        return whatIf.skips("\(wording.name(message.from))-\(wording.name(message.to))-\(type)", at: cluster.now)
+    /// Records the message as a skippable event (WhatIf.swift), and returns whether this run drops it.
+    private func applyWhatIf(to message: Message) -> Bool {
+        guard let whatIf, let cluster else { return false }
+
+        // Ignore a message that wouldn't arrive anyway, since dropping it would change nothing.
+        guard cluster.members[message.to]?.isUp == true else { return false }
+        guard !cluster.network.cutLinks.contains(Link(from: message.from, to: message.to)) else { return false }
+
+        let keyword = TranscriptFormatter.keyword(for: message.type) ?? "message"
+        let eventKind = "\(formatter.name(message.from))-\(formatter.name(message.to))-\(keyword)"
+        return whatIf.skips(eventKind, at: cluster.now)
     }
 
     // MARK: Expectations
 
-    private func check(_ action: ScenarioCommand.Action, _ cluster: Cluster) throws(Failure) {
-        switch action {
-        case .expectLeader(let name):
-            let latest = cluster.leader.map { wording.name($0) }
-            if latest != name {
-                throw Failure(reason: "\(latest.map { "\($0) is the leader" } ?? "there is no leader")")
-            }
-        case .expectRole(let role, let list):
-            for name in list {
-                let found = wording.role(of: cluster.member(try id(name)))
-                if found != role { throw Failure(reason: "\(name) is \(found), not \(role)") }
-            }
-        case .expectValue(let key, let value, let list):
-            for name in list {
-                let found = cluster.member(try id(name)).values[key]
-                if found != value {
-                    throw Failure(reason: "\(key) is \(found ?? "nothing") on \(name), not \(value)")
-                }
-            }
-        case .expectCommit(let index, let list):
-            for name in list {
-                let found = cluster.member(try id(name)).raft?.log.committed
-                if found?.rawValue != index {
-                    throw Failure(reason: "\(name) has committed \(found.map { "\($0)" } ?? "nothing: it is down")")
-                }
-            }
-        case .expectVoters(let list):
-            let wanted = try ids(list).sorted()
-            let leaders = cluster.members.values.filter { $0.role == .leader }
-            for member in leaders.isEmpty ? Array(cluster.members.values) : leaders {
-                guard let voters = member.raft?.configuration.voters,
-                    voters.incoming.members != wanted || voters.isJoint
-                else { continue }
-                throw Failure(
-                    reason: "\(wording.name(member.id)) says the voters are \(wording.format(for: voters))")
-            }
-        default: break
+    /// Checks who the leader is. A nil `name` expects there to be none.
+    private func expectLeader(_ name: String?, in cluster: Cluster) throws(Failure) {
+        let leaderName = cluster.leader.map { formatter.name($0) }
+        if leaderName == name { return }
+        guard let leaderName else { throw Failure(reason: "there is no leader") }
+        throw Failure(reason: "\(leaderName) is the leader")
+    }
+
+    private func expectRole(_ role: ScenarioCommand.Role, of names: [String], in cluster: Cluster) throws(Failure) {
+        for name in names {
+            let actual = ScenarioCommand.Role(of: cluster.member(try id(name)))
+            if actual != role { throw Failure(reason: "\(name) is \(actual.rawValue), not \(role.rawValue)") }
         }
     }
 
-    private func show(_ cluster: Cluster) {
-        for member in cluster.members.values.sorted(by: { $0.id < $1.id }) {
-            transcript.append("   " + wording.statusLine(member))
+    private func expectValue(_ value: String, for key: String, on names: [String], in cluster: Cluster) throws(Failure)
+    {
+        for name in names {
+            let actual = cluster.member(try id(name)).values[key]
+            if actual != value { throw Failure(reason: "\(key) is \(actual ?? "nothing") on \(name), not \(value)") }
+        }
+    }
+
+    private func expectCommitIndex(_ index: UInt64, on names: [String], in cluster: Cluster) throws(Failure) {
+        for name in names {
+            guard let actual = cluster.member(try id(name)).raft?.log.committed else {
+                throw Failure(reason: "\(name) has committed nothing: it is down")
+            }
+            if actual.rawValue != index { throw Failure(reason: "\(name) has committed \(actual)") }
+        }
+    }
+
+    /// Checks that these are the voters, with no joint change in progress. Followers can lag behind, so we only ask
+    /// them if there's no leader.
+    private func expectVoters(_ names: [String], in cluster: Cluster) throws(Failure) {
+        let expected = try ids(names).sorted()
+        let leaders = cluster.members.values.filter { $0.role == .leader }
+        let membersToCheck = leaders.isEmpty ? Array(cluster.members.values) : leaders
+
+        for member in membersToCheck {
+            guard let voters = member.raft?.configuration.voters else { continue }
+            if voters.incoming.members != expected || voters.isJoint {
+                throw Failure(reason: "\(formatter.name(member.id)) says the voters are \(formatter.format(voters))")
+            }
         }
     }
 
     // MARK: Transcript
 
-    private func sink() -> any TraceSink {
-        let narration = TraceSubscriber { [unowned self] record in report(describe(record, wording.names)) }
-        return alsoTrace.map { TraceFanOut([narration, $0]) } ?? narration
+    private func showMembers(of cluster: Cluster) {
+        for member in cluster.members.values.sorted(by: { $0.id < $1.id }) {
+            transcript.append("   " + formatter.statusLine(member))
+        }
     }
 
-    private func report(_ words: String?) {
-        guard let words, wording.isReporting else { return }
-        let time = String(cluster?.now ?? 0)
-        transcript.append(String(repeating: " ", count: max(0, 6 - time.count)) + time + "  " + words)
+    /// Returns a sink that sends the members' trace events to the transcript, and to the caller's sink if there is one.
+    private func makeTraceSink() -> any TraceSink {
+        let transcriptSink = TraceSubscriber { [unowned self] record in recordEvent(describe(record, formatter.names)) }
+        guard let externalSink else { return transcriptSink }
+        return TraceFanOut([transcriptSink, externalSink])
     }
+
+    /// Appends a timestamped line to the transcript, unless `text` is nil.
+    private func recordEvent(_ text: String?) {
+        guard let text, isRecordingEvents else { return }
+        let time = String(cluster?.now ?? 0)
+        let padding = String(repeating: " ", count: max(0, Self.timeColumnWidth - time.count))
+        transcript.append(padding + time + "  " + text)
+    }
+
 
     private func existingCluster() throws(Failure) -> Cluster {
         guard let cluster else { throw Failure(reason: "there is no cluster yet: start with `members n1 n2 n3`") }
@@ -306,16 +369,16 @@ package final class Scenario {
     }
 
     private func id(_ name: String) throws(Failure) -> MemberID {
-        guard let id = names[name] else {
-            throw Failure(
-                reason: "there is no member `\(name)`, only \(names.keys.sorted().joined(separator: ", "))")
+        guard let id = idsByName[name] else {
+            let knownNames = idsByName.keys.sorted().joined(separator: ", ")
+            throw Failure(reason: "there is no member `\(name)`, only \(knownNames)")
         }
         return id
     }
 
-    private func ids(_ list: [String]) throws(Failure) -> [MemberID] {
+    private func ids(_ names: [String]) throws(Failure) -> [MemberID] {
         var ids: [MemberID] = []
-        for name in list { ids.append(try id(name)) }
+        for name in names { ids.append(try id(name)) }
         return ids
     }
 }

@@ -63,15 +63,47 @@ package struct ScenarioCommand: Hashable, Sendable {
         self.line = line
     }
 
+    /// A Raft feature that the `option` command turns on or off. Raw values here and below are the script's keywords.
+    package enum Option: String, CaseIterable, Sendable {
+        case preVote = "prevote"
+        case checkQuorum = "checkquorum"
+        case leaseRead = "leaseread"
+    }
+
+    /// The kind of network that the `conditions` command selects.
+    package enum NetworkQuality: String, CaseIterable, Sendable {
+        case reliable
+        case rough
+    }
+
+    /// A member's Raft role, extended with cases for non-voting members and stopped processes.
+    package enum Role: String, Sendable {
+        case follower
+        case preCandidate = "pre-candidate"
+        case candidate
+        case leader
+        case learner
+        case down
+    }
+
+    /// One argument of the `change` command, such as `+n4`.
+    package struct MemberChange: Hashable, Sendable {
+        let type: ConfChangeType
+        let member: String
+
+        package init(_ type: ConfChangeType, _ member: String) {
+            self.type = type
+            self.member = member
+        }
+    }
+
     /// The commands, as listed at the head of this file. Strings are names of members, unless stated otherwise.
     package enum Action: Hashable, Sendable {
         case members([String])
         case seed(UInt64)
-        /// The name of an option.
-        case option(String, on: Bool)
+        case option(Option, on: Bool)
         case snapshots(every: Int)
-        /// `reliable` or `rough`.
-        case conditions(String)
+        case conditions(NetworkQuality)
         case tick(Int)
         case run(Int)
         case elect(String)
@@ -88,8 +120,7 @@ package struct ScenarioCommand: Hashable, Sendable {
         case resume(String)
         /// The range for the duration of a sync in milliseconds. Nil for the usual one.
         case disk(String, syncTime: ClosedRange<Int>?)
-        /// The changes are written as in the command, such as `+n4`.
-        case change(at: String, [String], ConfChangeTransition)
+        case change(at: String, [MemberChange], ConfChangeTransition)
         case leave(String)
         case transfer(from: String, to: String)
         case show
@@ -97,7 +128,7 @@ package struct ScenarioCommand: Hashable, Sendable {
         case say(String)
         /// Nil if there should be no leader.
         case expectLeader(String?)
-        case expectRole(String, of: [String])
+        case expectRole(Role, of: [String])
         case expectValue(key: String, value: String, on: [String])
         case expectCommit(UInt64, on: [String])
         case expectVoters([String])

@@ -13,13 +13,14 @@ extension ScenarioCommand {
     /// Parses a whole script. Throws at the first invalid line.
     package static func parse(_ script: String) throws(ScenarioError) -> [ScenarioCommand] {
         var commands: [ScenarioCommand] = []
-        for (number, line) in script.split(separator: "\n", omittingEmptySubsequences: false).enumerated() {
-            let code = line.prefix { $0 != "#" }
-            for part in code.split(separator: ";") {
+        for (lineIndex, line) in script.split(separator: "\n", omittingEmptySubsequences: false).enumerated() {
+            let lineNumber = lineIndex + 1
+            let withoutComment = line.prefix { $0 != "#" }
+            for part in withoutComment.split(separator: ";") {
                 let text = part.trimmed
                 guard !text.isEmpty else { continue }
-                var reader = ScenarioParser(text: text, line: number + 1)
-                commands.append(ScenarioCommand(action: try reader.readCommand(), text: text, line: number + 1))
+                var parser = ScenarioParser(text: text, line: lineNumber)
+                commands.append(ScenarioCommand(action: try parser.readCommand(), text: text, line: lineNumber))
             }
         }
         return commands
@@ -28,14 +29,21 @@ extension ScenarioCommand {
 
 extension Substring {
     fileprivate var trimmed: String {
-        let start = firstIndex { !$0.isWhitespace } ?? endIndex
-        let end = lastIndex { !$0.isWhitespace }.map { index(after: $0) } ?? endIndex
-        return start < end ? String(self[start..<end]) : ""
+        guard let first = firstIndex(where: { !$0.isWhitespace }), let last = lastIndex(where: { !$0.isWhitespace })
+        else { return "" }
+        return String(self[first...last])
     }
 }
 
 /// The words of one command that were not read yet.
 private struct ScenarioParser {
+    /// The largest number a script may use. It leaves room to convert ticks to milliseconds in 64 bits.
+    private static let maxNumber = 1_000_000_000
+    /// What the first character of each argument to `change` means.
+    private static let changeTypes: [Character: ConfChangeType] = [
+        "+": .addNode, "-": .removeNode, "~": .addLearnerNode,
+    ]
+
     private let text: String
     private let line: Int
     private var words: ArraySlice<String>
@@ -46,50 +54,60 @@ private struct ScenarioParser {
         words = text.split(whereSeparator: \.isWhitespace).map(String.init)[...]
     }
 
-    private func wrong(_ reason: String) -> ScenarioError { ScenarioError(line: line, reason: reason) }
+    private func syntaxError(_ reason: String) -> ScenarioError { ScenarioError(line: line, reason: reason) }
 
-    private mutating func next(_ what: String) throws(ScenarioError) -> String {
-        guard let word = words.popFirst() else { throw wrong("`\(text)` is incomplete: expected \(what)") }
+    /// Consumes the next word. `expected` describes it for the error message, in case it's missing.
+    private mutating func readWord(_ expected: String) throws(ScenarioError) -> String {
+        guard let word = words.popFirst() else { throw syntaxError("`\(text)` is incomplete: expected \(expected)") }
         return word
     }
 
-    private mutating func number(_ what: String) throws(ScenarioError) -> Int {
-        let word = try next(what)
-        guard let number = Int(word), number >= 0, number <= 1_000_000_000 else {
-            throw wrong("`\(word)` is not \(what): expected a whole number")
+    private mutating func readNumber(_ expected: String) throws(ScenarioError) -> Int {
+        let word = try readWord(expected)
+        guard let number = Int(word), number >= 0, number <= Self.maxNumber else {
+            throw syntaxError("`\(word)` is not \(expected): expected a whole number")
         }
         return number
     }
 
     /// Reads all remaining words, at least one.
-    private mutating func names() throws(ScenarioError) -> [String] {
-        guard !words.isEmpty else { throw wrong("`\(text)` is incomplete: expected member names") }
+    private mutating func readNames() throws(ScenarioError) -> [String] {
+        guard !words.isEmpty else { throw syntaxError("`\(text)` is incomplete: expected member names") }
         defer { words = [] }
         return Array(words)
     }
 
-    private mutating func literal(_ word: String) throws(ScenarioError) {
-        let found = try next("`\(word)`")
-        guard found == word else { throw wrong("expected `\(word)` but found `\(found)`") }
+    /// Consumes the next word, which must be exactly `word`.
+    private mutating func readLiteral(_ word: String) throws(ScenarioError) {
+        let found = try readWord("`\(word)`")
+        guard found == word else { throw syntaxError("expected `\(word)` but found `\(found)`") }
     }
 
     /// Reads a word that must be one of `choices`.
-    private mutating func choice(_ choices: String...) throws(ScenarioError) -> String {
+    private mutating func readChoice(_ choices: [String]) throws(ScenarioError) -> String {
         let expected = choices.joined(separator: " or ")
-        let word = try next(expected)
-        guard choices.contains(word) else { throw wrong("`\(word)` is not valid here: use \(expected)") }
+        let word = try readWord(expected)
+        guard choices.contains(word) else { throw syntaxError("`\(word)` is not valid here: use \(expected)") }
         return word
     }
 
-    /// Reads `A -> B`.
-    private mutating func link() throws(ScenarioError) -> (from: String, to: String) {
-        let from = try next("a member")
-        try literal("->")
-        return (from, try next("a member"))
+    /// Reads a word that must be the raw value of one of an enum's cases.
+    private mutating func readKeyword<Keyword: RawRepresentable<String> & CaseIterable>() throws(ScenarioError)
+        -> Keyword
+    {
+        let word = try readChoice(Keyword.allCases.map { $0.rawValue })
+        return Keyword(rawValue: word)!
     }
 
-    /// Splits `KEY=VALUE`.
-    private func assignment(_ word: String) -> (key: String, value: String)? {
+    /// Reads `A -> B`.
+    private mutating func readLink() throws(ScenarioError) -> (from: String, to: String) {
+        let from = try readWord("a member")
+        try readLiteral("->")
+        return (from, try readWord("a member"))
+    }
+
+    /// Splits `KEY=VALUE` at the first equals sign. Returns nil if there is none, or if the key is empty.
+    private func splitKeyValue(_ word: String) -> (key: String, value: String)? {
         guard let sign = word.firstIndex(of: "="), sign != word.startIndex else { return nil }
         return (String(word[..<sign]), String(word[word.index(after: sign)...]))
     }
@@ -99,127 +117,141 @@ private struct ScenarioParser {
     mutating func readCommand() throws(ScenarioError) -> ScenarioCommand.Action {
         let action = try readAction()
         guard let extra = words.first else { return action }
-        throw wrong("`\(text)` has too many words: it should end before `\(extra)`")
+        throw syntaxError("`\(text)` has too many words: it should end before `\(extra)`")
     }
 
     private mutating func readAction() throws(ScenarioError) -> ScenarioCommand.Action {
-        let verb = try next("a command")
+        let verb = try readWord("a command")
         switch verb {
         case "members": return try readMembers()
-        case "seed": return .seed(UInt64(try number("a seed")))
-        case "option":
-            let name = try choice("prevote", "checkquorum", "leaseread")
-            return .option(name, on: try choice("on", "off") == "on")
+        case "seed": return .seed(UInt64(try readNumber("a seed")))
+        case "option": return .option(try readKeyword(), on: try readChoice(["on", "off"]) == "on")
         case "snapshots":
-            try literal("every")
-            return .snapshots(every: try number("a number of entries"))
-        case "conditions": return .conditions(try choice("reliable", "rough"))
-        case "tick": return .tick(try number("a number of ticks"))
-        case "run": return .run(try number("a number of milliseconds"))
-        case "elect": return .elect(try next("a member"))
-        case "campaign": return .campaign(try next("a member"))
+            try readLiteral("every")
+            return .snapshots(every: try readNumber("a number of entries"))
+        case "conditions": return .conditions(try readKeyword())
+        case "tick": return .tick(try readNumber("a number of ticks"))
+        case "run": return .run(try readNumber("a number of milliseconds"))
+        case "elect": return .elect(try readWord("a member"))
+        case "campaign": return .campaign(try readWord("a member"))
         case "put": return try readPut()
-        case "read": return .read(at: try next("a member"), key: try next("a key"))
+        case "read": return .read(at: try readWord("a member"), key: try readWord("a key"))
         case "partition": return try readPartition()
         case "cut":
-            let (from, to) = try link()
+            let (from, to) = try readLink()
             return .cut(from: from, to: to)
         case "heal": return .heal
         case "lose": return try readLoss()
-        case "crash":
-            let member = try next("a member")
-            if words.isEmpty { return .crash(member, torn: false) }
-            try literal("torn")
-            return .crash(member, torn: true)
-        case "restart": return .restart(try next("a member"))
-        case "pause": return .pause(try next("a member"))
-        case "resume": return .resume(try next("a member"))
-        case "disk":
-            let member = try next("a member")
-            switch try choice("slow", "normal", "hangs") {
-            case "normal": return .disk(member, syncTime: nil)
-            case "hangs": return .disk(member, syncTime: SimulatedMember.infiniteSyncTime)
-            default:
-                let time = try number("a time in milliseconds")
-                return .disk(member, syncTime: time...time)
-            }
+        case "crash": return try readCrash()
+        case "restart": return .restart(try readWord("a member"))
+        case "pause": return .pause(try readWord("a member"))
+        case "resume": return .resume(try readWord("a member"))
+        case "disk": return try readDisk()
         case "change": return try readChange()
-        case "leave": return .leave(try next("a member"))
+        case "leave": return .leave(try readWord("a member"))
         case "transfer":
-            let (from, to) = try link()
+            let (from, to) = try readLink()
             return .transfer(from: from, to: to)
         case "show": return .show
         case "say":
             words = []
-            return .say(String(text.dropFirst(4)))
+            return .say(String(text.dropFirst("say ".count)))
         case "expect": return try readExpectation()
-        default: throw wrong("`\(verb)` is not a command: see the list at the top of ScenarioCommands.swift")
+        default: throw syntaxError("`\(verb)` is not a command: see the list at the top of ScenarioCommands.swift")
         }
     }
 
     private mutating func readMembers() throws(ScenarioError) -> ScenarioCommand.Action {
-        let all = try names()
-        guard Set(all).count == all.count else { throw wrong("`members` lists the same name more than once") }
-        return .members(all)
+        let names = try readNames()
+        guard Set(names).count == names.count else { throw syntaxError("`members` lists the same name more than once") }
+        return .members(names)
     }
 
     private mutating func readPut() throws(ScenarioError) -> ScenarioCommand.Action {
-        let member = try next("a member")
-        let word = try next("KEY=VALUE")
-        guard let (key, value) = assignment(word) else { throw wrong("`\(word)` is not KEY=VALUE") }
+        let member = try readWord("a member")
+        let word = try readWord("KEY=VALUE")
+        guard let (key, value) = splitKeyValue(word) else { throw syntaxError("`\(word)` is not KEY=VALUE") }
         return .put(at: member, key: key, value: value)
     }
 
     private mutating func readPartition() throws(ScenarioError) -> ScenarioCommand.Action {
-        let groups = try names().split(separator: "|", omittingEmptySubsequences: false).map(Array.init)
+        let groups = try readNames().split(separator: "|", omittingEmptySubsequences: false).map(Array.init)
         guard groups.count > 1, !groups.contains([]) else {
-            throw wrong("`partition A | B C` needs at least two groups")
+            throw syntaxError("`partition A | B C` needs at least two groups")
         }
         return .partition(groups)
     }
 
     private mutating func readLoss() throws(ScenarioError) -> ScenarioCommand.Action {
-        let count = try number("a number of messages")
-        let type = try next("a message type")
+        let count = try readNumber("a number of messages")
+        let type = try readWord("a message type")
         guard !words.isEmpty else { return .lose(count: count, type: type, from: nil, to: nil) }
-        let (from, to) = try link()
+        let (from, to) = try readLink()
         return .lose(count: count, type: type, from: from, to: to)
     }
 
-    private mutating func readChange() throws(ScenarioError) -> ScenarioCommand.Action {
-        let member = try next("a member")
-        let changes = words.prefix { "+-~".contains($0.prefix(1)) }
-        words = words.dropFirst(changes.count)
-        guard !changes.isEmpty else {
-            throw wrong("`change \(member)` names no member: +A adds a voter, -A removes A, ~A adds a learner")
+    /// Reads the arguments of `crash A [torn]`.
+    private mutating func readCrash() throws(ScenarioError) -> ScenarioCommand.Action {
+        let member = try readWord("a member")
+        if words.isEmpty { return .crash(member, torn: false) }
+        try readLiteral("torn")
+        return .crash(member, torn: true)
+    }
+
+    /// Reads the arguments of `disk A slow N`, `disk A normal` or `disk A hangs`.
+    private mutating func readDisk() throws(ScenarioError) -> ScenarioCommand.Action {
+        let member = try readWord("a member")
+        switch try readChoice(["slow", "normal", "hangs"]) {
+        case "normal": return .disk(member, syncTime: nil)
+        case "hangs": return .disk(member, syncTime: SimulatedMember.infiniteSyncTime)
+        default:
+            let latency = try readNumber("a time in milliseconds")
+            return .disk(member, syncTime: latency...latency)
         }
-        let transitions: [String: ConfChangeTransition] = [
-            "auto": .auto, "implicit": .jointImplicit, "explicit": .jointExplicit,
-        ]
-        let way = words.isEmpty ? "auto" : try choice("auto", "implicit", "explicit")
-        return .change(at: member, Array(changes), transitions[way]!)
+    }
+
+    private mutating func readChange() throws(ScenarioError) -> ScenarioCommand.Action {
+        let member = try readWord("a member")
+
+        var changes: [ScenarioCommand.MemberChange] = []
+        while let sign = words.first?.first, let type = Self.changeTypes[sign] {
+            let name = String(words.removeFirst().dropFirst())
+            changes.append(ScenarioCommand.MemberChange(type, name))
+        }
+        guard !changes.isEmpty else {
+            throw syntaxError("`change \(member)` names no member: +A adds a voter, -A removes A, ~A adds a learner")
+        }
+        return .change(at: member, changes, try readTransition())
+    }
+
+    private mutating func readTransition() throws(ScenarioError) -> ConfChangeTransition {
+        if words.isEmpty { return .auto }
+        switch try readChoice(["auto", "implicit", "explicit"]) {
+        case "implicit": return .jointImplicit
+        case "explicit": return .jointExplicit
+        default: return .auto
+        }
     }
 
     private mutating func readExpectation() throws(ScenarioError) -> ScenarioCommand.Action {
-        let what = try next("a condition")
-        switch what {
+        let condition = try readWord("a condition")
+        switch condition {
         case "no":
-            try literal("leader")
+            try readLiteral("leader")
             return .expectLeader(nil)
-        case "leader": return .expectLeader(try next("a member"))
+        case "leader": return .expectLeader(try readWord("a member"))
         case "commit":
-            let index = try number("an index")
-            try literal("on")
-            return .expectCommit(UInt64(index), on: try names())
-        case "voters": return .expectVoters(try names())
-        case "follower", "candidate", "pre-candidate", "learner", "down":
-            return .expectRole(what, of: try names())
+            let index = try readNumber("an index")
+            try readLiteral("on")
+            return .expectCommit(UInt64(index), on: try readNames())
+        case "voters": return .expectVoters(try readNames())
         default:
-            guard let (key, value) = assignment(what) else {
-                throw wrong("`expect \(what)` is not an expectation: see the list in ScenarioCommands.swift")
+            if let role = ScenarioCommand.Role(rawValue: condition) { return .expectRole(role, of: try readNames()) }
+            guard let (key, value) = splitKeyValue(condition) else {
+                throw syntaxError("`expect \(condition)` is not an expectation: see the list in ScenarioCommands.swift")
             }
-            try literal("on")
-            return .expectValue(key: key, value: value, on: try names())
+            try readLiteral("on")
+            return .expectValue(key: key, value: value, on: try readNames())
         }
     }
 }

@@ -33,7 +33,8 @@ package final class WhatIf {
 
     enum Choice { case electionTimeouts, firstTick }
 
-    private struct Purpose: Hashable {
+    /// Identifies the same choice in both runs: what's chosen, for which member, and at which line of the script.
+    private struct ChoiceKey: Hashable {
         let choice: Choice
         let member: MemberID
         let line: Int
@@ -46,10 +47,11 @@ package final class WhatIf {
     private(set) var hasSkipped = false
     /// The line of the script that is being executed.
     var line = 0
-    private var skipped: String?
-    private var counts: [String: Int] = [:]
+    /// The name of the event to skip, or nil in the first run.
+    private var eventToSkip: String?
+    private var eventCountsByKind: [String: Int] = [:]
     /// The state of the generator before each choice.
-    private var generators: [Purpose: RandomGenerator] = [:]
+    private var savedGenerators: [ChoiceKey: RandomGenerator] = [:]
 
     /// For the first run, which skips nothing.
     package init() {}
@@ -57,25 +59,31 @@ package final class WhatIf {
     /// For a second run of the same script. Nil if this run had no event with the name.
     package func skipping(_ name: String) -> WhatIf? {
         guard events.contains(where: { $0.name == name }) else { return nil }
-        let second = WhatIf()
-        second.skipped = name
-        second.generators = generators
-        return second
+        let secondRun = WhatIf()
+        secondRun.eventToSkip = name
+        secondRun.savedGenerators = savedGenerators
+        return secondRun
     }
 
     /// Names the next event of a kind, such as "n1-crash", and returns whether it must not happen.
     func skips(_ kind: String, at time: Int) -> Bool {
-        counts[kind, default: 0] += 1
-        let name = "\(kind)-\(counts[kind]!)"
+        let occurrence = eventCountsByKind[kind, default: 0] + 1
+        eventCountsByKind[kind] = occurrence
+        let name = "\(kind)-\(occurrence)"
         events.append(SkippableEvent(name: name, time: time))
-        if name == skipped { hasSkipped = true }
-        return name == skipped
+
+        guard name == eventToSkip else { return false }
+        hasSkipped = true
+        return true
     }
 
     /// Gives `random` the state that it had when the first run made this choice.
     func restoreGenerator(_ random: inout RandomGenerator, for choice: Choice, of member: MemberID) {
-        let purpose = Purpose(choice: choice, member: member, line: line)
-        random = generators[purpose] ?? random
-        generators[purpose] = random
+        let key = ChoiceKey(choice: choice, member: member, line: line)
+        if let saved = savedGenerators[key] {
+            random = saved
+        } else {
+            savedGenerators[key] = random
+        }
     }
 }
