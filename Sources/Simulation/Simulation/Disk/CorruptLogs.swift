@@ -1,13 +1,14 @@
-// CorruptLogs.swift: a disk loses bytes of the log that it had synced.
+// CorruptLogs.swift: corrupts fsynced data in a member's write-ahead log (WAL), and checks how the member reacts.
 //
-// Crashes only affect data that is unsynced, and Raft is designed for that. Corruption of older data is another kind of
-// fault: a member that started without noticing it would have forgotten its promises. While a member is down, this file
-// zeroes a sector of its log, or flips a bit. One of two things must then happen at its next start:
+// A crash only loses data that wasn't fsynced yet, and Raft is designed for that. Corruption of older data is worse: a
+// member that started without noticing it could forget a vote it had cast or an entry it had acknowledged. So while a
+// member is down, we zero a sector of its WAL or flip a bit. Its next start has two acceptable outcomes:
 //
-//     it starts     with everything that it had synced, because the corruption is harmless   Simulation-C2
-//     it refuses    and no file has changed. The operator then brings an intact copy         Simulation-C13
+//     it starts     with everything it had fsynced, because the corruption was harmless      Simulation-C2
+//     it refuses    without modifying any file. We then restore an intact copy of its disk   Simulation-C13
 //
-// The last sync is spared, because corruption there looks like a torn write (WriteAheadLog/Recovery.swift).
+// We never corrupt the data from the last fsync, because recovery can't tell that apart from a write that was torn by a
+// crash (WriteAheadLog/Recovery.swift).
 //
 // READ NEXT  ManualCorruption.swift
 
@@ -17,8 +18,9 @@ package import Identifiers
 package import RandomGenerator
 package import WriteAheadLog
 
-/// Where the last two syncs of a log have ended.
+/// Tracks where a WAL's last two fsyncs ended, which tells us how much of it we may corrupt.
 package struct LastSyncs {
+    /// A position in the WAL: a segment file, and a byte offset in it.
     package typealias End = (segment: SegmentName, offset: Int)
 
     private var last: End?
@@ -26,18 +28,21 @@ package struct LastSyncs {
 
     package init() {}
 
+    /// Records an fsync. One that ends where the previous one did has saved nothing new, and is ignored.
     package mutating func add(_ end: End) {
         if let last, last == end { return }
         beforeLast = last
         last = end
     }
 
-    /// Corrupts a sector that was complete before the last sync. Returns false if the log is too short.
+    /// Corrupts a random sector that was already durable before the last fsync. Returns false, and changes nothing, if
+    /// there have been too few fsyncs or the chosen segment has no such sector.
     package func corrupt(
         logIn directory: String, on disk: SimulatedDisk, random: inout RandomGenerator
     ) throws(DiskError) -> Bool {
         guard let beforeLast else { return false }
 
+        // Pick a segment: the newest eligible one two times out of three, and otherwise any of them.
         let segments = try SegmentName.list(in: directory, on: disk).filter { $0 <= beforeLast.segment }
         guard let newest = segments.last else { return false }
         let segment = random.pick([newest, newest, random.pick(segments)])
@@ -77,7 +82,7 @@ package struct LastSyncs {
 }
 
 extension SimulatedDisk {
-    /// The content of all files in these directories, by their paths.
+    /// Reads every file in these directories, and returns the contents by path.
     package func files(in directories: [String]) throws(DiskError) -> [String: ByteSlice] {
         var files: [String: ByteSlice] = [:]
         for directory in directories {
@@ -91,13 +96,14 @@ extension SimulatedDisk {
 }
 
 extension Cluster {
-    /// Corrupts the log of a member that is down, and starts it.
+    /// Corrupts a stopped member's WAL and tries to start it. If it refuses, it stays down with its disk restored.
     package func startWithCorruptLog(_ id: MemberID) {
         let member = self.member(id)
         guard firstViolation == nil, !member.isUp, !member.wasRemoved else { return }
         let walDirectory = "/data/member/wal"
         let dataDirectories = [walDirectory, "/data/member/snap"]
 
+        // Back up the disk (a kill loses nothing, so this is a full copy), and cancel any crash scheduled for it.
         let intactDisk = member.disk.afterCrash(.killed, random: &random)
         member.disk.crashAt(point: .max)
         do throws(DiskError) {
@@ -116,6 +122,7 @@ extension Cluster {
             }
         } catch { preconditionFailure("the simulated disk of member \(id) has failed: \(error)") }
 
+        // The refusal was correct. Restore the backup and report a crash, so that the run schedules another start.
         counts[.refusedStarts] += 1
         member.endProcess(.killed, random: &random)
         member.disk = intactDisk

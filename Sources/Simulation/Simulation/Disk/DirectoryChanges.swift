@@ -1,23 +1,21 @@
-// DirectoryChanges.swift: directories, and which changes of names a crash undoes.
+// DirectoryChanges.swift: the simulated disk's directories, and when changes to them become durable.
 //
-// Because the names in a directory are durable only after a sync of the directory, each change of names is added to a
-// list, in order, until a sync of its directory removes it:
+// Fsyncing a file doesn't save its name. Creating, renaming or removing a file modifies its directory, and a power
+// failure can undo that until the directory itself is fsynced. So the disk keeps a list of unsynced changes:
 //
-//     1  wal.tmp/0.wal  := file A                       in directory wal.tmp
-//     2  wal.tmp := nothing, wal := that directory      in directory member: ONE change, because a rename is atomic
-//     3  snap/db := file B                              in directory snap
+//     1  create wal.tmp/0.wal      modifies the directory wal.tmp
+//     2  rename wal.tmp to wal     modifies their parent: two entries, but one atomic change
+//     3  create snap/db            modifies the directory snap
 //
-//     syncDirectory(member)  makes change 2 durable, but not change 1, which belongs to another directory
+// Here, fsyncing the parent makes change 2 durable, but not change 1. A rename from one directory to another modifies
+// both, and fsyncing either makes the changes to both durable. Otherwise a crash could leave a tree that never existed.
 //
-// A rename from one directory to another is a change of both. A sync of either makes the changes of both durable.
-// Otherwise a crash could leave a tree that never existed.
+// After a crash, each directory keeps a prefix of its changes, possibly none or all. That allows more outcomes than a
+// real file system, which logs the changes to all directories in one journal and keeps a prefix of that. POSIX would
+// even let a directory keep a later change without an earlier one. We don't simulate that, because etcd relies on the
+// order, and the file systems it runs on preserve it.
 //
-// AFTER A CRASH, each directory has kept the first few of its changes, possibly none or all. This allows more states
-// than a real file system, which records the changes of all directories in one journal and keeps the first few of that
-// journal. POSIX would even allow a later change of a directory to survive without an earlier one. This disk does not
-// do that, because etcd relies on the order, and the file systems on which etcd runs keep it.
-//
-// READ NEXT  DiskFaults.swift
+// READ NEXT  DiskCrashes.swift
 
 import Disk
 
@@ -27,9 +25,11 @@ enum DiskNode {
     case directory(DirectoryNode)
 }
 
-/// A directory, with its current names and its durable names.
+/// A directory on the simulated disk.
 final class DirectoryNode {
+    /// The entries that programs see, by name.
     var entries: [String: DiskNode] = [:]
+    /// The entries without any of the unsynced changes.
     var durableEntries: [String: DiskNode] = [:]
     let permissions: FilePermissions
 
@@ -45,9 +45,9 @@ final class DirectoryNode {
     }
 }
 
-/// An atomic change of one or two names that is not durable yet.
+/// An atomic change to one directory entry, or two for a rename, that hasn't been fsynced yet.
 struct DirectoryChange {
-    /// The new file or directory of a name, or nil if the name is removed.
+    /// Points the entry `name` in `directory` at `node`, or removes the entry if `node` is nil.
     struct Assignment {
         let directory: DirectoryNode
         let name: String
@@ -60,13 +60,14 @@ struct DirectoryChange {
         }
     }
 
-    /// The number of the disk operation.
+    /// The sequence number of the operation that made the change (`operationNumber`).
     var number: Int
     var assignments: [Assignment]
 
     /// The directories that this change modifies.
     var directoryIDs: [ObjectIdentifier] { assignments.map { ObjectIdentifier($0.directory) } }
 
+    /// Whether this change modifies any of `directories`.
     func touches(_ directories: Set<ObjectIdentifier>) -> Bool {
         assignments.contains { directories.contains(ObjectIdentifier($0.directory)) }
     }
@@ -82,9 +83,9 @@ extension SimulatedDisk {
         try reachCrashPoint(operation, path, call)
     }
 
-    /// Makes the changes of a directory durable, and those of directories that share a rename with it.
+    /// Makes a directory's changes durable, along with those of any directory linked to it by an unsynced rename.
     func makeDurable(_ directory: DirectoryNode) {
-        // Find those directories, beginning with the latest change.
+        // Find the linked directories. We go backward, because a rename can depend on earlier changes at either end.
         var directories: Set = [ObjectIdentifier(directory)]
         for change in directoryChanges.reversed() where change.touches(directories) {
             directories.formUnion(change.directoryIDs)

@@ -1,74 +1,74 @@
-// DiskFaults.swift: the kinds of crashes and errors of the simulated disk, and the actions in its journal.
+// DiskFaults.swift: the types that describe the simulated disk's crashes, injected errors and operations.
 //
-// Each kind of crash finds a different mistake in the program under test:
+// Data that has been written but not fsynced may or may not survive a crash, and storage code has to cope with every
+// outcome. A test picks one with a `CrashMode`. Each mode exposes a different kind of bug:
 //
-//     killed         the program treats the data that it finds at a start as durable. A power failure can still lose it
-//     synced         the program acknowledges data without a sync
-//     everything     the program relies on the loss of unsynced data
-//     inOrder        the program cannot handle a log that ends with a torn write
-//     anySectors     the program relies on the order of writes. A commit record may reach the disk before its data
+//     killed         assuming that data found at startup is durable, although a power failure can still lose it
+//     synced         acknowledging a write without an fsync
+//     everything     assuming that unsynced data is gone after a crash
+//     inOrder        mishandling a log that ends in a torn (partially completed) write
+//     anySectors     relying on the order of writes, although a commit record can reach the disk before its data
+//
+// A `DiskFault` makes a single operation fail without a crash. A `DiskAction` records what the disk did.
 //
 // READ NEXT  Scenario.swift
 
 package import Disk
 
-/// Which unsynced data survives a crash. With `killed`, only the process ends; the others are power failures.
+/// Decides which unsynced data survives a crash. Every mode except `killed` is a power failure.
 package enum CrashMode: Hashable, Sendable {
-    /// All of it can be read, because the operating system still has it in memory. But it is not durable: unless it is
-    /// synced first, the next power failure may lose it.
+    /// Only the process dies. Unsynced data is still readable from the operating system's cache, but a later power
+    /// failure can lose it unless it's fsynced first.
     case killed
-    /// None of it.
+    /// Only fsynced data survives.
     case synced
-    /// All of it, as if the operating system had just written it to disk.
+    /// All data survives, as if the operating system had just flushed its cache.
     case everything
-    /// All operations up to a random one, in order. If that one is a write, it is torn, between two sectors if sectors
-    /// are atomic.
+    /// Operations survive in order, up to a random one. If that one is a write, it may be torn. The tear is at a sector
+    /// boundary if sectors are atomic.
     case inOrder
-    /// A random version of each sector: that of the last sync or of any later write. Each directory keeps the first few
-    /// of its changes, and each file has one of the sizes that it had since the last sync.
+    /// Each sector independently keeps the contents it had at the last fsync or after any later write. Each directory
+    /// keeps a prefix of its changes, and each file gets one of the sizes it has had since the last fsync.
     case anySectors
-    /// The first unsynced bytes, in the order in which they were written. Even a sector can be torn. For tests that
+    /// This many unsynced bytes survive, in the order they were written, even if that tears a sector. It lets a test
     /// crash at every byte.
     case firstBytes(Int)
 
-    /// All kinds of power failures, except `firstBytes`.
+    /// Every power failure mode except `firstBytes`.
     package static let powerFailures: [CrashMode] = [.synced, .everything, .inOrder, .anySectors]
-    /// All kinds of crashes, except `firstBytes`.
+    /// Every mode except `firstBytes`.
     package static let all: [CrashMode] = powerFailures + [.killed]
 }
 
 /// The kinds of disk operations. Each can fail.
 package enum DiskOperation: String, Hashable, Sendable, CaseIterable {
-    /// Changing the content of a file, or making it durable.
+    /// Operations that modify a file or make it durable.
     case write, truncate, preallocate, sync
-    /// Changing names, or making them durable.
+    /// Operations that modify a directory or make it durable.
     case create, rename, remove, syncDirectory
-    /// Operations that change nothing on the disk. `list` reads names. If `open` has to create the file, a crash point
-    /// of the kind `create` follows. To make the creation fail, request an error of `open`.
+    /// Operations that don't modify the disk. `list` also covers reading a file's size or status. If `open` has to
+    /// create the file, it reaches a `create` crash point, but to make that creation fail, inject a fault for `open`.
     case open, list, read, map, lock
 }
 
-/// A change or a sync in progress. A crash now could leave a state that no crash at another moment leaves: any part of
-/// a write may survive, a change of a name may or may not survive, and a sync has not taken effect yet.
+/// A moment at which a test can crash the disk, in the middle of a modification or an fsync. Any part of a write in
+/// progress may survive, a directory change may or may not survive, and an fsync hasn't taken effect yet.
 package struct CrashPoint: Hashable, Sendable {
-    /// Counted from 1, for all kinds together.
+    /// The position among all of this disk's crash points, starting at 1.
     package var number: Int
     package var kind: DiskOperation
-    /// The file or directory.
     package var path: String
 }
 
-/// An error that a test has requested.
+/// An error to inject into one future disk operation.
 package struct DiskFault: Hashable, Sendable {
     package var operation: DiskOperation
-    /// The end of the path of the file or directory. An empty string matches all.
+    /// Only operations on a path with this suffix match. An empty suffix matches every path.
     package var pathSuffix: String
     /// How many matching operations succeed first.
     package var after: Int
-    /// The kind of error.
     package var kind: DiskError.Kind
 
-    /// Creates an error that happens once.
     package init(
         _ operation: DiskOperation, of pathSuffix: String = "", after: Int = 0, kind: DiskError.Kind = .inputOutput
     ) {
@@ -79,19 +79,20 @@ package struct DiskFault: Hashable, Sendable {
     }
 }
 
-/// One action of a disk.
+/// An entry in the disk's journal: an operation that modified or fsynced something, or that failed.
 package struct DiskAction: Hashable, Sendable, CustomStringConvertible {
-    /// The number of the disk operation.
+    /// The operation's sequence number (`operationNumber`).
     package var number: Int
     package var operation: DiskOperation
     package var path: String
-    /// The position in the file.
+    /// The byte offset of a write, or the size requested by a truncation or preallocation.
     package var offset = 0
+    /// The length of a write, in bytes.
     package var count = 0
-    /// The error, if it failed.
+    /// Nil unless the operation failed.
     package var failure: DiskError.Kind?
 
-    /// `#17 write wal/0.wal [512, 1024)`
+    /// For example, `#17 write wal/0.wal [512, 1024)`.
     package var description: String {
         var text = "#\(number) \(operation.rawValue) \(path)"
         if count > 0 { text += " [\(offset), \(offset + count))" }

@@ -1,29 +1,27 @@
-// FileImage.swift: a file as programs see it, and as a crash would leave it.
+// FileImage.swift: the contents of a simulated file, both as programs see them and as a crash would leave them.
 //
-//     volatile   [ A'| B | C'| D | E ]     what reads and mappings return; once mapped, it never moves in memory
-//     durable    [ A | B | C ]             the data and the size at the last sync
-//     unsynced   write 0..<512, write 1024..<1536, grow to 5 sectors       in order, with the written bytes
+// On a real machine, a write goes to the operating system's cache, and is only sure to be on disk after an fsync. We
+// model that with two images (copies) of the file, and a list of the writes that separate them:
 //
-// A sync applies the list of unsynced writes to the durable image and empties the list. A crash creates a third image:
-// the durable one, plus a random part of the unsynced writes. A new disk starts with it, as both its volatile and its
-// durable image.
+//     volatile   [ A'| B | C'| D | E ]     the cache: what reads and memory mappings return
+//     durable    [ A | B | C ]             the disk: the data and size as of the last fsync
+//     unsynced   write 0..<512, write 1024..<1536, grow to 5 sectors
 //
-// THE BYTES OF EACH WRITE are kept although the volatile image has them, because a sector that was written twice since
-// the last sync may contain the first version after a crash. Programs that overwrite a sector before a sync, such as a
-// meta page, must handle that.
+// An fsync applies the unsynced writes to the durable image and clears the list. A power failure produces a new file
+// from the durable image plus some of the unsynced writes.
 //
-// SHORTENING a file is recorded as a write of zeros over the removed part, because a crash may leave those sectors as
-// they were.
+// We keep each write's data, even though the volatile image has the latest version. A sector that was written twice
+// since the last fsync may hold the first version after a crash, and a program that overwrites data in place (a
+// database's meta page, for example) has to handle that.
 //
-// COST     a write copies its bytes twice, a sync once. Neither depends on the size of the file.
+// COST       A write copies its bytes twice, and an fsync once. Neither depends on the file's size.
 // READ NEXT  DirectoryChanges.swift
 
 import Bytes
 import Disk
 import RandomGenerator
 
-/// The used and the available space of a disk. All its files share this object, and release their space when they are
-/// deallocated.
+/// Tracks how full a disk is. All of its files share this object, and give their space back when they're deallocated.
 final class DiskSpace {
     var capacityBytes: Int
     var usedBytes = 0
@@ -31,11 +29,11 @@ final class DiskSpace {
     init(capacityBytes: Int) { self.capacityBytes = capacityBytes }
 }
 
-/// A write or a change of size since the last sync.
+/// A write or size change that hasn't been fsynced yet.
 struct UnsyncedWrite {
-    /// The number of the disk operation, which orders the writes of all files.
+    /// The operation's sequence number, which orders writes across all files.
     var number: Int
-    /// The changed bytes.
+    /// The file offsets that were modified. Empty if only the size changed.
     var range: Range<Int>
     /// Where the written bytes start in the file's `unsyncedData`. Nil for a size change, which zeroes `range`.
     var dataOffset: Int?
@@ -43,8 +41,9 @@ struct UnsyncedWrite {
     var sizeAfter: Int
 }
 
-/// The volatile and the durable image of a file.
+/// A file's contents and locks. Like an inode, it's shared by every open handle (`SimulatedFile`) and has no name.
 final class FileImage {
+    /// The size that programs see, in bytes.
     private(set) var size: Int
     let permissions: FilePermissions
     /// The open files that hold each kind of lock.
@@ -54,6 +53,7 @@ final class FileImage {
     private var volatile = StableBytes(zeros: 0)
     /// The volatile image is all zeros from this offset on, so that part needn't be stored or copied.
     private var volatileDataEnd = 0
+    /// Whether the file has been memory-mapped. If so, the volatile image must stay at its address.
     private var isMapped = false
     /// True until the file is first used. Creating the volatile image lazily saves copying every file at every crash.
     private var needsVolatileImage = true
@@ -69,8 +69,8 @@ final class FileImage {
     /// How much of the disk's capacity this file uses.
     private var allocatedBytes: Int
 
-    /// Creates a file that is empty, or that a crash has left. `durable` may be shared with the file before the crash.
-    /// While it is shared, it is never changed, but replaced by a copy (Simulation-D3).
+    /// Creates an empty file, or one that has survived a crash. `durable` may be shared with the file from before the
+    /// crash, and is copied before either of them modifies it (Simulation-D3).
     init(
         space: DiskSpace, permissions: FilePermissions, durable: StableBytes = StableBytes(zeros: 0), dataEnd: Int = 0,
         size: Int = 0
@@ -87,7 +87,7 @@ final class FileImage {
 
     deinit { space.usedBytes -= allocatedBytes }
 
-    // MARK: What programs see
+    // MARK: - The volatile image
 
     /// Creates the volatile image from the durable one, unless it already exists.
     private func loadVolatileImage() {
@@ -111,8 +111,8 @@ final class FileImage {
         volatile = larger
     }
 
-    /// Appends up to `count` bytes at `offset` to the buffer and returns their number, which is lower at the end of the
-    /// file.
+    /// Appends up to `count` bytes from `offset` to `buffer`. Returns how many it read, which is fewer at the end of
+    /// the file.
     func read(_ count: Int, at offset: Int, into buffer: inout ByteBuffer) -> Int {
         let end = min(offset + count, size)
         guard offset < end else { return 0 }
@@ -182,8 +182,8 @@ final class FileImage {
         size = newSize
     }
 
-    /// Returns the volatile image, which has a fixed address from now on. Nil if the file was mapped before with a
-    /// smaller reservation.
+    /// Returns the volatile image, which stays at a fixed address from now on. Returns nil if the file is already
+    /// mapped and its image is too small for `reservation` bytes.
     func map(reserving reservation: Int) -> StableBytes? {
         if isMapped { return reservation <= volatile.capacity ? volatile : nil }
         reserveVolatile(max(reservation, size))
@@ -191,7 +191,7 @@ final class FileImage {
         return volatile
     }
 
-    /// Flips a bit in both images, as if the storage medium were damaged.
+    /// Flips a bit in both images, to simulate corruption of the storage medium.
     func flip(_ bit: Int, at offset: Int) {
         precondition(offset < size && (0..<8).contains(bit), "there is no bit \(bit) at \(offset)")
         reserveVolatile(offset + 1)
@@ -204,7 +204,7 @@ final class FileImage {
         durableDataEnd = max(durableDataEnd, offset + 1)
     }
 
-    // MARK: What is durable
+    // MARK: - The durable image
 
     /// The number of bytes that were written but not synced.
     var unsyncedBytes: Int { unsyncedData.count }
@@ -222,7 +222,7 @@ final class FileImage {
     /// Makes all writes durable.
     func sync() {
         for write in unsyncedWrites where !write.range.isEmpty {
-            // The volatile image has the latest content, and zeros where the file was shortened.
+            // The volatile image has the latest content, and zeros where the file was truncated.
             reserveDurable(write.range.upperBound)
             durable.write(volatile[write.range], at: write.range.lowerBound)
             durableDataEnd = max(durableDataEnd, write.range.upperBound)
@@ -236,8 +236,8 @@ final class FileImage {
         unsyncedData.removeAll()
     }
 
-    /// Simulates a failed sync: a random version of each sector is durable, and the next sync does not write the others
-    /// again.
+    /// Simulates a failed fsync. A random version of each sector becomes durable, and the remaining writes are
+    /// forgotten, so retrying the fsync succeeds without saving them.
     func failSync(sectorBytes: Int, random: inout RandomGenerator) {
         let crashedFile = afterCrash(
             .anySectors, .beforeAllOperations, sectorBytes: sectorBytes, random: &random,
@@ -251,9 +251,10 @@ final class FileImage {
         forgetUnsynced()
     }
 
-    // MARK: The crash
+    // MARK: - Crashes
 
-    /// Returns the file that a crash leaves.
+    /// Returns the file that a crash at this moment would leave, without modifying this one. `space` belongs to the new
+    /// disk.
     func afterCrash(
         _ mode: CrashMode, _ cutoff: SimulatedDisk.CrashCutoff, sectorBytes: Int, random: inout RandomGenerator,
         space: DiskSpace
@@ -324,7 +325,7 @@ final class FileImage {
         file.setSizeAfterCrash(random.pick(possibleSizes))
     }
 
-    /// Applies a part of one write to the image after a crash.
+    /// Applies the part of `write` that covers the offsets `part` to the durable image of `file`.
     private func apply(_ write: UnsyncedWrite, _ part: Range<Int>, to file: FileImage) {
         if !part.isEmpty {
             if let dataOffset = write.dataOffset {

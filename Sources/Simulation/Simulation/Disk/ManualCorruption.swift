@@ -1,7 +1,8 @@
-// ManualCorruption.swift: a person corrupts the files of a member, and starts it again.
+// ManualCorruption.swift: lets a user corrupt or wipe a simulated member's files, and see whether it starts again.
 //
-// The simulator demands that a member finds everything that it had synced (SyncedState.swift). After such corruption it
-// cannot, so only the member's own checks decide whether it starts.
+// Normally the simulator reports a violation if a restarted member is missing anything it had fsynced
+// (SyncedState.swift). That would be wrong after deliberate corruption, so we discard the simulator's record of what
+// was fsynced. As on a real server, only the member's own checks then decide whether it starts.
 //
 // READ NEXT  SyncedState.swift
 
@@ -11,7 +12,7 @@ import MemberStorage
 import Membership
 
 extension Cluster {
-    /// Changes the disk of a member that is down.
+    /// Runs `change` on a stopped member's disk, and stops expecting the member to recover what it had fsynced.
     package func corruptDisk(of id: MemberID, _ change: (SimulatedDisk) throws(DiskError) -> Void) throws(DiskError) {
         let member = member(id)
         precondition(!member.isUp, "member \(id) uses its disk")
@@ -20,7 +21,9 @@ extension Cluster {
         try change(member.disk)
     }
 
-    /// Like a server, a member without a log first asks the others whether it has run before (Joining.swift).
+    /// Starts a member, unless it has lost its write-ahead log and another member knows that it has run before. In that
+    /// case it stays down, with the reason in its `failure`. A real server makes the same check (Joining.swift),
+    /// because a wiped member has forgotten the votes and entries that the others rely on.
     package func startUnlessDataIsLost(_ id: MemberID) {
         let startingMember = member(id)
         let isLogMissing = (try? startingMember.directory.hasLog()) == false

@@ -1,68 +1,65 @@
-// SimulatedDisk.swift: a disk in memory that can crash at any moment.
+// SimulatedDisk.swift: an in-memory file system that can simulate a crash at any moment.
 //
-// To find out whether a program loses data when the power fails, one can unplug a real machine only a few times. The
-// simulated disk knows at each moment which data is durable and which is not. With it, a test can crash at EVERY write
-// and EVERY sync, and check many of the states in which that crash could leave the unsynced data.
+// To find out whether a program loses data in a power failure, you can only unplug a real machine so many times. This
+// disk always knows which data has been fsynced and which hasn't. That lets a test crash at every write and every
+// fsync, and check recovery against many of the states that each crash could leave.
 //
 //                      what programs see     what a power failure leaves
-//     a file           volatile image        durable image + some of the unsynced sectors
-//     a directory      names                 durable names + the first few of the unsynced changes
+//     a file           everything written    the fsynced data + some of the unsynced sectors
+//     a directory      the current entries   the fsynced entries + a prefix of the unsynced changes
 //
-// A KILLED PROCESS is another kind of crash. The operating system continues, so the next process can read everything
-// that was written. Since a power failure may still lose that data, a program must sync what it finds at its start
-// before it acknowledges it.
+// Killing a process is a different kind of crash. The operating system keeps running, so the next process can read
+// everything that was written. A power failure could still lose that data, though, so a program has to fsync what it
+// finds at startup before acknowledging it.
 //
-//     workload --write, sync, rename...--> SimulatedDisk ----afterCrash(survival)----> another SimulatedDisk
-//                                              |  each of these is a crash point               |
-//                                              v                                              v
-//                                         the workload continues                  recovery runs and is checked
+//     workload --write, fsync, rename...--> SimulatedDisk ----afterCrash(mode)----> another SimulatedDisk
+//                                              |  each of these is a crash point             |
+//                                              v                                             v
+//                                         the workload continues                 recovery runs and is checked
 //
-// RULES    Simulation-D1  equal seeds and equal calls lead to equal disks, with the same bytes and the same errors.
-//          Simulation-D2  what `afterCrash` returns contains every byte and every name that was synced.
-//          Simulation-D3  a disk after a crash shares no mutable data with the disk before it.
+// RULES    Simulation-D1  the same seed and the same calls produce the same bytes and the same errors.
+//          Simulation-D2  the result of `afterCrash` contains every byte and directory entry that was fsynced.
+//          Simulation-D3  the disks before and after a crash share no mutable data.
 //
-// COST     a write or a sync of 512 bytes takes well below a microsecond (SimulatedDiskTests); a crash copies the files
-//          that have unsynced writes.
+// COST     A 512-byte write or fsync takes well under a microsecond. A crash copies the files with unsynced writes.
 // READ NEXT  SimulatedFile.swift
 
 import Bytes
 package import Disk
 package import RandomGenerator
 
-/// A single-threaded file system in memory that can crash.
+/// A single-threaded, in-memory implementation of `Disk` with fault injection.
 ///
-/// To test with it, set `atCrashPoint` and run the workload once. At each crash point, for each kind of crash, call
-/// `afterCrash` and let the program recover from the result. At that moment, the named operation is in progress: a
-/// write may be partially on disk, and a sync has not taken effect. A crash just after a sync needs no crash point of
-/// its own. The next crash point covers it: a crash there can undo the operation in progress, which leaves the disk as
-/// it was after the sync. To stop the workload itself, call `crashAt(point:)`: from then on, every call throws
-/// `.crashed`.
+/// To test recovery, set `atCrashPoint` and run the workload once. In the callback, call `afterCrash` for each crash
+/// mode and let the program recover from the result. The reported operation is still in progress, so a write may be
+/// partly on disk and an fsync hasn't taken effect. A crash just after an fsync is covered by the next crash point,
+/// where the operation in progress can be lost entirely. To interrupt the workload itself, use `crashAt(point:)`.
 ///
-/// SimulatedDiskTests shows each fault that it can simulate:
+/// SimulatedDiskTests demonstrates each fault:
 ///
-///     all unsynced data is lost                   Survival.synced
-///     any subset of sectors survives              Survival.anySectors       possibly in older versions
-///     a write is torn                             Survival.inOrder, .firstBytes
+///     all unsynced data is lost                   CrashMode.synced
+///     any subset of sectors survives              CrashMode.anySectors       possibly in older versions
+///     a write is torn                             CrashMode.inOrder, .firstBytes
 ///     the disk is full                            Settings.capacityBytes
 ///     operations fail                             fail(_:), Settings.errorsPerMille
-///     a sync fails, and the data is lost          the next sync succeeds, but does not save the data
-///     syncs report success without any effect     Settings.ignoresSyncsOf
-///     a bit flips                                 flipSomeBit(of:)
+///     an fsync fails and loses data               fail(_:)                   a retry succeeds, but doesn't save it
+///     fsyncs report success but do nothing        Settings.ignoresSyncsOf
+///     a bit flips                                 flipRandomBit(of:)
 package final class SimulatedDisk: Disk {
     package struct Settings: Hashable, Sendable {
-        /// The size of a sector.
+        /// The size of a sector, the unit in which data reaches the disk.
         package var sectorBytes = 512
         /// Whether each sector is either old or new after a crash, but never a mixture. Real disks guarantee this.
         package var sectorsAreAtomic = true
-        /// The capacity of the disk.
+        /// Writes fail once the files use this much space in total.
         package var capacityBytes = Int.max
-        /// How many of a thousand operations of each kind fail at random with an I/O error.
+        /// For each kind of operation, the chance per thousand that it fails with an I/O error.
         package var errorsPerMille: [DiskOperation: Int] = [:]
-        /// If a file's path ends with one of these, its syncs report success but have no effect. This simulates a
-        /// program that forgets to sync.
+        /// Path suffixes for which an fsync reports success but does nothing. This simulates a program that forgets to
+        /// fsync.
         package var ignoresSyncsOf: [String] = []
-        /// The limit for unsynced bytes per file. Beyond it, all data of the file becomes durable, as if an operating
-        /// system had written it back to free memory.
+        /// When a file has more unsynced bytes than this, they all become durable, as if the operating system had
+        /// flushed them to free memory.
         package var unsyncedLimitBytes = 64 << 20
         /// Whether the disk records its actions in `journal`.
         package var keepsJournal = true
@@ -81,7 +78,7 @@ package final class SimulatedDisk: Disk {
     package private(set) var crashPoints = Counts<DiskOperation>()
     /// Called at each crash point, while the operation is in progress.
     package var atCrashPoint: ((CrashPoint) -> Void)?
-    /// All actions, in order.
+    /// Every modification, fsync and injected failure so far, in order, for tests to inspect.
     package private(set) var journal: [DiskAction] = []
 
     var random: RandomGenerator
@@ -89,15 +86,17 @@ package final class SimulatedDisk: Disk {
     var root: DirectoryNode
     /// The directory changes that haven't been fsynced yet, oldest first.
     var directoryChanges: [DirectoryChange] = []
+    /// The errors requested with `fail` that haven't happened yet.
     var faults: [DiskFault] = []
     /// Whether `errorsPerMille` has any entries. Cached because every operation checks it.
     private var injectsRandomErrors: Bool
     private var scheduledCrashPoint = Int.max
+    /// Whether the crash scheduled by `crashAt` has happened.
     package private(set) var isCrashed = false
-    /// The number of the last operation. It orders all unsynced writes and name changes.
+    /// The latest operation's sequence number. These numbers order all unsynced writes and directory changes.
     var operationNumber = 0
 
-    /// Creates an empty disk. `random` decides about random errors.
+    /// Creates an empty disk. `random` drives the injected errors.
     package convenience init(_ settings: Settings = Settings(), random: RandomGenerator) {
         self.init(
             settings, random: random, root: DirectoryNode(), space: DiskSpace(capacityBytes: settings.capacityBytes))
@@ -111,7 +110,7 @@ package final class SimulatedDisk: Disk {
         injectsRandomErrors = !settings.errorsPerMille.isEmpty
     }
 
-    // MARK: The crash
+    // MARK: - Injecting crashes and errors
 
     /// Schedules a crash at crash point number `point`, counting from 1. The operation that reaches it throws
     /// `.crashed`, and so do all later ones. Pass `.max` to cancel a crash that hasn't happened yet.
@@ -130,6 +129,7 @@ package final class SimulatedDisk: Disk {
 
     /// Returns the error to inject into this operation, or nil if it should go ahead.
     private func injectedError(_ operation: DiskOperation, _ path: String) -> DiskError.Kind? {
+        // The first matching fault counts down the operations that it lets through, and then fires once.
         if let position = faults.firstIndex(where: { $0.operation == operation && path.hasSuffix($0.pathSuffix) }) {
             faults[position].after -= 1
             if faults[position].after < 0 { return faults.remove(at: position).kind }
@@ -141,7 +141,6 @@ package final class SimulatedDisk: Disk {
         return nil
     }
 
-    /// Adds an action to the journal.
     func addToJournal(
         _ operation: DiskOperation, _ path: String, at offset: Int = 0, count: Int = 0, failure: DiskError.Kind? = nil
     ) {
@@ -152,7 +151,7 @@ package final class SimulatedDisk: Disk {
                 failure: failure))
     }
 
-    /// Records an operation and reports it as a crash point. Throws if the disk is to crash here.
+    /// Records an operation in progress and reports it to `atCrashPoint`. Throws if a crash is scheduled here.
     func reachCrashPoint(
         _ operation: DiskOperation, _ path: String, _ call: DiskError.Call, at offset: Int = 0, count: Int = 0
     ) throws(DiskError) {
@@ -166,7 +165,7 @@ package final class SimulatedDisk: Disk {
         throw DiskError(call, path, .crashed)
     }
 
-    // MARK: Names
+    // MARK: - Resolving paths
 
     /// Splits a path at its slashes. There's no working directory, so relative paths also start at the root.
     private func pathComponents(_ path: String, _ call: DiskError.Call) throws(DiskError) -> [Substring] {
@@ -175,7 +174,7 @@ package final class SimulatedDisk: Disk {
         return components
     }
 
-    /// The file or directory at a path, or nil if nothing exists there. Throws if a part before the last one is a file.
+    /// Returns the file or directory at `path`, or nil if there is none. Throws if the path leads through a file.
     func find(_ path: String, _ call: DiskError.Call) throws(DiskError) -> DiskNode? {
         var node = DiskNode.directory(root)
         for component in try pathComponents(path, call) {
@@ -237,12 +236,14 @@ package final class SimulatedDisk: Disk {
         try changeEntries([.init(directory, name, .directory(created))], .create, path, .mkdir)
     }
 
+    /// Returns the names in a directory, sorted by their bytes.
     package func list(_ path: String) throws(DiskError) -> [String] {
         try beginOperation(.list, path, .readdir)
         let names = try requireDirectory(find(path, .readdir), path, .readdir).entries.keys
         return names.sorted { $0.utf8.lexicographicallyPrecedes($1.utf8) }
     }
 
+    /// Returns nil if nothing exists at `path`, which includes a path that leads through a file.
     package func status(of path: String) throws(DiskError) -> FileStatus? {
         try beginOperation(.list, path, .stat)
         let found: DiskNode?
@@ -277,6 +278,7 @@ package final class SimulatedDisk: Disk {
             throw DiskError(.rename, newPath, .notEmpty)
         }
 
+        // Check whatever is being replaced. Renaming something to itself does nothing.
         switch (node, target.entries[newName]) {
         case (_, nil): break
         case (.file(let image), .file(let replaced)): if image === replaced { return }
@@ -310,7 +312,7 @@ package final class SimulatedDisk: Disk {
         try changeEntries([.init(parent, name, nil)], .remove, path, .rmdir)
     }
 
-    /// Makes a directory's names durable. If this fails, none of them has become durable.
+    /// Makes a directory's entries durable. If this throws, none of its unsynced changes have become durable.
     package func syncDirectory(_ path: String) throws(DiskError) {
         try beginOperation(.syncDirectory, path, .syncDirectory)
         let directory = try requireDirectory(find(path, .syncDirectory), path, .syncDirectory)

@@ -1,11 +1,13 @@
-// SimulatedFile.swift: an open file of the simulated disk.
+// SimulatedFile.swift: an open file on the simulated disk, and its memory mapping.
 //
-// Every write, sync and change of size has three steps. It asks the disk whether it may run (the disk may have crashed,
-// or the operation is to fail), it changes the file's image, and it reports a crash point. The order of the last two
-// matters:
+// Storage code uses this through the `DiskFile` protocol, just as it would a real file. The contents live in a
+// `FileImage`, and this layer adds the ways in which a system call can fail.
 //
-//     write    change first, then the crash point     a crash there may leave any part of the write
-//     sync     crash point first, then the effect     a crash there finds the data still unsynced
+// Each operation first asks the disk whether to go ahead, since the disk may have crashed or have an error to inject.
+// Modifications and fsyncs also report a crash point, where a test can simulate a crash. Its position matters:
+//
+//     write    modify the image, then report     a crash there may keep any part of the write
+//     fsync    report, then make it durable      a crash there finds the data still unsynced
 //
 // READ NEXT  FileImage.swift
 
@@ -13,7 +15,7 @@ package import Bytes
 package import Disk
 import RandomGenerator
 
-/// An open file. Its locks are released with the last reference to it.
+/// A handle to an open file. Dropping the last reference closes it and releases its locks.
 package final class SimulatedFile: DiskFile {
     package let path: String
     private let disk: SimulatedDisk
@@ -51,6 +53,7 @@ package final class SimulatedFile: DiskFile {
         return image.read(count, at: offset, into: &buffer)
     }
 
+    /// Writes `bytes` without making them durable. If this throws, some of them may still have been written.
     package func write(_ bytes: ByteView, at offset: Int) throws(DiskError) {
         precondition(offset >= 0, "writing at \(offset)")
         try requireWritable(.write)
@@ -85,8 +88,7 @@ package final class SimulatedFile: DiskFile {
         image.write(bytes, at: offset, number: disk.operationNumber, unsyncedLimit: disk.settings.unsyncedLimitBytes)
     }
 
-    /// Writes the pieces one after the other. A crash can happen between them, as it can during the single call of a
-    /// real system.
+    /// Writes the pieces back to back. A crash can happen between them, just as it can interrupt a real vectored write.
     package func write(gathering pieces: [ByteView], at offset: Int) throws(DiskError) {
         var position = offset
         for piece in pieces {
@@ -97,13 +99,14 @@ package final class SimulatedFile: DiskFile {
 
     package func syncData() throws(DiskError) { try sync(.fdatasync) }
 
-    /// The same as `syncData`: a simulated file has no other data that needs a sync.
+    /// The same as `syncData`, because a simulated file has no extra metadata, such as timestamps, to save.
     package func sync() throws(DiskError) { try sync(.fsync) }
 
     private func sync(_ call: DiskError.Call) throws(DiskError) {
         do {
             try disk.beginOperation(.sync, path, call)
         } catch {
+            // A failed fsync saves only part of the data, and a retry won't save the rest.
             if error.kind != .crashed { image.failSync(sectorBytes: disk.settings.sectorBytes, random: &disk.random) }
             throw error
         }
@@ -113,6 +116,7 @@ package final class SimulatedFile: DiskFile {
         if !isIgnored { image.sync() }
     }
 
+    /// Sets the file's size. Extending a file this way adds zeros, but doesn't reserve disk space for them.
     package func truncate(to size: Int) throws(DiskError) {
         precondition(size >= 0, "a file of \(size) bytes")
         try requireWritable(.truncate)
@@ -136,7 +140,7 @@ package final class SimulatedFile: DiskFile {
         try disk.reachCrashPoint(.preallocate, path, .fallocate, at: size)
     }
 
-    /// Takes a lock, unless another open file has it.
+    /// Takes a lock. Returns false if another handle to the same file holds a conflicting one.
     package func tryLock(_ kind: LockKind) throws(DiskError) -> Bool {
         try disk.beginOperation(.lock, path, .lock)
         if kind == .openFileDescription { try requireWritable(.lock) }
@@ -170,7 +174,8 @@ package final class SimulatedFile: DiskFile {
         for kind in kinds { image.locks[kind]?.remove(ObjectIdentifier(self)) }
     }
 
-    /// Maps the volatile image. The first mapping of a file decides how large the file can become.
+    /// Memory-maps the file, reserving addresses for `reservation` bytes. A file's first mapping limits how large it
+    /// can grow.
     package func map(reserving reservation: Int) throws(DiskError) -> SimulatedMapping {
         try disk.beginOperation(.map, path, .mmap)
         guard image.size <= reservation, let bytes = image.map(reserving: reservation) else {
@@ -180,7 +185,7 @@ package final class SimulatedFile: DiskFile {
     }
 }
 
-/// The mapping of a simulated file.
+/// A memory mapping of a simulated file. It points directly at the volatile image, so it sees writes immediately.
 package final class SimulatedMapping: FileMapping {
     private let image: FileImage
     let bytes: StableBytes
@@ -215,11 +220,11 @@ package final class SimulatedMapping: FileMapping {
 }
 
 extension SimulatedDisk {
-    /// Lets an operation fail later.
+    /// Injects an error into a future operation.
     package func fail(_ fault: DiskFault) { faults.append(fault) }
 
     /// Flips a random bit of a file, both in its durable data and in what programs see. The file must not be empty.
-    /// Returns the position of the byte.
+    /// Returns the offset of the corrupted byte.
     package func flipRandomBit(of path: String) throws(DiskError) -> Int {
         guard case .file(let image) = try find(path, .open) else { throw DiskError(.open, path, .notFound) }
         let offset = random.roll(image.size)

@@ -1,11 +1,12 @@
-// Counts.swift: counts how often each kind of event happened in a run.
+// Counts.swift: counts how often each kind of event happened in a simulation.
 //
-// A simulation shows something about snapshots only if members received some. That is why every run counts its events
-// by kind, and the tests require a minimum for each total.
+// A random test can pass simply because nothing interesting happened. If no follower ever received a snapshot, for
+// example, the run says nothing about snapshots. So every run counts its events, and the tests add up the counts from
+// many runs and require a minimum for each kind.
 //
 // READ NEXT  SimulatedDisk.swift
 
-/// The kinds of events in a simulated cluster. The raw values are for reports.
+/// The events that a simulated cluster counts. The raw values are the labels in reports.
 package enum ClusterEvent: String, CaseIterable, Sendable {
     /// A member handled an input, such as a message or a clock tick.
     case turns
@@ -26,9 +27,8 @@ package enum ClusterEvent: String, CaseIterable, Sendable {
     case leases
     case renewals
     case expirations = "expired leases"
-    /// Locks that a client got.
+    /// A client acquired a lock.
     case locks
-    /// Requests that a member rejected.
     case rejected = "rejected requests"
     case watchEvents = "watch events"
     case resumed = "resumed watches"
@@ -37,7 +37,7 @@ package enum ClusterEvent: String, CaseIterable, Sendable {
     /// A process crashed, but its machine kept running.
     case kills
     case powerFailures = "power failures"
-    /// Power failures of members whose previous crash was a kill.
+    /// The power failed on a member whose previous crash was a kill.
     case powerFailuresAfterKill = "power failures after a kill"
     /// A kill or power failure interrupted a disk operation.
     case tornCrashes = "crashes within a write"
@@ -46,12 +46,11 @@ package enum ClusterEvent: String, CaseIterable, Sendable {
     case corruptLogs = "damaged logs"
     /// A member detected that corruption and refused to start.
     case refusedStarts = "refused starts"
-    /// Crashes after which too few voters were left to elect a leader.
+    /// A crash left too few voters to elect a leader.
     case quorumLosses = "quorum losses"
     case pauses
     /// The network was partitioned, or a single link was cut.
     case partitions
-    /// Disks that stopped responding for a while.
     case hangs = "hanging disks"
 
     // Storage and maintenance.
@@ -59,16 +58,14 @@ package enum ClusterEvent: String, CaseIterable, Sendable {
     case snapshots
     /// A follower received a snapshot, because the leader no longer had the log entries it needed.
     case restores = "recoveries by snapshot"
-    /// Page batches written to databases. A batch contains the pages that one commit writes.
+    /// A database commit wrote its pages.
     case batches = "page batches"
-    /// Databases that were made smaller.
     case defragmentations
-    /// Expensive writes that ran as background jobs.
+    /// An expensive write ran as a background job.
     case jobs
     case alarms = "alarms raised"
     /// A leader compared another member's data hash with its own.
     case comparisons = "compared hashes"
-    /// Users that operators deleted.
     case guests = "deleted users"
 
     // Leadership changes, and membership changes that took effect.
@@ -88,11 +85,11 @@ package enum ClusterEvent: String, CaseIterable, Sendable {
     case cancelledDowngrades = "cancelled downgrades"
 }
 
-/// The number of events of each kind, in one run or in many.
+/// A counter for each case of `Kind`, covering one run or many.
 package struct Counts<Kind>: Hashable, Sendable, CustomStringConvertible
 where Kind: RawRepresentable<String> & CaseIterable & Hashable & Sendable {
     private var values: [Kind: Int] = [:]
-    /// The number of all events.
+    /// The sum over all kinds.
     package private(set) var total = 0
 
     package init() {}
@@ -111,7 +108,7 @@ where Kind: RawRepresentable<String> & CaseIterable & Hashable & Sendable {
         for (kind, count) in run.values { sum[kind] += count }
     }
 
-    /// `812 turns, 300 messages, ...`, without the kinds that never happened.
+    /// Lists the nonzero counts, as in `812 turns, 300 messages, ...`.
     package var description: String {
         Kind.allCases.filter { self[$0] > 0 }.map { "\(self[$0]) \($0.rawValue)" }.joined(separator: ", ")
     }

@@ -1,17 +1,19 @@
-// PrefixSearch.swift: looks for a failure near the runs that have come close to one.
+// PrefixSearch.swift: searches for a failure by continuing runs that came close to one.
 //
-// A rare failure needs several unlikely things in a row, and a run from the very start seldom gets past the first. The
-// search therefore keeps BEGINNINGS, lists of steps after which a cluster is in danger, and continues them in two ways:
+// A rare bug needs several unlikely events in a row, and a random run that starts from scratch seldom gets past the
+// first. So the search starts from prefixes: sequences of steps that are known to leave the cluster in a risky state.
+// The simulation is deterministic, so replaying a prefix restores that state. There are two ways to continue from it:
 //
-//     at random        half of all random runs continue a beginning, and the others start anew
-//     in all orders    every sequence of a few steps, the shortest first, as the model checker of DSLabs does
+//     randomly        half of the random runs start with a saved prefix, and the rest start from scratch
+//     exhaustively    try every sequence of a few more steps, shortest first, like the DSLabs model checker
 //
-// The modules Disasters and Course use it. They decide what a step is, and which beginnings are worth keeping.
+// The Disasters and Course modules use this. They define what a step is, and decide which prefixes to save.
 //
 // READ NEXT  Shrinker.swift
 
 package import RandomGenerator
 
+/// A collection of promising starting points for simulated runs.
 package struct PrefixSearch<Step> {
     /// The chance, per thousand, that a run starts from a prefix. It trades exploring known risky states against
     /// discovering new ones.
@@ -23,15 +25,16 @@ package struct PrefixSearch<Step> {
 
     package mutating func addPrefix(_ prefix: [Step]) { prefixes.append(prefix) }
 
-    /// The steps with which the next random run begins. They may be none.
+    /// Picks the steps that the next random run should replay first. An empty result means starting from scratch.
     package func randomPrefix(using random: inout RandomGenerator) -> [Step] {
         guard !prefixes.isEmpty, random.happens(perMille: Self.reusePerMille) else { return [] }
         return random.pick(prefixes)
     }
 
-    /// Continues a beginning with all sequences of up to `depth` steps, until `visit` returns nil for one of them.
-    /// Otherwise `visit` returns the state after these steps, and the steps that are possible in it. Many orders lead
-    /// to the same state, and only the first of them is continued.
+    /// Does a breadth-first search of every way to extend `prefix` by up to `depth` steps.
+    ///
+    /// `visit` runs a sequence of steps, prefix included, and returns the resulting state and the steps that are
+    /// possible next. It returns nil to end the whole search, for example because it has found a failure.
     package static func exploreAllOrderings<State: Hashable>(
         after prefix: [Step], depth: Int, visit: ([Step]) -> (state: State, next: [Step])?
     ) {

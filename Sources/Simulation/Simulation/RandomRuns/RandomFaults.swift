@@ -1,29 +1,21 @@
-// RandomFaults.swift: tests whether a cluster keeps its guarantees when everything fails.
+// RandomFaults.swift: injects the faults and operator actions in a random run.
 //
-// A replicated database guarantees two things, so a random run has two phases:
+// During a run's fault phase (RandomRun.swift), one of these happens at random intervals:
 //
-//     chaos       faults of every kind, all the time        no response is ever wrong          (safety)
-//     recovery    the faults end, and every process runs    the cluster serves requests again  (liveness)
+//     processes    a kill or power failure, possibly during a disk operation or on several members at once; a pause
+//     disks        fsyncs become slow, or hang for seconds
+//     network      a partition, or a link that's cut in one direction
+//     operators    a member is added, promoted or removed; a leadership transfer; a needless election; an alarm,
+//                  during which puts are rejected
 //
-// FAULTS AND OPERATIONS, all chosen at random from the seed:
+// Most faults schedule their own end, and the next fault doesn't wait for that, so they overlap. They come on top of
+// the message loss and clock drift that the run was set up with.
 //
-//     processes    kills and power failures, between two turns or during any write, sync or rename; pauses; a majority
-//                  down at once; members that are down so long that the leader no longer has the entries they need
-//     disks        syncs that take long, or do not end for seconds; in every fourth run, stalls while a snapshot is
-//                  installed (SnapshotStalls.swift); in runs of their own, corruption of the log
-//     network      partitions, links cut in one direction, messages lost, late, reordered and repeated
-//     clocks       up to 25% too fast or 20% too slow
-//     operators    members added, promoted and removed; leadership transfers; unnecessary elections; alarms, during
-//                  which puts are rejected; in every third run also users, who are deleted while they write
-//                  (TemporaryUsers.swift); in runs of their own, upgrades and downgrades
-//
-// Meanwhile, the leaders compare the data of all members, and must not find a difference
-// (Member/Maintenance/CorruptionChecker.swift). At the end of the second phase, every watcher must have received the
-// latest events, all members must have the same hash, and every response that a client received must match the real
-// history (ReferenceHistory.swift). To repeat a failing run, run its seed again.
+// The weights and durations are judgment calls. Harsher faults reach rarer states, but leave less time in which the
+// cluster works and there are responses to check. The tests verify that each kind of event still occurs (Counts.swift).
 //
 // SHOWN BY  RandomFaultTests
-// READ NEXT  VersionChanges.swift
+// READ NEXT  RandomRunLiveness.swift
 
 import EtcdAPI
 import Identifiers
@@ -95,7 +87,7 @@ extension RandomRun {
         }
     }
 
-    // MARK: Faults
+    // MARK: - Processes and disks
 
     private func crashDuringDiskOperation(_ id: MemberID) {
         cluster.crashWhileWriting(id, after: random.roll(Self.operationsUntilCrash))
@@ -162,8 +154,7 @@ extension RandomRun {
         cluster.schedule(after: duration) { [unowned self] in cluster.network.heal() }
     }
 
-    /// The others elect a new leader, while the old one still serves its clients. If the old leader answered reads
-    /// without asking the others, only a read from it after a write at the new leader would reveal that, so send both.
+    /// Cuts the leader off from the other members, but not from its clients, and tries to get a stale read from it.
     private func isolate(_ leader: MemberID, from others: [MemberID], for duration: Int) {
         cluster.network.partition([[leader], others])
 
@@ -180,7 +171,7 @@ extension RandomRun {
         }
     }
 
-    // MARK: Operators
+    // MARK: - Operator actions
 
     private func transferLeadership(from leader: MemberID) {
         let otherVoters = cluster.configuration.voters.all.filter { $0 != leader }
@@ -206,6 +197,7 @@ extension RandomRun {
             return
         }
 
+        // Otherwise remove a voter or add a member, usually as a learner.
         let voters = raft.configuration.voters.incoming.members
         let mayShrink = voters.count > Self.voterTarget.lowerBound
         let mustShrink = voters.count > Self.voterTarget.upperBound
@@ -248,7 +240,6 @@ extension RandomRun {
         let membership = cluster.member(leader.id).member?.summary.membership
         let neverAdded = cluster.ids.first { !leader.configuration.contains($0) && membership?.wasRemoved($0) == false }
         if let neverAdded { return neverAdded }
-    // MARK: Recovery
 
         guard cluster.ids.count < Self.maxMembers else { return nil }
         return MemberID(rawValue: UInt64(cluster.ids.count + 1))

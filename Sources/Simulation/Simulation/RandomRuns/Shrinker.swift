@@ -1,27 +1,30 @@
-// Shrinker.swift: deletes the steps that a failure does not need.
+// Shrinker.swift: shortens a failing run by removing the steps that the failure doesn't depend on.
 //
-// A random run that fails has hundreds of steps, of which a few matter. The shrinker deletes some and repeats the rest.
-// If that still fails, the steps stay deleted. The attempts go from coarse to fine, as in Zeller's delta debugging:
+// A failing random run has hundreds of steps, and only a few of them matter. The shrinker removes some steps and
+// replays the rest. If the run still fails, it carries on from that shorter run. As in Zeller's delta debugging, the
+// attempts go from coarse to fine:
 //
-//     stretches    many steps in a row, then fewer, then one: a whole election, or a message and its reply
-//     pairs        any two steps, such as a put and, much later, the message that carries it
+//     chunks    consecutive steps, first many and then fewer: a whole election, or a message and its reply
+//     pairs     any two steps, such as a put and, much later, the message that replicates it
 //
-// The modules Disasters and Course use it, and add simplifications that need to know what a step means.
+// The Disasters and Course modules use this, and add simplifications that depend on what their steps mean.
 //
 // SHOWN BY  ShrinkerTests
 
+/// Shrinks any kind of run that can be replayed from a list of steps.
 package struct Shrinker<Run, Step> {
     private let steps: (Run) -> [Step]
     private let attempt: ([Step]) -> Run?
 
-    /// `steps` returns the steps of a run that may be deleted. `attempt` makes a run of any list of them, and returns
-    /// it if it still fails in the same way.
+    /// `steps` returns a run's removable steps. `attempt` replays a list of steps, and returns the resulting run if it
+    /// still fails in the same way, or nil if it doesn't.
     package init(steps: @escaping (Run) -> [Step], attempt: @escaping ([Step]) -> Run?) {
         self.steps = steps
         self.attempt = attempt
     }
 
-    /// Passes once over the run for each length, and tries to delete a stretch at every `stride` steps.
+    /// Returns the shortest failing run it finds. Each pass tries removing `length` consecutive steps, at positions
+    /// `stride` steps apart.
     package func removingChunks(_ run: Run, _ passes: [(length: Int, stride: Int)]) -> Run {
         var shortest = run
         for pass in passes {
@@ -39,7 +42,8 @@ package struct Shrinker<Run, Step> {
         return shortest
     }
 
-    /// The run without the first two steps that can be deleted together; nil if no pair can.
+    /// Tries removing each pair of steps, and returns the first run that still fails, or nil if none does. This takes a
+    /// quadratic number of replays, so remove chunks first.
     package func removingPair(_ run: Run) -> Run? {
         let allSteps = steps(run)
         for second in allSteps.indices {

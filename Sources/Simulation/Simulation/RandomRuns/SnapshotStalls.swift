@@ -1,8 +1,9 @@
 // SnapshotStalls.swift: disk faults aimed at a follower that's installing a snapshot.
 //
-// Installing a snapshot replaces both the Raft log and the database, and the server writes each on its own thread.
-// Either thread can fall behind while the leader is already sending the next entries. The installation only takes a few
-// milliseconds, so faults at random times almost never hit it. These start when a snapshot arrives:
+// A follower that has fallen too far behind gets a snapshot of the leader's data. Installing it affects both the
+// write-ahead log (WAL) and the database, and the server writes each on its own thread. Either thread can fall behind
+// while the leader is already sending the next entries. The installation only takes a few milliseconds, so faults at
+// random times almost never hit it. These stalls start when a snapshot arrives:
 //
 //     WAL         |--- stalled ---------| snapshot and entries in one write, perhaps a crash
 //     database    |--- stalled ----------------------| old commits and the switch to the new file, perhaps a crash
@@ -27,6 +28,7 @@ extension Cluster {
         }
     }
 
+    /// Stalls one of the member's two writers by calling `setStalled`, and schedules the end of the stall.
     private func stall(_ member: SimulatedMember, _ setStalled: @escaping (Bool) -> Void) {
         setStalled(true)
         schedule(after: random.roll(Self.maxStallTicks * settings.tickTime)) { [unowned self] in
@@ -42,6 +44,7 @@ extension Cluster {
     private func resumeWriter(of member: SimulatedMember) {
         if random.once(in: 4) { crashWhileWriting(member.id, after: random.roll(1...Self.maxOperationsBeforeCrash)) }
 
+        // Run the member without any input, just so that it performs its queued writes.
         turn(member) { _, _ in }
 
         // The WAL's backlog has now been written but not fsynced, so a power failure can tear it.

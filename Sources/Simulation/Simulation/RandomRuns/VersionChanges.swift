@@ -1,12 +1,16 @@
-// VersionChanges.swift: an operator who upgrades and downgrades a cluster while everything else fails.
+// VersionChanges.swift: upgrades and downgrades a simulated cluster while other faults are being injected.
 //
-// The operator does not wait until a step is complete. It restarts the members one after the other with a random value
-// of `--cluster-version`, or without one, and enables and cancels downgrades in between. Two rules must hold anyway:
+// The cluster version is the etcd version whose features the members have agreed to use. A member's storage version
+// tells an operator which etcd version can read its files, and so whether it's safe to roll back.
 //
-//     Simulation-C11   the cluster version is never above the highest that the operator has chosen
-//     Simulation-C12   once a member has reported a storage version, etcd of that version can read what a crash leaves
+// Our simulated operator is careless, and never waits for one step to finish before starting the next. It restarts the
+// members with a random `--cluster-version` or without the flag, and enables and cancels downgrades in between. Two
+// rules have to hold regardless:
 //
-// After the last fault, the operator completes a downgrade and then an upgrade, to show that no state is a dead end.
+//     Simulation-C11   the cluster version never exceeds the highest one that the operator has chosen
+//     Simulation-C12   once a member reports a storage version, that version of etcd can read its files after a crash
+//
+// Once the faults stop, the operator completes a downgrade and an upgrade, to show that the cluster isn't stuck.
 //
 // SHOWN BY  RandomFaultTests
 // READ NEXT  Counts.swift
@@ -19,9 +23,10 @@ import Raft
 import RaftMessages
 import RandomGenerator
 
-/// What the operator has chosen, and what the members have reported.
+/// The versions that the operator has chosen and the members have reported, which the rules are checked against.
 struct VersionHistory {
-    /// The members that were restarted with another setting than the one in `Settings.member`.
+    /// The `--cluster-version` that each member was last restarted with, overriding `Settings.member`. A stored nil
+    /// means that it runs without the flag.
     var settings: [MemberID: ClusterVersion?] = [:]
     fileprivate var highestChosenVersion = ClusterVersion.oldest
     /// The cluster version after the newest entry that any member has applied.
@@ -40,6 +45,7 @@ struct VersionHistory {
 
 // MARK: - The operator
 
+/// Plays an administrator who keeps changing the cluster's version. All times are in simulated milliseconds.
 final class VersionOperator {
     private static let stepInterval = 200...4000
     /// Each member restarts after its own delay. The range overlaps `stepInterval`, so steps can interleave.
@@ -58,7 +64,7 @@ final class VersionOperator {
         random = RandomGenerator(seed: seed)
     }
 
-    /// Plans the next step, and all later ones.
+    /// Keeps taking random steps at random intervals, until `stop` is called.
     func scheduleNextStep() {
         cluster.schedule(after: random.roll(Self.stepInterval)) { [unowned self] in
             if isStopped { return }
@@ -102,6 +108,7 @@ final class VersionOperator {
         }
     }
 
+    /// Crashes a member and restarts it with `setting` as its `--cluster-version`, or without the flag if that's nil.
     private func restart(_ id: MemberID, with setting: ClusterVersion?) {
         cluster.versions.settings.updateValue(setting, forKey: id)
 
@@ -114,13 +121,14 @@ final class VersionOperator {
         cluster.start(id)
     }
 
-    /// Takes a cluster without faults to 3.7, down to 3.5, and up again.
+    /// Takes a healthy cluster to 3.7, down to 3.5 and back up. Reports a violation if any stage doesn't complete.
     func makeRoundTrip() {
         hasMadeRoundTrip = true
 
         // Get to a known state, canceling any downgrade left over from the random steps.
         restartAndWait(with: .v3_7, for: .v3_7) { sendDowngradeRequest(.cancel, .v3_7, to: $0) }
 
+        // Downgrade one version at a time: enable the downgrade, wait for the members' files to be ready, and restart.
         for target in [ClusterVersion.v3_6, .v3_5] {
             wait(for: target, isDowngrading: true) { sendDowngradeRequest(.enable, target, to: $0) }
             restartAndWait(with: random.pick([nil, target]), for: target)
@@ -135,6 +143,8 @@ final class VersionOperator {
         wait(for: version, isDowngrading: false, repeating: request)
     }
 
+    /// Runs the cluster until every member reports storage version `version` and the expected downgrade status. Before
+    /// each poll, calls `request` with the current leader, in case an earlier request didn't get through.
     private func wait(for version: ClusterVersion, isDowngrading: Bool, repeating request: (MemberID) -> Void) {
         var reports: [Versions?] = []
         for _ in 0..<Self.maxPolls where cluster.firstViolation == nil {
@@ -159,9 +169,9 @@ final class VersionOperator {
 // MARK: - The rules
 
 extension Cluster {
-    /// The server version of each member that the leader can reach.
+    /// Simulates the leader asking every member for its server version. Unreachable members don't reply.
     func versionReplies(for leader: MemberID) -> [MemberID: String] {
-        // In a cluster that never changes its version, a lost reply would only delay the start.
+        // If this run doesn't test version changes, everyone replies, since a lost reply would only delay startup.
         guard settings.changesVersions else { return Dictionary(uniqueKeysWithValues: ids.map { ($0, "3.5.0") }) }
 
         var replies: [MemberID: String] = [:]
@@ -190,14 +200,15 @@ extension Cluster {
         versions.downgradeTarget = summary.versions.downgrade
     }
 
-    /// Remembers what a member promises about its directory.
+    /// Records when a member's storage version catches up with its cluster version, so that `checkStorageVersion` can
+    /// verify the claim after the next crash.
     func recordStorageVersion(of id: MemberID, _ summary: Member.Summary) {
         guard let version = summary.versions.storage, version == summary.membership.version else { return }
         guard versions.storageReports[id]?.version != version else { return }
         versions.storageReports[id] = VersionHistory.StorageReport(version: version, applied: summary.applied)
     }
 
-    /// Checks Simulation-C12 for a member that has just read its files.
+    /// Checks Simulation-C12 for a member that has just restarted and loaded its files.
     func checkStorageVersion(of member: SimulatedMember) {
         guard let report = versions.storageReports.removeValue(forKey: member.id) else { return }
         guard var membership = member.member?.summary.membership, let log = member.raft?.log else { return }

@@ -1,14 +1,18 @@
 // BuiltInScenarios.swift: the scenarios that `visualizer demo` can draw.
 //
-// Each one has a name, a title, and the kind of diagram that shows it best. A scenario runs whenever its diagram is
-// requested; no results are stored. The same seed leads to the same run, and so to the same diagram, byte for byte.
+// Each scenario is a short script that demonstrates one aspect of Raft on a simulated cluster. ScenarioCommands.swift
+// describes the language. Two commands let time pass: `run` counts milliseconds, and `tick` counts Raft clock ticks of
+// 100 ms. The `expect` lines make sure that a scenario still shows what its title says.
 //
-// THE TLA+ SPECIFICATION of Raft has neither pre-votes nor CheckQuorum, which etcd and most of these scenarios use.
-// Only traces of scenarios that switch both off can be exported as `tla`.
+// No results are stored: a scenario runs whenever its diagram is requested. The same seed produces the same run, and so
+// the same diagram, byte for byte.
+//
+// Like etcd, most scenarios use the pre-vote and CheckQuorum extensions (Elections.swift). Raft's TLA+ specification
+// has neither, so only scenarios that turn both off can be exported in the `tla` format.
 //
 // READ NEXT  ClusterTrace.swift
 
-/// A scenario that comes with the program.
+/// A named scenario script that ships with the visualizer.
 package struct BuiltInScenario: Hashable, Sendable {
     /// Its name on the command line.
     package let name: String
@@ -19,7 +23,7 @@ package struct BuiltInScenario: Hashable, Sendable {
     /// Its commands (ScenarioCommands.swift).
     package let script: String
 
-    /// The commands with another seed.
+    /// Returns the script with a command prepended that sets the random seed.
     package func script(seed: UInt64) -> String { "seed \(seed)\n" + script }
 
     package static func named(_ name: String) -> BuiltInScenario? { all.first { $0.name == name } }

@@ -1,7 +1,7 @@
 // Scenario.swift: runs a scripted scenario and writes its transcript.
 //
-// The commands of a scenario control a simulated cluster. The transcript consists of what the members report, so it
-// shows what Raft really did, and not what the author of the scenario expected. The beginning of one, shortened:
+// A scenario is a script that controls a simulated cluster. Its transcript is built from the events that the members
+// report, so it shows what Raft really did rather than what the author expected. Here's a shortened example:
 //
 //     > elect n1
 //          0  n1 becomes pre-candidate, still in term 1
@@ -10,16 +10,15 @@
 //          7  n2 grants n1 its vote
 //         10  n1 becomes leader in term 2
 //
-// The numbers are simulated milliseconds. The transcript contains only changes, so heartbeats that change nothing do
-// not appear. The trace contains every event, and diagrams are drawn from it.
+// The numbers are simulated milliseconds. The transcript only shows changes, so routine heartbeats don't appear. The
+// trace, which diagrams are drawn from, has every event. These are full etcd members and `put` sends a real request, so
+// the trace also covers keys, revisions and database writes.
 //
-// The members are complete, as in random runs: `put` sends a real put request, so the trace also shows keys, revisions
-// and page batches. A scenario ends early if the cluster violates a rule, or if an `expect` command is not true. The
-// error then says what is true instead.
+// A scenario stops with an error if the cluster violates an invariant or an `expect` command fails.
 //
-// By default each message takes exactly 2 ms and each sync 1 ms. THE SEED decides when the clocks tick, and so when
-// heartbeats are sent and elections time out. It also decides what `conditions rough` does to messages, and which data
-// survives `crash A torn`. Without any of these, the transcript is the same for every seed.
+// By default, every message takes exactly 2 ms and every fsync 1 ms. The seed decides when the clocks tick, and
+// therefore when heartbeats are sent and elections time out. It also decides what `conditions rough` does to messages,
+// and which data survives `crash A torn`. If none of those come into play, every seed gives the same transcript.
 //
 // READ NEXT  ScenarioCommands.swift
 
@@ -30,6 +29,7 @@ import Raft
 import RaftMessages
 package import Trace
 
+/// Interprets a scenario script against a simulated cluster.
 package final class Scenario {
     private static let reliableNetwork = NetworkConditions(
         dropPerMille: 0, doublePerMille: 0, delay: 2...2, latePerMille: 0, lateDelay: 1...1)
@@ -40,11 +40,12 @@ package final class Scenario {
     private static let maxElectionPolls = 100
     private static let timeColumnWidth = 6
 
+    /// The commands run so far, each followed by the events it led to.
     package private(set) var transcript: [String] = []
-    /// Returns the line of the transcript for an event, given the names of the members.
+    /// Returns the transcript line for a trace event, given the members' names, or nil to omit it.
     package var describe: (TraceRecord, [MemberID: String]) -> String? = { _, _ in nil }
 
-    /// The cluster, which the command `members` creates.
+    /// Nil until the `members` command creates it.
     private var cluster: Cluster?
     /// Members are numbered in the order in which the script introduces them.
     private var idsByName: [String: MemberID] = [:]
@@ -57,9 +58,11 @@ package final class Scenario {
     /// False until the cluster has been created, which keeps its startup events out of the transcript.
     private var isRecordingEvents = false
 
+    /// A `lose` command that still has messages to drop.
     private struct DropRule {
         var remainingCount: Int
         let type: MessageType
+        /// Nil matches every link.
         let link: Link?
 
         func matches(_ message: Message) -> Bool {
@@ -73,8 +76,8 @@ package final class Scenario {
         let reason: String
     }
 
-    /// Creates a scenario without a cluster. If there is a `sink`, it receives all events of all members. A
-    /// `ClusterTrace` also identifies their messages. `whatIf` names the messages and crashes, or skips one of them.
+    /// Creates a scenario with no cluster yet. `sink` receives every member's trace events, and if it's a
+    /// `ClusterTrace`, it also identifies their messages. `whatIf` records the messages and crashes, and may skip one.
     package init(tracingTo sink: (any TraceSink)? = nil, whatIf: WhatIf? = nil) {
         self.whatIf = whatIf
         externalSink = sink
@@ -88,13 +91,14 @@ package final class Scenario {
         settings.member.keptEntries = 0
     }
 
-    /// Runs a whole script and returns its transcript. Throws at the first line that is invalid or not true;
-    /// `transcript` then contains everything up to that line.
+    /// Parses and runs a script, and returns the transcript. Throws on a syntax error or at the first command that
+    /// fails, in which case `transcript` has everything that happened until then.
     package func run(_ script: String) throws(ScenarioError) -> [String] {
         for command in try ScenarioCommand.parse(script) { try perform(command) }
         return transcript
     }
 
+    /// Runs one command. Throws if it fails, or if the cluster has violated an invariant.
     package func perform(_ command: ScenarioCommand) throws(ScenarioError) {
         transcript.append("> \(command.text)")
         whatIf?.line = command.line
@@ -110,7 +114,7 @@ package final class Scenario {
         if let violation = cluster?.firstViolation { throw ScenarioError(line: command.line, reason: "\(violation)") }
     }
 
-    // MARK: Commands
+    // MARK: - Dispatching commands
 
     private func execute(_ action: ScenarioCommand.Action) throws(Failure) {
         switch action {
@@ -240,6 +244,7 @@ package final class Scenario {
             cluster.run(for: Self.electionPollInterval)
         }
 
+        // If a violation cut the wait short, `perform` reports that instead.
         if cluster.firstViolation == nil { throw Failure(reason: "\(name) is still not the leader after one second") }
     }
 
@@ -252,12 +257,14 @@ package final class Scenario {
             return cluster.changeMembership(at: try id(name), steps[0].type, steps[0].nodeID)
         }
 
+        // Anything else needs joint consensus (thesis 4.3), which etcd's API doesn't offer. So we create the new
+        // members ourselves and propose the change directly to Raft.
         for step in steps where cluster.members[step.nodeID] == nil { cluster.add(step.nodeID) }
         let change = ConfChangeV2(transition: transition, changes: steps)
         cluster.operate(try id(name), .proposeChange(.several(change)))
     }
 
-    // MARK: Losses
+    // MARK: - Dropping messages
 
     private func addDropRule(count: Int, keyword: String, from: String?, to: String?) throws(Failure) {
         guard let type = TranscriptFormatter.messageTypes.first(where: { $0.keyword == keyword })?.type else {
@@ -290,7 +297,7 @@ package final class Scenario {
         return whatIf.skips(eventKind, at: cluster.now)
     }
 
-    // MARK: Expectations
+    // MARK: - Expectations
 
     /// Checks who the leader is. A nil `name` expects there to be none.
     private func expectLeader(_ name: String?, in cluster: Cluster) throws(Failure) {
@@ -339,7 +346,7 @@ package final class Scenario {
         }
     }
 
-    // MARK: Transcript
+    // MARK: - The transcript
 
     private func showMembers(of cluster: Cluster) {
         for member in cluster.members.values.sorted(by: { $0.id < $1.id }) {
@@ -362,6 +369,7 @@ package final class Scenario {
         transcript.append(padding + time + "  " + text)
     }
 
+    // MARK: - Lookups
 
     private func existingCluster() throws(Failure) -> Cluster {
         guard let cluster else { throw Failure(reason: "there is no cluster yet: start with `members n1 n2 n3`") }

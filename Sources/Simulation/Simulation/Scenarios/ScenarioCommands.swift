@@ -1,7 +1,7 @@
-// ScenarioCommands.swift: the language of scenarios.
+// ScenarioCommands.swift: the scripting language for scenarios, and its parsed form.
 //
-// A scenario is a short text that describes what happens to a cluster. Exercises are written in it, diagrams are drawn
-// from it, and tests compare its transcript with a stored one.
+// A scenario is a short script that says what happens to a simulated cluster. Scenarios drive the exercises and the
+// diagrams, and tests compare their transcripts with golden files. For example:
 //
 //     members n1 n2 n3                three voters, no leader yet
 //     elect n1                        n1 starts an election; wait until it is the leader
@@ -14,28 +14,28 @@
 //
 // Write one command per line, or several with `;` between them. `#` begins a comment.
 //
-// The whole language:
+// Command reference, where A to E are member names:
 //
-//     members A B C                   creates the cluster with these members; the first command after the settings
+//     members A B C                   create the cluster with these members; only settings may come before it
 //     seed N                          the seed of the random generator (default 1)
 //     option NAME on|off              prevote, checkquorum, leaseread; before `members`
 //     snapshots every N               members save a snapshot after every N entries, and delete the entries before it;
 //                                     before `members`
-//     conditions reliable|rough       a reliable network, or one that loses, delays and repeats messages
+//     conditions reliable|rough       a reliable network, or one that drops, delays and duplicates messages
 //     tick N | run N                  let N ticks of 100 ms pass | let N milliseconds pass
 //     elect A | campaign A            A starts an election: wait until it leads | do not wait
 //     put A K=V                       a client sends a put to A
 //     read A K                        a client sends a linearizable read to A (ReadIndex, thesis 6.4)
 //     partition A | B C               cut the links between the groups
 //     cut A -> B | heal               cut the link in one direction | restore all links
-//     lose N TYPE [A -> B]            lose the next N messages of this type (app, vote, ...)
+//     lose N TYPE [A -> B]            drop the next N messages of this type (app, vote, ...)
 //     crash A [torn] | restart A      crash A, losing unsynced data; torn: during its next disk operation | start A
 //     pause A | resume A              pause the process | let it continue
-//     disk A slow N | disk A normal   each sync of A's disk takes N milliseconds | the usual time
-//     disk A hangs                    no sync of A's disk ends until `disk A slow` or `disk A normal`
+//     disk A slow N | disk A normal   each fsync on A takes N milliseconds | restore the default latency
+//     disk A hangs                    A's fsyncs block until `disk A slow` or `disk A normal`
 //     change A +D -B ~E [auto|implicit|explicit]     A proposes: add voter D, remove B, add learner E. `implicit` and
 //                                     `explicit` always use a joint configuration (thesis 4.3), `auto` only for
-//                                     several changes. After `explicit`, the command `leave` is necessary
+//                                     several changes. After `explicit`, finish the change with `leave`
 //     leave A                         A proposes to leave the joint configuration
 //     transfer A -> B                 leader A transfers the leadership to B (thesis 3.10)
 //     show                            print one line per member: role, term, log, commit index, applied index
@@ -44,7 +44,7 @@
 //     expect ROLE A B ...             follower, candidate, pre-candidate, learner, down
 //     expect K=V on A B ...           the value that these members have applied
 //     expect commit N on A B ...      the commit index of these members
-//     expect voters A B C             the voters that the leader knows, or every member if there is no leader
+//     expect voters A B C             the voters according to the leader, or to every member if there's no leader
 //
 // READ NEXT  ScenarioParser.swift
 
@@ -55,6 +55,7 @@ package struct ScenarioCommand: Hashable, Sendable {
     package var action: Action
     /// The original text, for the transcript.
     package var text: String
+    /// The line number in the script, starting at 1.
     package var line: Int
 
     package init(action: Action, text: String, line: Int) {
@@ -97,7 +98,8 @@ package struct ScenarioCommand: Hashable, Sendable {
         }
     }
 
-    /// The commands, as listed at the head of this file. Strings are names of members, unless stated otherwise.
+    /// The commands listed at the top of this file. Strings are member names, unless their label or comment says
+    /// otherwise.
     package enum Action: Hashable, Sendable {
         case members([String])
         case seed(UInt64)
@@ -113,18 +115,19 @@ package struct ScenarioCommand: Hashable, Sendable {
         case partition([[String]])
         case cut(from: String, to: String)
         case heal
+        /// `from` and `to` are both nil to drop messages on any link.
         case lose(count: Int, type: String, from: String?, to: String?)
         case crash(String, torn: Bool)
         case restart(String)
         case pause(String)
         case resume(String)
-        /// The range for the duration of a sync in milliseconds. Nil for the usual one.
+        /// `syncTime` is the fsync latency in milliseconds, or nil for the default.
         case disk(String, syncTime: ClosedRange<Int>?)
         case change(at: String, [MemberChange], ConfChangeTransition)
         case leave(String)
         case transfer(from: String, to: String)
         case show
-        /// Any text.
+        /// The text to print.
         case say(String)
         /// Nil if there should be no leader.
         case expectLeader(String?)
@@ -135,7 +138,7 @@ package struct ScenarioCommand: Hashable, Sendable {
     }
 }
 
-/// An error in a line of a scenario, or an expectation that is not true.
+/// Why a scenario stopped: an invalid command, a failed expectation or a violated invariant.
 package struct ScenarioError: Error, Hashable, Sendable, CustomStringConvertible {
     package var line: Int
     /// What is wrong, and how to correct it.

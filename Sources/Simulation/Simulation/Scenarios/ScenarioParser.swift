@@ -1,9 +1,10 @@
-// ScenarioParser.swift: parses the text of a scenario.
+// ScenarioParser.swift: parses a scenario script into commands (ScenarioCommands.swift describes the language).
 //
-// Every word must be valid, and no word may be left over. If the parser ignored a typing error, the scenario would
-// silently do something else than its author wanted. Error messages quote the text and say what is expected.
+// We split the script into commands at newlines and semicolons, and each command into words at whitespace. The first
+// word selects the command, and the parser then consumes its arguments from left to right without backtracking.
 //
-// The parser reads words from left to right and never goes back.
+// The parser is strict: every word must be valid, and none may be left over. If it ignored a typo, the scenario would
+// silently do something its author didn't intend. Error messages quote the text and say what was expected.
 //
 // READ NEXT  TranscriptFormatter.swift
 
@@ -28,6 +29,7 @@ extension ScenarioCommand {
 }
 
 extension Substring {
+    /// The text without leading and trailing whitespace.
     fileprivate var trimmed: String {
         guard let first = firstIndex(where: { !$0.isWhitespace }), let last = lastIndex(where: { !$0.isWhitespace })
         else { return "" }
@@ -35,7 +37,7 @@ extension Substring {
     }
 }
 
-/// The words of one command that were not read yet.
+/// Parses a single command.
 private struct ScenarioParser {
     /// The largest number a script may use. It leaves room to convert ticks to milliseconds in 64 bits.
     private static let maxNumber = 1_000_000_000
@@ -46,6 +48,7 @@ private struct ScenarioParser {
 
     private let text: String
     private let line: Int
+    /// The words that haven't been consumed yet.
     private var words: ArraySlice<String>
 
     init(text: String, line: Int) {
@@ -112,8 +115,9 @@ private struct ScenarioParser {
         return (String(word[..<sign]), String(word[word.index(after: sign)...]))
     }
 
-    // MARK: Commands
+    // MARK: - Commands
 
+    /// Reads the whole command, and throws if any words are left over.
     mutating func readCommand() throws(ScenarioError) -> ScenarioCommand.Action {
         let action = try readAction()
         guard let extra = words.first else { return action }
@@ -182,6 +186,7 @@ private struct ScenarioParser {
         return .partition(groups)
     }
 
+    /// Reads the arguments of `lose N TYPE [A -> B]`.
     private mutating func readLoss() throws(ScenarioError) -> ScenarioCommand.Action {
         let count = try readNumber("a number of messages")
         let type = try readWord("a message type")
@@ -210,6 +215,7 @@ private struct ScenarioParser {
         }
     }
 
+    /// Reads the arguments of `change A +D -B ~E [auto|implicit|explicit]`.
     private mutating func readChange() throws(ScenarioError) -> ScenarioCommand.Action {
         let member = try readWord("a member")
 
@@ -233,6 +239,7 @@ private struct ScenarioParser {
         }
     }
 
+    /// Reads whatever follows `expect`.
     private mutating func readExpectation() throws(ScenarioError) -> ScenarioCommand.Action {
         let condition = try readWord("a condition")
         switch condition {

@@ -1,6 +1,12 @@
-// TranscriptFormatter.swift: the lines of a transcript that no member reports: lost messages, replies, and `show`.
+// TranscriptFormatter.swift: formats the lines that the simulator itself adds to a scenario's transcript.
 //
-// The events of the members get the sentences of the event list (EventFormatter.swift).
+// Most of a transcript (Scenario.swift) consists of the members' own trace events, which EventFormatter.swift
+// describes. This file covers what's only visible from outside: dropped messages, the responses that clients receive,
+// and the output of the `show` command. For example:
+//
+//     lost: vote from n1 to n3
+//     the client of n1 receives: written at revision 2
+//     n1  leader, term 2, log 1...5, committed 5, applied 5: x=1
 //
 // READ NEXT  BuiltInScenarios.swift
 
@@ -8,8 +14,8 @@ import Identifiers
 import Raft
 import RaftMessages
 
+/// Describes events and members, using the member names from the script.
 struct TranscriptFormatter {
-    /// The names of the members.
     var names: [MemberID: String] = [:]
 
     /// The keyword for each Raft message type, as used in transcripts and by the `lose` command.
@@ -39,13 +45,12 @@ struct TranscriptFormatter {
     }
 
     private func nameList(_ ids: [MemberID]) -> String { ids.map(name).joined(separator: " ") }
-    // MARK: Events outside of the members
 
     /// Returns the transcript line for an event, or nil if it shouldn't get one.
     func format(_ event: Cluster.ExternalEvent) -> String? {
         switch event {
         case .lost(let message):
-            // There are too many lost heartbeats to list them.
+            // Heartbeats are so frequent that they would drown out everything else.
             if message.type == .heartbeat || message.type == .heartbeatResp { return nil }
             guard let keyword = Self.keyword(for: message.type) else { return nil }
             return "lost: \(keyword) from \(name(message.from)) to \(name(message.to))"
@@ -70,7 +75,7 @@ struct TranscriptFormatter {
         return "\(nameList(voters.outgoing.members)) and \(incoming)"
     }
 
-    /// The line for the command `show`.
+    /// Returns a member's line for the `show` command: its Raft state, followed by its key-value pairs.
     func statusLine(_ member: SimulatedMember) -> String {
         var line = "\(name(member.id))  \(ScenarioCommand.Role(of: member).rawValue)"
         guard let raft = member.raft else { return line }

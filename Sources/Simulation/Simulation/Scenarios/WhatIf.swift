@@ -1,19 +1,20 @@
-// WhatIf.swift: running a scenario a second time, without one of its events.
+// WhatIf.swift: reruns a scenario without one of its events, to show what difference that event made.
 //
-// The first run names each message that arrives and each crash. The second run loses one of these messages, or skips
-// one of these crashes. Until then the two runs are equal, so the name means the same event in both:
+// The first run assigns a name to every deliverable message and every crash. The second run drops one of those messages
+// or skips one of those crashes. The runs are identical up to that point, so the name identifies the same event in
+// both:
 //
 //     first run     n1-n2-vote-1   n1-n3-vote-1   n2-n1-vote-response-1   ...   n1-crash-1   ...
-//     second run    n1-n2-vote-1   (lost)         n2-n1-vote-response-1   ...
+//     second run    n1-n2-vote-1   (dropped)      n2-n1-vote-response-1   ...
 //
-// ONLY THE CONSEQUENCES MAY DIFFER. A cluster takes its random numbers from one sequence. One lost message saves a sync
-// and its number, so a member that restarts later would get other election timeouts, for no reason that a reader can
-// see. The first run therefore stores each choice under its purpose: what is chosen, for which member, in which line of
-// the script. The second run finds it there, in whatever order it asks.
+// After that, the runs should only differ in the event's consequences. The catch is that a cluster draws its random
+// numbers from a single sequence. Dropping a message can avoid an fsync, and with it the draw for that fsync's latency.
+// All later draws would shift, so a member that restarts would get different election timeouts for no visible reason.
+// To prevent this, the first run saves the generator's state before each such choice, and the second run restores it.
 //
-// The known scenarios have fixed delays, so they choose only when a member starts. `conditions rough` and
-// `crash A torn` still draw in order, as does Raft within one member: its third timeout since the start is the same in
-// both runs.
+// That's enough for the built-in scenarios, whose delays are fixed, so chance only matters when a member starts. The
+// draws for `conditions rough` and `crash A torn` can still shift. Raft has a generator per member, so a member's third
+// timeout since it started, for example, is the same in both runs.
 //
 // SHOWN BY  test_skipped_events.py
 // READ NEXT  Shrinker.swift
@@ -21,16 +22,18 @@
 import Identifiers
 import RandomGenerator
 
-/// What one run of a scenario passes on to another one.
+/// Records a run's skippable events and random choices. In a second run, it also knows which event to skip.
 package final class WhatIf {
     /// A message or a crash that a second run can skip.
     package struct SkippableEvent: Hashable, Sendable {
-        /// "n1-n2-vote-3" is the third request for a vote from n1 that reaches n2. "n1-crash-1" is n1's first crash.
+        /// "n1-n2-vote-3" is the third vote request from n1 that reaches n2. "n1-crash-1" is n1's first crash.
         package let name: String
         /// In simulated milliseconds.
         package let time: Int
     }
 
+    /// The random choices made when a member starts: the seed for its election timeouts, and when its clock first
+    /// ticks.
     enum Choice { case electionTimeouts, firstTick }
 
     /// Identifies the same choice in both runs: what's chosen, for which member, and at which line of the script.
@@ -40,9 +43,10 @@ package final class WhatIf {
         let line: Int
     }
 
-    /// In the order in which they happened.
+    /// The skippable events so far, oldest first.
     package private(set) var events: [SkippableEvent] = []
-    /// The commands that failed after the skipped event, with the reasons. They do not end the run.
+    /// The commands that failed after the skip, each with its reason. Skipping an event can make an expectation false,
+    /// so these don't end the run.
     package internal(set) var failedCommands: [String] = []
     private(set) var hasSkipped = false
     /// The line of the script that is being executed.
@@ -53,10 +57,11 @@ package final class WhatIf {
     /// The state of the generator before each choice.
     private var savedGenerators: [ChoiceKey: RandomGenerator] = [:]
 
-    /// For the first run, which skips nothing.
+    /// Creates the state for a first run, which skips nothing.
     package init() {}
 
-    /// For a second run of the same script. Nil if this run had no event with the name.
+    /// Returns the state for a second run of the same script that skips the named event, or nil if this run had no such
+    /// event.
     package func skipping(_ name: String) -> WhatIf? {
         guard events.contains(where: { $0.name == name }) else { return nil }
         let secondRun = WhatIf()
@@ -65,7 +70,7 @@ package final class WhatIf {
         return secondRun
     }
 
-    /// Names the next event of a kind, such as "n1-crash", and returns whether it must not happen.
+    /// Records the next event of a kind such as "n1-crash", and returns whether the caller should skip it.
     func skips(_ kind: String, at time: Int) -> Bool {
         let occurrence = eventCountsByKind[kind, default: 0] + 1
         eventCountsByKind[kind] = occurrence
@@ -77,7 +82,8 @@ package final class WhatIf {
         return true
     }
 
-    /// Gives `random` the state that it had when the first run made this choice.
+    /// Resets `random` to the state it had when this choice was first made. If this is the first time, saves the state
+    /// instead.
     func restoreGenerator(_ random: inout RandomGenerator, for choice: Choice, of member: MemberID) {
         let key = ChoiceKey(choice: choice, member: member, line: line)
         if let saved = savedGenerators[key] {

@@ -4,7 +4,7 @@
 // script goes to MemberPlayer. One command works in both, since it creates a cluster of its own:
 //
 //     chaos SEED REQUESTS     runs the project's fault simulator: crashes, partitions, slow disks, membership changes.
-//                             Sources/Simulation/Simulation/RandomRuns/RandomFaults.swift says what it checks
+//                             Sources/Simulation/Simulation/RandomRuns/RandomRun.swift says what it checks
 
 import Simulation
 
