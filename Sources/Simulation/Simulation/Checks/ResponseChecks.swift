@@ -7,7 +7,7 @@
 // The history is recorded by a watcher, which can lag behind the other clients, so these checks wait until the end of a
 // run. Key ranges include `from` and exclude `to`.
 //
-// READ NEXT  RandomFaults.swift
+// READ NEXT  RandomRun.swift
 
 import Identifiers
 

@@ -6,7 +6,7 @@
 //     Simulation-C2               Fsynced data survives a restart.                  SyncedState.swift
 //     Simulation-C3               All members go through the same states.           ClusterChecks.swift
 //     Simulation-C4, C5, C8, C9   Members only rely on durable data.                DurabilityRules.swift
-//     Simulation-C6               The cluster recovers once the faults end.         RandomFaults.swift
+//     Simulation-C6               The cluster recovers once the faults end.         RandomRunLiveness.swift
 //     Simulation-C7, C10          Members don't fail or block their event loop.     SimulatedTurns.swift
 //     Simulation-C11, C12         Upgrades and downgrades are safe.                 VersionChanges.swift
 //     Simulation-C13              Refusing to start leaves the files untouched.     CorruptLogs.swift
