@@ -124,11 +124,11 @@ extension Cluster {
             let reply = try DeleteRangeResponse(decoding: bytes)
             return DecodedResponse(reply.header, .deleted(from: from, to: to, count: reply.deleted))
         case .compareAndSwap(let key, let modified, _):
-            counts[.swaps] += 1
+            counts[.compareAndSwaps] += 1
             let reply = try TxnResponse(decoding: bytes)
             return DecodedResponse(reply.header, .swapped(key: key, ifModified: modified, succeeded: reply.succeeded))
         case .read(let from, let to, let serializable):
-            counts[serializable ? .localReads : .reads] += 1
+            counts[serializable ? .serializableReads : .reads] += 1
             let reply = try RangeResponse(decoding: bytes)
             var keys: [String: KeyState] = [:]
             for keyValue in reply.kvs { keys[keyValue.key.lossyText] = KeyState(keyValue) }

@@ -97,7 +97,7 @@ extension Cluster {
         case .deleteUser(let user):
             // If the user wasn't found, an earlier attempt has already deleted them.
             guard failure == nil || failure == .rejected(.userNotFound) else { return }
-            counts[.guests] += 1
+            counts[.deletedUsers] += 1
             temporaryUsers[user] = .deleted(member(request.member).revision)
         default: break
         }

@@ -17,11 +17,10 @@ package enum ClusterEvent: String, CaseIterable, Sendable {
     // Client activity. A request is counted when its response arrives.
     case puts
     case deletions
-    /// Compare-and-swap transactions.
-    case swaps = "guarded writes"
+    case compareAndSwaps = "guarded writes"
     case reads
     /// Reads that a member served without checking that it was up to date.
-    case localReads = "serializable reads"
+    case serializableReads = "serializable reads"
     case compactions
     /// A lease was granted.
     case leases
@@ -66,7 +65,7 @@ package enum ClusterEvent: String, CaseIterable, Sendable {
     case alarms = "alarms raised"
     /// A leader compared another member's data hash with its own.
     case comparisons = "compared hashes"
-    case guests = "deleted users"
+    case deletedUsers = "deleted users"
 
     // Leadership changes, and membership changes that took effect.
     /// A leader was elected. This includes `transfers`.

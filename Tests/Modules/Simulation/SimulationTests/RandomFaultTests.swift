@@ -19,14 +19,15 @@ struct RandomFaultTests {
 
     /// How often each kind of event must happen in 1,000 runs.
     static let minimums: [(kind: ClusterEvent, count: Int)] = [
-        (.puts, 20_000), (.deletions, 1000), (.swaps, 4000), (.reads, 4000), (.localReads, 4000), (.compactions, 500),
+        (.puts, 20_000), (.deletions, 1000), (.compareAndSwaps, 4000), (.reads, 4000), (.serializableReads, 4000),
+        (.compactions, 500),
         (.watchEvents, 50_000), (.resumed, 6000), (.messages, 500_000), (.kills, 500), (.powerFailures, 1000),
         (.powerFailuresAfterKill, 250), (.tornCrashes, 500),
         (.restarts, 2000),
         (.partitions, 500), (.pauses, 200), (.hangs, 400), (.snapshots, 500), (.batches, 5000), (.elections, 2000),
         (.quorumLosses, 300), (.restores, 300), (.votersAdded, 250), (.learnersAdded, 250), (.promotions, 250),
         (.removals, 250), (.transfers, 300), (.joint, 100), (.alarms, 200), (.comparisons, 5000),
-        (.defragmentations, 200), (.guests, 500),
+        (.defragmentations, 200), (.deletedUsers, 500),
         (.leases, 2000), (.renewals, 8000), (.expirations, 1000), (.locks, 1000),
     ]
 
