@@ -181,7 +181,7 @@ struct SandboxTests {
     func healMember(fault: String) throws {
         // With n2 down, a write can only commit if n3 works.
         func commits(after repair: String) throws -> Bool {
-            try ShownFilm(["kill n2", fault, repair, "put x 1"], gap: 0, rest: 900).outputs.last == "OK"
+            try DecodedAnimation(["kill n2", fault, repair, "put x 1"], gap: 0, rest: 900).outputs.last == "OK"
         }
         #expect(try commits(after: "heal n3"))
         #expect(try !commits(after: "heal n2"))
@@ -190,7 +190,7 @@ struct SandboxTests {
 
     @Test("the former names of `heal` work, but the help doesn't list them")
     func healAliases() throws {
-        let film = try ShownFilm(["mend n1 n2", "mend-disk n3", "help"], gap: 10, rest: 0)
+        let film = try DecodedAnimation(["mend n1 n2", "mend-disk n3", "help"], gap: 10, rest: 0)
         #expect(film.outputs[1...2] == ["The link between n1 and n2 works.", "All faults on n3 have ended."])
         #expect(!film.outputs[3].contains("mend"))
     }
