@@ -16,7 +16,7 @@
 //
 // RULES      Simulation-W1  Under reliable conditions, only cut links lose messages, and every random delay is within
 //                           `reliable.delay`. We can only expect a cluster to recover once its network works again
-//                           (RandomFaults.swift).
+//                           (RandomRunLiveness.swift).
 // READ NEXT  SimulatedMember.swift
 
 package import Identifiers
