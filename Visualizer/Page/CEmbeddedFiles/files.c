@@ -79,6 +79,30 @@ static const struct { const char *name; const unsigned char *text; } files[] = {
     {"RingMember.js", (const unsigned char[]){
         #embed "../ReplayPage/Views/Ring/RingMember.js" suffix(, 0)
     }},
+    {"Numbers.js", (const unsigned char[]){
+        #embed "../ReplayPage/Model/Numbers.js" suffix(, 0)
+    }},
+    {"RingCard.js", (const unsigned char[]){
+        #embed "../ReplayPage/Views/Ring/RingCard.js" suffix(, 0)
+    }},
+    {"RingClient.js", (const unsigned char[]){
+        #embed "../ReplayPage/Views/Ring/RingClient.js" suffix(, 0)
+    }},
+    {"RingLog.js", (const unsigned char[]){
+        #embed "../ReplayPage/Views/Ring/RingLog.js" suffix(, 0)
+    }},
+    {"RingPacket.js", (const unsigned char[]){
+        #embed "../ReplayPage/Views/Ring/RingPacket.js" suffix(, 0)
+    }},
+    {"RingPaths.js", (const unsigned char[]){
+        #embed "../ReplayPage/Views/Ring/RingPaths.js" suffix(, 0)
+    }},
+    {"Symbols.js", (const unsigned char[]){
+        #embed "../ReplayPage/Views/Symbols.js" suffix(, 0)
+    }},
+    {"TimelineLayout.js", (const unsigned char[]){
+        #embed "../ReplayPage/Views/TimelineLayout.js" suffix(, 0)
+    }},
     {"Ring.css", (const unsigned char[]){
         #embed "../ReplayPage/Views/Ring/Ring.css" suffix(, 0)
     }},

@@ -19,9 +19,10 @@ import EmbeddedFiles
 package enum ReplayPage {
     private static let modules = [
         "Start.js", "ChapterFacts.js", "Viewer.js", "HistoryPane.js", "Elements.js", "TimeAxis.js", "MembersView.js",
-        "LogsView.js",
-        "KeysView.js", "RequestView.js", "CaptionView.js", "Controls.js", "Search.js", "URLState.js", "Timeline.js",
-        "Overview.js", "ClusterAnimation.js", "Packets.js", "Ring.js", "RingLayout.js", "RingMember.js",
+        "LogsView.js", "KeysView.js", "RequestView.js", "CaptionView.js", "Controls.js", "Search.js", "URLState.js",
+        "Timeline.js", "Overview.js", "ClusterAnimation.js", "Packets.js", "Ring.js", "RingLayout.js", "RingMember.js",
+        "Numbers.js", "RingCard.js", "RingClient.js", "RingLog.js", "RingPacket.js", "RingPaths.js", "Symbols.js",
+        "TimelineLayout.js",
     ]
 
     /// For other pages with the same look.

@@ -44,10 +44,10 @@ export class CaptionPacer {
 
   /** While a disk is open, the sentence is about its last change. */
   draw({ time, disk }, opening) {
-    const [node, before] = [byID("told"), byID("told").state];
+    const node = byID("told");
     const change = disk && { words: disk.change.words, opening: "", reason: disk.change.why || "" };
-    showCaption(node, change ?? this.steps[this.countShown(time) - 1], opening);
-    if (node.state !== before) {
+    const hasChanged = showCaption(node, change ?? this.steps[this.countShown(time) - 1], opening);
+    if (hasChanged) {
       this.unread = secondsToNotice + secondsPerWord * node.textContent.trim().split(" ").length;
     }
   }

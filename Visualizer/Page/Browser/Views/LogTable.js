@@ -7,7 +7,7 @@
 import { fill, set, svgElement } from "Elements.js";
 import { progressOf } from "Inspector.js";
 import { RingWithQuorumBar } from "QuorumBar.js";
-import { icons, termColorClass } from "RingMember.js";
+import { icons, termColorClass } from "Symbols.js";
 
 const columnX = (number) => 190 + 98 * number;
 const text = (classes, x, y, ...words) => svgElement("text", { class: classes, x, y }, words);

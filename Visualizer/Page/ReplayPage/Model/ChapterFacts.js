@@ -8,9 +8,21 @@
 /** @import { StoreFact } from "Types/ReplayData.js" */
 
 export class ChapterFacts {
+  /**
+   * The facts, by table name. A chapter that the live page fetched for the ring alone only has the `RingTables`.
+   * @type {Tables}
+   */
+  tables;
+  /** The chapter's steps, in order. */
+  steps;
+  /** The number of its first step, counted from the start of the run. */
+  first;
+  /** The number of its last step, or -1 if it's empty. */
+  last;
+
   constructor({ tables, texts }) {
-    this.tables = {};
-    for (const [name, table] of Object.entries(tables)) this.tables[name] = objects(table, texts);
+    const decoded = Object.entries(tables).map(([name, table]) => [name, decodeTable(table, texts)]);
+    this.tables = Object.fromEntries(decoded);
     this.steps = this.tables.steps;
     this.first = this.steps[0]?.from ?? 0;
     this.last = this.first + this.steps.length - 1;
@@ -18,9 +30,10 @@ export class ChapterFacts {
 
   /** The facts that hold at a step; with `member`, only those about it. */
   at(step, table, member) {
-    return this.tables[table].filter(
-      (fact) => fact.from <= step && step < fact.until && (member === undefined || fact.member === member),
-    );
+    return this.tables[table].filter((fact) => {
+      if (step < fact.from || step >= fact.until) return false;
+      return member === undefined || ("member" in fact && fact.member === member);
+    });
   }
 
   /** The facts that hold at any step from `first` to `last`. */
@@ -38,12 +51,17 @@ export class ChapterFacts {
   }
 }
 
-function objects({ columns, textColumns, rows }, texts) {
+/**
+ * Turns each row into an object with one property per column.
+ * @param {EncodedTable} table
+ * @param {string[]} texts The chapter's strings, which text columns refer to by index.
+ */
+function decodeTable({ columns, textColumns, rows }, texts) {
   const isText = columns.map((name) => textColumns.includes(name));
   return rows.map((row) => {
     const fact = {};
-    for (let place = 0; place < columns.length; place++) {
-      fact[columns[place]] = isText[place] ? texts[row[place]] : row[place];
+    for (let column = 0; column < columns.length; column++) {
+      fact[columns[column]] = isText[column] ? texts[Number(row[column])] : row[column];
     }
     return fact;
   });
@@ -60,7 +78,8 @@ export function untracedRanges(store) {
 
 /** Binary search: the number of elements before the first one for which `isAfter` is true. */
 export function countBefore(list, isAfter) {
-  let [low, high] = [0, list.length];
+  let low = 0;
+  let high = list.length;
   while (low < high) {
     const middle = (low + high) >> 1;
     if (isAfter(list[middle])) high = middle;

@@ -13,22 +13,102 @@
 // READ NEXT  Packets.js
 
 import { countBefore, untracedRanges } from "ChapterFacts.js";
+import { clamp, median } from "Numbers.js";
 import { callsOf, packetsOf, typicalLatency } from "Packets.js";
 
-/** How long a reader needs to follow one message, in seconds; and the milliseconds per second if there is none. */
-const [secondsPerPacket, idleRate] = [0.9, 220];
+/** @import { ChapterFacts } from "ChapterFacts.js" */
+/** @import * as Replay from "Types/ReplayData.js" */
+/** @import { SandboxData } from "Types/SandboxData.js" */
+/** @import { Call, EntryState, Link, Packet, Scene, SceneMember } from "Types/Scene.js" */
+
+/**
+ * An important step, with the caption that's shown below the ring.
+ * @typedef {Replay.Step & Replay.HeadlineFact} Headline
+ */
+
+/**
+ * The facts that describe members at one step.
+ * @typedef {Pick<Replay.Tables, typeof memberTables[number]>} MemberFacts
+ */
+
+/**
+ * The part of a member's state that stays the same between two steps.
+ * @typedef {Omit<SceneMember, "timer" | "lease">} MemberState
+ */
+
+/** @typedef {{ step: number, members: MemberState[] } & Pick<Scene, "cuts" | "progress">} StepState */
+
+const memberTables = /** @type {const} */ ([
+  "roles",
+  "logs",
+  "entries",
+  "timers",
+  "votes",
+  "faults",
+  "revisions",
+  "stores",
+  "leases",
+  "unrecorded",
+  "delays",
+]);
+
+/** How long a packet should stay on screen for the user to follow it. */
+const secondsPerPacket = 0.9;
+/** The playback speed while there's nothing to follow, in cluster milliseconds per second. */
+const idleRate = 220;
+/** etcd's default tick length, in milliseconds. The sandbox uses it too. */
+const defaultTick = 100;
+
+// Each frame only looks at the most recent packets and requests, which bounds its cost on a busy cluster.
+const maxPacingPackets = 50;
+const maxScenePackets = 200;
+const maxSceneCalls = 40;
 
 export class ClusterAnimation {
+  /** @type {ChapterFacts} */
+  chapter;
+  /** The members' names, by member index. */
+  names;
+  /** What only the simulator knows, such as the commands typed and their output. Null for other clusters. */
+  sandbox;
+  /** @type {number} The time of the first step. */
+  start;
+  /** @type {number} The time of the last step, or how far the simulation has run. */
+  end;
+  /** @type {number} The typical one-way network latency. */
+  latency;
+  /** @type {Call[]} The client's requests, oldest first. */
+  calls;
+  /** @type {Packet[]} All packets, in the order they were created. */
+  packets;
+  /** @type {Packet[]} The packets that playback slows down for. */
+  notablePackets;
+  /** @type {Headline[]} */
+  headlines;
+  /** The sandbox's labels for log entries, by "term/index". */
+  #entryLabels;
+  /** @type {number} The length of a tick, which is the unit of election timeouts. */
+  #tick;
+  /** @type {StepState | undefined} Cached because many consecutive frames show the same step. */
+  #stepState;
+
   constructor(chapter, names, sandbox = null, findCalls = callsOf) {
-    Object.assign(this, { chapter, names, sandbox });
-    [this.start, this.end] = [this.timeOf(chapter.first), sandbox?.end ?? this.timeOf(chapter.last)];
+    this.chapter = chapter;
+    this.names = names;
+    this.sandbox = sandbox;
+    this.start = this.timeOf(chapter.first);
+    this.end = sandbox?.end ?? this.timeOf(chapter.last);
     this.latency = sandbox?.latency ?? typicalLatency(this);
-    this.labels = new Map(sandbox?.labels.map(({ entry, text }) => [entry, text]));
+    this.#entryLabels = new Map(sandbox?.labels.map(({ entry, text }) => [entry, text]));
+    this.#tick = sandbox ? defaultTick : this.#estimateTick();
+
     this.calls = findCalls(this);
     this.packets = packetsOf(this);
     this.notablePackets = this.packets.filter((packet) => !packet.isRoutine);
-    this.headlines = chapter.tables.headlines.map((headline) => ({ ...this.step(headline.from), ...headline }));
-    this.tick = this.measureTick();
+    this.headlines = chapter.tables.headlines.map((headline) => ({
+      ...chapter.steps[headline.from - chapter.first],
+      ...headline,
+    }));
   }
 
   step(number) {
@@ -37,119 +117,130 @@ export class ClusterAnimation {
 
   /** Steps outside the chapter count as its first or last one. */
   timeOf(number) {
-    return (this.step(Math.max(this.chapter.first, Math.min(number, this.chapter.last)))?.time ?? 0) / 1000;
+    const microseconds = this.step(clamp(number, this.chapter.first, this.chapter.last))?.time ?? 0;
+    return microseconds / 1000;
   }
 
   stepAt(time) {
-    return this.chapter.first + Math.max(0, countBefore(this.chapter.steps, (step) => step.time / 1000 > time) - 1);
+    const stepsSoFar = countBefore(this.chapter.steps, (step) => step.time / 1000 > time);
+    return this.chapter.first + Math.max(0, stepsSoFar - 1);
   }
 
   /** The step that the sentence is about. */
   headlineAt(number) {
-    return this.headlines[countBefore(this.headlines, (step) => step.from > number) - 1];
+    return this.headlines[countBefore(this.headlines, (headline) => headline.from > number) - 1];
   }
 
   /** The time after a reader has watched for some seconds. It never skips the start of a message. */
   advance(time, seconds, speedup = 1) {
-    const next = countBefore(this.notablePackets, (packet) => packet.ready > time);
-    const current = this.notablePackets.slice(Math.max(0, next - 50), next).filter((packet) =>
-      time < packet.end && packet.start - time <= this.latency
-    );
-    const shortest = Math.max(this.latency, Math.min(...current.map(({ start, end }) => end - start)));
-    const rate = current.length > 0 ? shortest / secondsPerPacket : Math.max(idleRate * speedup, this.latency);
-    const waiting = this.notablePackets.slice(Math.max(0, next - 50), next).map((packet) => packet.start).filter((
-      start,
-    ) => start > time);
-    return Math.min(time + rate * seconds, this.notablePackets[next]?.ready ?? Infinity, ...waiting);
+    const nextIndex = countBefore(this.notablePackets, (packet) => packet.ready > time);
+    const recent = this.notablePackets.slice(Math.max(0, nextIndex - maxPacingPackets), nextIndex);
+
+    // If packets are in flight or about to leave, the fastest one sets the speed. We count it as taking at least the
+    // typical latency, so that an unusually fast one doesn't bring playback to a halt.
+    const active = recent.filter((packet) => time < packet.end && packet.start - time <= this.latency);
+    let rate = Math.max(idleRate * speedup, this.latency);
+    if (active.length > 0) {
+      const shortestTransit = Math.min(...active.map(({ start, end }) => end - start));
+      rate = Math.max(this.latency, shortestTransit) / secondsPerPacket;
+    }
+
+    // At idle speed, a single frame could skip a whole packet. So we stop wherever one is created or leaves its sender.
+    const nextCreation = this.notablePackets[nextIndex]?.ready ?? Infinity;
+    const departures = recent.map((packet) => packet.start).filter((start) => start > time);
+    return Math.min(time + rate * seconds, nextCreation, ...departures);
   }
 
   scene(time, step = this.stepAt(time)) {
-    if (this.state?.step !== step) this.state = this.stateAt(step);
-    const newest = countBefore(this.packets, (packet) => packet.ready > time);
-    const packets = this.packets.slice(Math.max(0, newest - 200), newest).filter((packet) => time < packet.end);
-    const members = this.state.members.map((member) => ({
+    if (this.#stepState?.step !== step) this.#stepState = this.#stateAt(step);
+    const state = this.#stepState;
+
+    const packetCount = countBefore(this.packets, (packet) => packet.ready > time);
+    const recentPackets = this.packets.slice(Math.max(0, packetCount - maxScenePackets), packetCount);
+    const packets = recentPackets.filter((packet) => time < packet.end);
+
+    const members = state.members.map((member) => ({
       ...member,
-      timer: this.timerLeft(member, time),
-      lease: member.leaseEnd && Math.max(0, member.leaseEnd - time),
+      timer: member.countdown ? this.#remainingTimeout(member.countdown, time) : null,
+      lease: typeof member.leaseEnd === "number" && Math.max(0, member.leaseEnd - time),
       isWriting: member.isWriting || packets.some((packet) => packet.from === member.name && time < packet.start),
     }));
-    const calls = this.calls.slice(0, countBefore(this.calls, (call) => call.time > time)).slice(-40)
-      .map((call) => ({ ...call, outputs: call.outputs.filter((output) => output.time <= time) }));
-    return {
-      time,
-      members,
-      packets,
-      calls,
-      cuts: this.state.cuts,
-      progress: this.state.progress,
-    };
+
+    const callCount = countBefore(this.calls, (call) => call.time > time);
+    const calls = this.calls.slice(Math.max(0, callCount - maxSceneCalls), callCount).map((call) => ({
+      ...call,
+      outputs: call.outputs.filter((output) => output.time <= time),
+    }));
+    return { time, members, packets, calls, cuts: state.cuts, progress: state.progress };
   }
 
-  /** What does not change between two steps. */
-  stateAt(step) {
-    const tables = [
-      "roles",
-      "logs",
-      "entries",
-      "timers",
-      "votes",
-      "faults",
-      "revisions",
-      "stores",
-      "leases",
-      "unrecorded",
-      "delays",
-    ];
-    const facts = Object.fromEntries(tables.map((table) => [table, this.chapter.at(step, table)]));
-    const members = this.names.flatMap((name, column) => {
-      const own = Object.fromEntries(
-        tables.map((table) => [table, facts[table].filter((fact) => fact.member === column)]),
-      );
-      own.revisions = [...received(own, facts.revisions), ...own.revisions].sort((one, other) =>
-        one.revision - other.revision
-      );
-      return own.roles.length === 0 || own.roles[0].isRemoved ? [] : [this.member(name, own, step)];
-    });
+  /**
+   * Computes the part of a scene that stays the same until the next step.
+   * @param {Replay.StepNumber} step
+   * @returns {StepState}
+   */
+  #stateAt(step) {
+    const allFacts = collectFacts((table) => this.chapter.at(step, table));
+    const members = [];
+    for (const [index, name] of this.names.entries()) {
+      const facts = collectFacts((table) => allFacts[table].filter((fact) => fact.member === index));
+      if (facts.roles.length === 0 || facts.roles[0].isRemoved) continue;
+
+      facts.revisions = [...revisionsFromSnapshots(facts, allFacts.revisions), ...facts.revisions];
+      facts.revisions.sort((left, right) => left.revision - right.revision);
+      members.push(this.member(name, facts, step));
+    }
+
     const cuts = this.chapter.at(step, "cuts").map((cut) => [this.names[cut.member], this.names[cut.peer]]);
-    const progress = this.chapter.at(step, "progress").map((row) => ({
-      ...row,
-      leader: this.names[row.member],
-      follower: this.names[row.peer],
+    const progress = this.chapter.at(step, "progress").map((fact) => ({
+      ...fact,
+      leader: this.names[fact.member],
+      follower: this.names[fact.peer],
     }));
     return { step, members, cuts, progress };
   }
 
-  member(name, own, step) {
-    const [{ role, term, from, member: column }, log] = [own.roles[0], own.logs[0]];
-    // The first entries of every log name the founding members, and would only distract.
-    const entries = own.entries.filter((entry) => entry.term > 1 || entry.type !== "confChange").sort((one, other) =>
-      one.index - other.index
-    )
-      .filter((entry) => role !== "down" || entry.index <= log.durable || log.durable < 0)
-      .map((entry) => ({ index: entry.index, term: entry.term, label: this.label(entry), state: stateOf(entry, log) }));
-    const newest = new Map(own.revisions.map((revision) => [revision.key, revision]));
+  /**
+   * Builds one member's state from the facts about it.
+   * @param {string} name
+   * @param {MemberFacts} facts
+   * @param {Replay.StepNumber} step
+   * @returns {MemberState}
+   */
+  member(name, facts, step) {
+    const [roleFact] = facts.roles;
+    const [log] = facts.logs;
+    const { role, term } = roleFact;
+    const timer = facts.timers.at(0);
+
+    // A crash loses the entries that weren't on disk yet.
+    const lastSurvivingIndex = role === "down" && log.durable >= 0 ? log.durable : Infinity;
+    const entries = facts.entries.filter((entry) => entry.index <= lastSurvivingIndex && !isBootstrapEntry(entry));
+    entries.sort((left, right) => left.index - right.index);
+
     return {
       name,
       role,
       term,
-      entries,
-      // A crash loses the entries that weren't on disk yet.
-      lastIndex: role === "down" && log.durable >= 0 ? Math.min(log.last, log.durable) : log.last,
+      entries: entries.map((entry) => ({
+        index: entry.index,
+        term: entry.term,
+        label: this.label(entry),
+        state: entryState(entry, log),
+      })),
+      lastIndex: Math.min(log.last, lastSurvivingIndex),
       isPartial: !log.isWhole,
       snapshot: log.isWhole ? log.first - 1 : 0,
-      vote: this.names[own.votes[0]?.candidate],
-      revision: own.stores[0]?.revision,
-      keys: [...newest.values()].filter((revision) => !revision.isDeletion).sort((
-        one,
-        other,
-      ) => (one.key < other.key ? -1 : 1)),
-      history: own.revisions,
-      diskFault: own.faults.find(({ kind }) => kind !== "cutLinks")?.kind,
-      delay: own.delays[0]?.milliseconds,
-      isUnrecorded: !this.sandbox && own.unrecorded.length > 0,
+      vote: this.names[facts.votes[0]?.candidate],
+      revision: facts.stores[0]?.revision,
+      keys: liveKeys(facts.revisions),
+      history: facts.revisions,
+      diskFault: facts.faults.find(({ kind }) => kind !== "cutLinks")?.kind,
+      delay: facts.delays[0]?.milliseconds,
+      isUnrecorded: !this.sandbox && facts.unrecorded.length > 0,
       isWriting: role !== "down" && log.durable >= 0 && log.durable < log.last,
-      countdown: own.timers[0] && { ...own.timers[0], pausedAt: role === "paused" ? this.timeOf(from) : Infinity },
-      leaseEnd: role === "leader" && own.leases.length === 1 && this.leaseEnd(own.leases[0], column, from, step),
+      countdown: timer && { ...timer, pausedAt: role === "paused" ? this.timeOf(roleFact.from) : Infinity },
+      leaseEnd: role === "leader" && facts.leases.length === 1 && this.#leaseExpiry(facts.leases[0], roleFact, step),
     };
   }
 
@@ -158,67 +249,112 @@ export class ClusterAnimation {
    * rejects.
    */
   label({ term, index, type, label, beginsTerm }) {
-    const words = { empty: beginsTerm ? "" : "empty", confChange: "members", request: "…" };
-    return this.labels.get(`${term}/${index}`) ?? (label || words[type]);
+    const fallbacks = { empty: beginsTerm ? "" : "empty", confChange: "members", request: "…" };
+    return this.#entryLabels.get(`${term}/${index}`) ?? (label || fallbacks[type]);
   }
 
   /**
-   * Only a leader knows when a lease ends. The trace shows it if the lease was granted or renewed since its election.
+   * Returns when a lease expires, or false if we can't tell. Only the leader tracks expiry, and its trace only reveals
+   * the time if the lease was granted or renewed since its election.
+   * @param {Replay.LeaseFact} lease
+   * @param {Replay.RoleFact} leadership
+   * @param {Replay.StepNumber} currentStep
    */
-  leaseEnd(lease, column, electedAt, step) {
-    for (let number = step; number >= Math.max(electedAt, this.chapter.first); number--) {
-      const { event, member } = this.step(number);
-      if (member === column && (event === "lease-granted" || event === "lease-renewed")) {
-        return this.timeOf(number) + 1000 * lease.ttl;
-      }
+  #leaseExpiry(lease, leadership, currentStep) {
+    for (let number = currentStep; number >= Math.max(leadership.from, this.chapter.first); number--) {
+      const step = this.step(number);
+      const restartsTTL = step?.event === "lease-granted" || step?.event === "lease-renewed";
+      if (restartsTTL && step.member === leadership.member) return this.timeOf(number) + 1000 * lease.ttl;
     }
     return false;
   }
 
-  /** The part of an election timeout that is left, from 1 to 0. Null for a member without a timer. */
-  timerLeft({ countdown }, time) {
-    if (!countdown) return null;
-    const pauses = this.chapter.tables.roles.filter((fact) =>
-      fact.role === "paused" && fact.member === countdown.member && fact.from > countdown.from
-    );
-    const paused = (until) =>
-      pauses.reduce(
-        (sum, pause) => sum + Math.max(0, Math.min(until, this.timeOf(pause.until)) - this.timeOf(pause.from)),
-        0,
-      );
-    const elapsed = (until) => until - this.timeOf(countdown.from) - paused(until);
-    const length = this.runsOut(countdown) ? elapsed(this.timeOf(countdown.until)) : countdown.ticks * this.tick;
-    return Math.max(0, Math.min(1, 1 - elapsed(Math.min(time, countdown.pausedAt)) / (length || 1)));
+  /**
+   * Returns the fraction of an election timeout that remains, from 1 down to 0.
+   * @param {Replay.TimerFact & { pausedAt: number }} timer
+   * @param {number} time
+   */
+  #remainingTimeout(timer, time) {
+    // If the timer is going to fire, we use its actual duration, so that it reaches 0 at exactly that moment.
+    const duration = this.runsOut(timer) ? this.#elapsed(timer, this.timeOf(timer.until)) : timer.ticks * this.#tick;
+    const elapsed = this.#elapsed(timer, Math.min(time, timer.pausedAt));
+    return clamp(1 - elapsed / (duration || 1), 0, 1);
+  }
+
+  /**
+   * Returns how long a timer has been running at `time`. It stands still while its member is paused.
+   * @param {Replay.TimerFact} timer
+   * @param {number} time
+   */
+  #elapsed(timer, time) {
+    let timePaused = 0;
+    for (const { role, member, from, until } of this.chapter.tables.roles) {
+      if (role === "paused" && member === timer.member && from > timer.from) {
+        timePaused += Math.max(0, Math.min(time, this.timeOf(until)) - this.timeOf(from));
+      }
+    }
+    return time - this.timeOf(timer.from) - timePaused;
   }
 
   runsOut(timer) {
     return this.step(timer.until)?.event === "timeout-fired";
   }
 
-  /** A trace does not say how long a tick is. The timers that run out show it; without one, it is etcd's default. */
-  measureTick() {
-    const ticks = this.chapter.tables.timers.filter((timer) => this.runsOut(timer) && timer.from >= this.chapter.first)
-      .map((timer) => (this.timeOf(timer.until) - this.timeOf(timer.from)) / timer.ticks).sort((one, other) =>
-        one - other
-      );
-    return this.sandbox ? 100 : Math.max(100, ticks[ticks.length >> 1] ?? 0);
+  /** Traces don't record the tick length, so we estimate it from the timers that fired. It's at least the default. */
+  #estimateTick() {
+    const fired = this.chapter.tables.timers.filter((timer) => this.runsOut(timer) && timer.from >= this.chapter.first);
+    const estimates = fired.map((timer) => (this.timeOf(timer.until) - this.timeOf(timer.from)) / timer.ticks);
+    return Math.max(defaultTick, median(estimates) ?? 0);
   }
 }
 
 /**
- * No event says which revisions a snapshot has brought. They are those that another member has written under the same
- * numbers.
+ * Fills each of the `memberTables` with the rows that `select` returns for it.
+ * @param {(table: keyof MemberFacts) => MemberFacts[keyof MemberFacts][number][]} select
  */
-function received({ stores, logs }, revisions) {
-  const ranges = logs[0]?.first > 1 ? untracedRanges(stores[0]) : [];
-  const missed = revisions.filter(({ revision }) =>
-    ranges.some(({ first, last }) => first <= revision && revision <= last)
-  );
-  return [...new Map(missed.map((version) => [`${version.revision} ${version.key}`, version])).values()];
+function collectFacts(select) {
+  return /** @type {MemberFacts} */ (Object.fromEntries(memberTables.map((table) => [table, select(table)])));
 }
 
-/** An entry can be committed by the disks of others before this member's has it. */
-function stateOf({ index }, { commit, durable }) {
+/**
+ * Returns the revisions that a member received in snapshots. No trace event lists them, but every member applies the
+ * same writes, so we can borrow the revisions with the same numbers from the others.
+ * @param {MemberFacts} facts
+ * @param {Replay.RevisionFact[]} allRevisions
+ */
+function revisionsFromSnapshots({ stores, logs }, allRevisions) {
+  const ranges = logs[0]?.first > 1 ? untracedRanges(stores[0]) : [];
+  const borrowed = allRevisions.filter(({ revision }) =>
+    ranges.some(({ first, last }) => first <= revision && revision <= last)
+  );
+  const distinct = new Map(borrowed.map((fact) => [`${fact.revision} ${fact.key}`, fact]));
+  return [...distinct.values()];
+}
+
+/**
+ * Returns the latest revision of each key that hasn't been deleted, sorted by key.
+ * @param {Replay.RevisionFact[]} revisions Oldest first.
+ */
+function liveKeys(revisions) {
+  const latest = new Map(revisions.map((revision) => [revision.key, revision]));
+  const live = [...latest.values()].filter((revision) => !revision.isDeletion);
+  return live.sort((left, right) => (left.key < right.key ? -1 : 1));
+}
+
+/**
+ * Every log starts with entries that add the founding members. They'd only be a distraction, so scenes omit them.
+ * @param {Replay.EntryFact} entry
+ */
+function isBootstrapEntry({ term, type }) {
+  return term <= 1 && type === "confChange";
+}
+
+/**
+ * @param {Replay.EntryFact} entry
+ * @param {Replay.LogFact} log
+ * @returns {EntryState}
+ */
+function entryState({ index }, { commit, durable }) {
   if (index <= commit) return index <= durable || durable < 0 ? "committed" : "unsaved";
   return index <= durable ? "stored" : "fresh";
 }

@@ -8,155 +8,245 @@
 // READ NEXT  Ring.js
 
 import { countBefore } from "ChapterFacts.js";
+import { median } from "Numbers.js";
 
-/** The milliseconds that `delay` commands add to a message. */
-function delayOf(animation, { from, member, receiver }) {
-  const own = animation.chapter.at(from, "delays").filter((fact) => [member, receiver].includes(fact.member));
-  return own.reduce((sum, { milliseconds }) => sum + milliseconds, 0);
+/** @import { ClusterAnimation } from "ClusterAnimation.js" */
+/** @import { MessageFact } from "Types/ReplayData.js" */
+/** @import { Call, Output, Packet } from "Types/Scene.js" */
+
+/** @typedef {Pick<Packet, "kind" | "word" | "term">} Appearance */
+
+/** @type {Appearance} */
+const dot = { kind: "dot", word: "" };
+
+/** The minimum transit time of a dot, in milliseconds. A real heartbeat would fall between two frames. */
+const minDotTransit = 50;
+/** The maximum transit time outside the sandbox, as a multiple of the typical latency. */
+const maxLatencyFactor = 4;
+/** How many recent entries we search for the one in a message. An older entry gets a generic label. */
+const maxEntriesSearched = 500;
+/** Stands in for the member if we don't know where a request went. The ring doesn't draw such packets. */
+const unknownMember = "(unknown)";
+
+/**
+ * Returns the milliseconds that `delay` commands on the sender and the receiver add to a message.
+ * @param {ClusterAnimation} animation
+ * @param {MessageFact} message
+ */
+function injectedDelay(animation, { from, member, receiver }) {
+  const delays = animation.chapter.at(from, "delays").filter((fact) => [member, receiver].includes(fact.member));
+  return delays.reduce((sum, { milliseconds }) => sum + milliseconds, 0);
 }
 
 /** The median time that a message has needed, not counting injected delays. */
 export function typicalLatency(animation) {
-  const times = animation.chapter.tables.messages.filter((message) => message.arrives >= 0)
-    .map((message) =>
-      animation.timeOf(message.arrives) - animation.timeOf(message.leaves) - delayOf(animation, message)
-    ).filter((
-      time,
-    ) => time > 0);
-  return times.sort((one, other) => one - other)[times.length >> 1] ?? 1;
+  const latencies = [];
+  for (const message of animation.chapter.tables.messages) {
+    if (message.arrives < 0) continue;
+    const transit = animation.timeOf(message.arrives) - animation.timeOf(message.leaves);
+    const latency = transit - injectedDelay(animation, message);
+    if (latency > 0) latencies.push(latency);
+  }
+  return median(latencies) ?? 1;
 }
 
 /** The requests of the client, each with the outputs that it has led to. */
 export function callsOf(animation) {
-  if (animation.sandbox) return animation.sandbox.lines.filter((line) => line.member);
-  return animation.chapter.tables.requests.map(({ command, member, from, reply }) => {
-    const isError = animation.step(reply)?.landmark === "error";
-    const text = isError ? "Error" : "OK";
-    const time = animation.timeOf(reply) + animation.latency;
-    const outputs = animation.step(reply)
-      ? [{ time, kind: isError ? "error" : "text", text, detail: text, isError }]
-      : [];
-    return {
-      text: command,
-      member: animation.names[member],
-      time: animation.timeOf(from) - animation.latency,
-      outputs,
-    };
+  const { sandbox, chapter, names, latency } = animation;
+  if (sandbox) return sandbox.lines.filter((line) => line.member);
+
+  // A trace is recorded at the member, so the client sent each request a little earlier and got the reply later.
+  return chapter.tables.requests.map(({ command, member, from, reply }) => {
+    /** @type {Output[]} */
+    const outputs = [];
+    const replyStep = animation.step(reply);
+    if (replyStep) {
+      const isError = replyStep.landmark === "error";
+      const text = isError ? "Error" : "OK";
+      const time = animation.timeOf(reply) + latency;
+      outputs.push({ time, kind: isError ? "error" : "text", text, detail: text, isError });
+    }
+    return { text: command, member: names[member], time: animation.timeOf(from) - latency, outputs };
   });
 }
 
 export function packetsOf(animation) {
-  const reported = new Map();
-  const messages = animation.chapter.tables.messages.filter((message) => message.hasLeft && message.receiver >= 0);
-  const packets = [
-    ...messages.map((message) => betweenMembers(animation, message, reported)),
-    ...animation.calls.flatMap((call) => ofClient(animation, call)),
-  ];
-  for (const packet of packets) {
-    packet.key = `${packet.from} ${packet.to} ${packet.start} ${packet.kind} ${packet.word}`;
+  /** @type {Map<string, number>} */
+  const reportedIndexes = new Map();
+  const packets = [];
+  for (const message of animation.chapter.tables.messages) {
+    if (!message.hasLeft || message.receiver < 0) continue;
+    inferSnapshotTerm(animation, message);
+    const isRepeat = trackReportedIndex(message, reportedIndexes);
+    packets.push(messagePacket(animation, message, isRepeat ? dot : appearanceOf(animation, message)));
   }
-  return packets.sort((one, other) => one.ready - other.ready);
+  for (const call of animation.calls) packets.push(...callPackets(call, animation.latency));
+  return packets.sort((left, right) => left.ready - right.ready);
 }
 
-function betweenMembers(animation, message, reported) {
+/**
+ * Records the index that a message reports: the commit index in an append, or the index that a follower acknowledges.
+ * Returns true if the message merely repeats an earlier report.
+ * @param {MessageFact} message
+ * @param {Map<string, number>} reportedIndexes The highest index so far for each sender, receiver and term.
+ */
+function trackReportedIndex(message, reportedIndexes) {
+  const isAcknowledgment = message.type === "appResp" && !message.isRejection;
+  if (!isAcknowledgment && message.type !== "app") return false;
+
+  const route = `${message.member} ${message.receiver} ${message.term}`;
+  const index = isAcknowledgment ? message.index : message.commit;
+  const previous = reportedIndexes.get(route);
+  reportedIndexes.set(route, Math.max(index, previous ?? 0));
+  return previous !== undefined && previous >= index && message.entries === 0;
+}
+
+/**
+ * Sets the term of a snapshot's last entry, which no trace event records. We can only be sure of an entry from the
+ * leader's own term, since an older one may have been replaced by a snapshot that the leader itself received.
+ * @param {ClusterAnimation} animation
+ * @param {NonNullable<Packet["message"]>} message
+ */
+function inferSnapshotTerm(animation, message) {
+  if (message.type !== "snap") return;
+  const lastEntry = findSenderEntry(animation, message, message.snapshotIndex);
+  if (lastEntry?.term === message.term) message.snapshotTerm = message.term;
+}
+
+/**
+ * @param {ClusterAnimation} animation
+ * @param {MessageFact} message
+ * @param {Appearance} appearance
+ */
+function messagePacket(animation, message, appearance) {
+  const { names, latency, sandbox } = animation;
   const start = animation.timeOf(message.leaves);
-  const delay = delayOf(animation, message);
-  const packet = {
-    from: animation.names[message.member],
-    to: animation.names[message.receiver],
+  const delay = injectedDelay(animation, message);
+  const arrives = message.arrives >= 0;
+  const isRoutine = appearance.kind === "dot";
+
+  // A paused member receives a message long after it crossed the network, so we cap the transit time.
+  let end = arrives ? animation.timeOf(message.arrives) : start + latency + delay;
+  end = Math.min(end, start + (sandbox ? 1 : maxLatencyFactor) * latency + delay);
+  if (isRoutine) end = Math.max(end, start + minDotTransit);
+
+  // A trace may just be missing the arrival. The sandbox records everything, so there we treat the message as lost
+  // unless it's still being delayed when the simulation ends.
+  const isOverdue = Boolean(sandbox) && start + delay <= animation.end;
+  return withKey({
+    from: names[message.member],
+    to: names[message.receiver],
     ready: animation.timeOf(message.from),
     start,
-    end: message.arrives >= 0 ? animation.timeOf(message.arrives) : start + animation.latency + delay,
+    end,
     type: message.type,
     title: message.label,
     message,
-    isLost: message.arrives < 0 &&
-      (Boolean(animation.sandbox) && start + delay <= animation.end || message.fate === "lost"),
+    isLost: !arrives && (isOverdue || message.fate === "lost"),
     term: message.term,
-    ...appearanceOf(animation, message),
-  };
-  if ((message.type === "appResp" && !message.isRejection) || message.type === "app") {
-    const [link, index] = [
-      `${message.member} ${message.receiver} ${message.term}`,
-      message.type === "app" ? message.commit : message.index,
-    ];
-    // An acknowledgement or a commit index that was sent before is no news.
-    if (reported.get(link) >= index && message.entries === 0) Object.assign(packet, { kind: "dot", word: "" });
-    reported.set(link, Math.max(index, reported.get(link) ?? 0));
-  }
-  // No event has this term. An entry of the leader's own term is certain, but a snapshot may have replaced an older
-  // one.
-  if (message.type === "snap" && entryOfSender(animation, message, message.snapshotIndex)?.term === message.term) {
-    message.snapshotTerm = message.term;
-  }
-  packet.isRoutine = packet.kind === "dot";
-  // A message for a paused member arrives much later, but it has not flown for so long. And a real heartbeat is so fast
-  // that it would fall between two frames.
-  packet.end = Math.min(packet.end, start + (animation.sandbox ? 1 : 4) * animation.latency + delay);
-  if (packet.isRoutine) packet.end = Math.max(packet.end, start + 50);
-  return packet;
+    ...appearance,
+    isRoutine,
+  });
+}
+
+/**
+ * Adds the key that identifies a packet from frame to frame.
+ * @param {Omit<Packet, "key">} packet
+ * @returns {Packet}
+ */
+function withKey(packet) {
+  return { ...packet, key: `${packet.from} ${packet.to} ${packet.start} ${packet.kind} ${packet.word}` };
 }
 
 /** `kind` is its shape, and `word` what is written on it. */
 function appearanceOf(animation, message) {
-  const { type, isRejection, isForRead, entries } = message;
-  const words = {
-    preVote: "would you?",
-    vote: "vote?",
-    prop: "forward",
-    snap: "snapshot",
-    readIndex: "index?",
-    readIndexResp: `index ${message.index}`,
-    timeoutNow: "take over",
-    transferLeader: "transfer",
-    heartbeat: isForRead && "still leader?",
-    app: entries === 0 && "commit",
-  };
-  if (isRejection) return { kind: "no", word: "no" };
-  // The reply to the leader of an earlier term confirms nothing.
-  if (type === "appResp") return { kind: "answer", word: message.index > 0 ? "got it" : `term ${message.term}` };
-  if (type === "voteResp" || type === "preVoteResp" || (type === "heartbeatResp" && isForRead)) {
-    return { kind: "answer", word: "yes" };
+  if (message.isRejection) return { kind: "no", word: "no" };
+  switch (message.type) {
+    case "preVote":
+      return { kind: "ask", word: "would you?" };
+    case "vote":
+      return { kind: "ask", word: "vote?" };
+    case "preVoteResp":
+    case "voteResp":
+      return { kind: "answer", word: "yes" };
+    case "app":
+      return appendAppearance(animation, message);
+    case "appResp":
+      // A reply to a leader from an earlier term acknowledges nothing. It only reports the newer term.
+      return { kind: "answer", word: message.index > 0 ? "got it" : `term ${message.term}` };
+    case "heartbeat":
+      return message.isForRead ? { kind: "ask", word: "still leader?" } : dot;
+    case "heartbeatResp":
+      return message.isForRead ? { kind: "answer", word: "yes" } : dot;
+    case "prop":
+      return { kind: "ask", word: "forward" };
+    case "snap":
+      return { kind: "ask", word: "snapshot" };
+    case "readIndex":
+      return { kind: "ask", word: "index?" };
+    case "readIndexResp":
+      return { kind: "ask", word: `index ${message.index}` };
+    case "timeoutNow":
+      return { kind: "ask", word: "take over" };
+    case "transferLeader":
+      return { kind: "ask", word: "transfer" };
+    default:
+      return dot;
   }
-  if (type !== "app" || entries === 0) {
-    return words[type] ? { kind: "ask", word: words[type] } : { kind: "dot", word: "" };
-  }
-  if (entries > 1) return { kind: "entry", word: `${entries} entries` };
-  const entry = entryOfSender(animation, message, message.index + 1);
-  return { kind: "entry", word: entry ? animation.label(entry) : "entry", term: entry?.term ?? message.term };
 }
 
-/** The last entry that the sender had appended at this index, if the chapter has it. */
-function entryOfSender({ chapter: { tables: { entries } } }, message, index) {
-  const known = entries.slice(0, countBefore(entries, (entry) => entry.from > message.from)).slice(-500);
-  return known.findLast((entry) => entry.member === message.member && entry.index === index);
+/**
+ * An append with a single entry looks like that entry does in the log, with the same label and term color.
+ * @param {ClusterAnimation} animation
+ * @param {MessageFact} message
+ * @returns {Appearance}
+ */
+function appendAppearance(animation, message) {
+  if (message.entries === 0) return { kind: "ask", word: "commit" };
+  if (message.entries > 1) return { kind: "entry", word: `${message.entries} entries` };
+
+  // The message's index is that of the preceding entry.
+  const entry = findSenderEntry(animation, message, message.index + 1);
+  return entry ? { kind: "entry", word: animation.label(entry), term: entry.term } : { kind: "entry", word: "entry" };
 }
 
-function ofClient({ latency }, { text, member, time, outputs }) {
-  const packet = (from, to, start, kind, word) => ({
-    from,
-    to,
-    ready: start,
-    start,
-    end: start + latency,
-    kind,
-    word,
-    title: word,
-  });
-  // The client has made up this error itself, because nothing came.
-  const replies = outputs.filter(({ kind }) => kind !== "timeout" && kind !== "noReply");
-  return [
-    packet("", member, time, "call", text.replace(/^etcdctl /, "").split(" ")[0]),
-    ...replies.map((output) =>
-      packet(
-        member,
-        "",
-        output.time - latency,
-        output.isError ? "no" : "call",
-        replyLabel(output),
-      )
-    ),
-  ];
+/**
+ * Finds the last entry that the sender appended at `index` before it sent the message.
+ * @param {ClusterAnimation} animation
+ * @param {MessageFact} message
+ * @param {number} index
+ */
+function findSenderEntry(animation, message, index) {
+  const { entries } = animation.chapter.tables;
+  const count = countBefore(entries, (entry) => entry.from > message.from);
+  const recent = entries.slice(Math.max(0, count - maxEntriesSearched), count);
+  return recent.findLast((entry) => entry.member === message.member && entry.index === index);
+}
+
+/**
+ * Returns the packets for a client request and its replies.
+ * @param {Call} call
+ * @param {number} latency
+ */
+function callPackets({ text, member = unknownMember, time, outputs }, latency) {
+  const command = text.replace(/^etcdctl /, "").split(" ")[0];
+  const packets = [clientPacket({ from: "", to: member, start: time, kind: "call", word: command }, latency)];
+  for (const output of outputs) {
+    // The client produces these errors itself when it gets no reply.
+    if (output.kind === "timeout" || output.kind === "noReply") continue;
+    const start = output.time - latency;
+    const kind = output.isError ? "no" : "call";
+    packets.push(clientPacket({ from: member, to: "", start, kind, word: replyLabel(output) }, latency));
+  }
+  return packets;
+}
+
+/**
+ * @param {Pick<Packet, "from" | "to" | "start" | "kind" | "word">} fields
+ * @param {number} latency
+ */
+function clientPacket(fields, latency) {
+  return withKey({ ...fields, ready: fields.start, end: fields.start + latency, title: fields.word });
 }
 
 /** The label on a reply as it travels to the client. */

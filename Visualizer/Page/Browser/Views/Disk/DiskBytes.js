@@ -6,7 +6,7 @@
 
 import { nameOf, part, range } from "DiskParts.js";
 import { counted, element } from "Elements.js";
-import { truncate } from "RingMember.js";
+import { truncate } from "Symbols.js";
 
 const byteAt = ({ hex }, place) => hex.slice(2 * place, 2 * place + 2) || "00";
 const valueIn = (fields, name) => fields.find((field) => field.name === name)?.value ?? "";

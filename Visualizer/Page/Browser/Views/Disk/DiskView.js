@@ -14,8 +14,9 @@
 import { bytesPart, memoryPart, valuesPart } from "DiskBytes.js";
 import { databasePart, indexPart, logPart, nameOf, sectorBytes } from "DiskParts.js";
 import { element, fill } from "Elements.js";
-import { outcome, Ring, summary } from "Ring.js";
-import { truncate } from "RingMember.js";
+import { Ring } from "Ring.js";
+import { outcome, summary } from "RingClient.js";
+import { truncate } from "Symbols.js";
 
 export class RingWithDisk extends Ring {
   constructor(root) {

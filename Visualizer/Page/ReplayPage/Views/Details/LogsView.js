@@ -6,7 +6,7 @@
 // READ NEXT  KeysView.js
 
 import { element, heading, note, rem } from "Elements.js";
-import { termColorClass } from "RingMember.js";
+import { termColorClass } from "Symbols.js";
 
 const numbers = ["commit", "durable", "applied"];
 

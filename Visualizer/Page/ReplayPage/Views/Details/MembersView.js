@@ -13,7 +13,7 @@
 
 import { layOut } from "TimeAxis.js";
 import { fill, rem, svgElement } from "Elements.js";
-import { faultLabels, termColorClass } from "RingMember.js";
+import { faultLabels, termColorClass } from "Symbols.js";
 
 const barWidths = { leader: 20, candidate: 15, "pre-candidate": 13, down: 5 };
 const top = 74;

@@ -5,9 +5,22 @@
 //
 // READ NEXT  RingLayout.js
 
-import { element, fill, reconcileChildren, set, svgElement } from "Elements.js";
-import { detour, pointBetween, ringLayout } from "RingLayout.js";
-import { createMember, icons, termColorClass, truncate, updateMember } from "RingMember.js";
+import { element, fill, reconcileChildren, required, set, svgElement } from "Elements.js";
+import { RingClient } from "RingClient.js";
+import { ringLayout } from "RingLayout.js";
+import { badgeOf, createMember, updateMember } from "RingMember.js";
+import { createPacket, movePacket } from "RingPacket.js";
+import { cutGap, isLinkCut, RingPaths } from "RingPaths.js";
+
+/** @import { Layout } from "RingLayout.js" */
+/** @import { Caption, DisplayOptions, Link, Packet, Scene, Selection } from "Types/Scene.js" */
+
+/** A ring with more members than this gets thinner links. */
+const maxUncrowdedMembers = 4;
+/** An inset that's shorter than this uses a compact style. */
+const minFullInsetHeight = 160;
+/** The inset's font is scaled to make it this many ems wide. */
+const insetWidthInEms = 18;
 
 export class Ring {
   /** Called with `{ member }`, `{ link }` or `{ packet }`, and the element. */
@@ -20,33 +33,47 @@ export class Ring {
    * A story can hide "roles", "terms", "timers", "logs" and "client", and turn messages with certain words into dots.
    */
   display = { hides: [], mutes: [], showsRevisions: false };
+  /** @type {Scene | undefined} The scene that was drawn last. */
+  scene;
+  /** The container's size in pixels. */
+  space = { width: 0, height: 0 };
+  /** The layout of `scene`. It's a placeholder until the first `draw`. */
+  layout = ringLayout(1, this.space);
+  svg = svgElement("svg", { role: "group", "aria-label": "The cluster" });
+  /** An area for HTML, where a story can show a message's fields. */
+  inset = svgElement("foreignObject", {});
+
+  /** From back to front. */
+  #layers = {
+    links: svgElement("g", { class: "ring-wires" }),
+    client: svgElement("g", { class: "ring-client" }),
+    dots: svgElement("g", { class: "ring-dots", "aria-hidden": true }),
+    members: svgElement("g", { class: "ring-members" }),
+    packets: svgElement("g", { class: "ring-packets" }),
+  };
+  #client = new RingClient(this.#layers.client);
+  /**
+   * The packet that each element currently shows. An element can outlive its animation, and in the next one the same
+   * message may have a different fate.
+   * @type {WeakMap<Element, Packet>}
+   */
+  #shownPackets = new WeakMap();
 
   constructor(root) {
-    this.layers = Object.fromEntries(
-      ["wires", "client", "dots", "members", "packets"].map((
-        name,
-      ) => [name, svgElement("g", { class: `ring-${name}` })]),
-    );
-    this.inset = svgElement("foreignObject", {});
-    this.svg = svgElement(
-      "svg",
-      { role: "group", "aria-label": "The cluster" },
-      this.inset,
-      Object.values(this.layers),
-    );
-    this.layers.dots.setAttribute("aria-hidden", true);
-    for (const event of ["pointerup", "pointercancel"]) {
-      addEventListener(event, () => {
+    this.svg.append(this.inset, ...Object.values(this.#layers));
+    root.append(this.svg);
+    for (const type of ["pointerup", "pointercancel"]) {
+      addEventListener(type, () => {
         this.isHeld = false;
       });
     }
-    root.append(this.svg);
-    const measure = () => {
+
+    const resize = () => {
       this.space = { width: root.clientWidth, height: root.clientHeight };
       if (this.scene) this.draw(this.scene);
     };
-    new ResizeObserver(measure).observe(root);
-    measure();
+    new ResizeObserver(resize).observe(root);
+    resize();
   }
 
   layoutOf({ members }) {
@@ -55,262 +82,197 @@ export class Ring {
 
   draw(scene) {
     this.scene = scene;
-    const layout = (this.layout = this.layoutOf(scene));
-    this.places = new Map([
-      ["", layout.client],
-      ...scene.members.map(({ name }, number) => [name, layout.places[number]]),
-    ]);
+    this.layout = this.layoutOf(scene);
+    const { width, height, inset } = this.layout;
     set(this.svg, {
-      viewBox: `0 0 ${layout.width} ${layout.height}`,
-      class: scene.members.length > 4 ? "is-crowded" : "",
+      viewBox: `0 0 ${width} ${height}`,
+      class: scene.members.length > maxUncrowdedMembers ? "is-crowded" : "",
     });
-    if (layout.inset) {
+    if (inset) {
       set(this.inset, {
-        ...layout.inset,
-        class: layout.inset.height < 160 ? "inset is-low" : "inset",
-        "font-size": layout.inset.width / 18,
+        ...inset,
+        class: inset.height < minFullInsetHeight ? "inset is-low" : "inset",
+        "font-size": inset.width / insetWidthInEms,
       });
     }
-    this.drawWires(scene);
-    this.drawClient(scene);
-    reconcileChildren(
-      this.layers.members,
-      scene.members,
-      ({ name }) => name,
-      ({ name }) => this.createMember(name),
-      (node, member) => {
-        set(node.firstChild, this.roleOf(!this.isReadOnly || this.display.asksForMember || member.role === "leader"));
-        updateMember(node, member, this.places.get(member.name), layout, this.display);
-      },
-    );
-    // Of the messages that wait for a disk, only votes are shown. Acknowledgements would pile up.
-    const packets = scene.packets.filter(({ from, to, start, type }) =>
-      this.places.has(from) && this.places.has(to) && (start <= scene.time || type === "voteResp")
-    )
-      .map((packet) => (this.display.mutes?.includes(packet.word) ? { ...packet, kind: "dot" } : packet));
-    for (const [layer, isDot] of [[this.layers.dots, true], [this.layers.packets, false]]) {
-      reconcileChildren(
-        layer,
-        packets.filter(({ kind }) => (kind === "dot") === isDot),
-        ({ key }) => key,
-        (packet) => this.createPacket(packet),
-        (node, packet) => this.move(Object.assign(node, { packet }), packet, scene),
-      );
-    }
-  }
 
-  createMember(name) {
-    const node = createMember();
-    this.listen(node.firstChild, () => ({ member: name }));
-    return node;
-  }
-
-  roleOf(canBeChosen) {
-    return this.choose && canBeChosen ? { role: "button", tabindex: 0 } : { role: "img", tabindex: -1 };
-  }
-
-  /** `what` is a function, because a new animation can know another fate of the same message. */
-  listen(node, what) {
-    const choose = (event) => {
-      if (node.getAttribute("role") !== "button") return;
-      event.preventDefault();
-      this.choose(what(), node);
-    };
-    node.addEventListener("click", choose);
-    // A click takes no focus, so Space keeps its meaning.
-    node.addEventListener("mousedown", (event) => event.preventDefault());
-    node.addEventListener("keydown", (event) => (event.key === "Enter" || event.key === " ") && choose(event));
-    return node;
-  }
-
-  isCut(one, other) {
-    return this.scene.cuts.some((cut) => cut.includes(one) && cut.includes(other));
+    const paths = new RingPaths(this.layout, scene);
+    this.#drawLinks(scene, paths);
+    this.#client.draw(scene, paths, this.display);
+    this.#drawMembers(scene, paths);
+    this.#drawPackets(scene, paths);
   }
 
   /**
-   * The point at a fraction of the way between the edges of two members. Something with a `width` keeps to the right,
-   * and clear of the cross of a cut.
+   * Whether the link between two members is cut in the scene that was drawn last.
+   * @param {string} member
+   * @param {string} peer
    */
-  between(from, to, fraction, width = 0) {
-    const [one, other] = [this.places.get(from), this.places.get(to)];
-    const length = Math.hypot(other.x - one.x, other.y - one.y) || 1;
-    const [dx, dy, margin] = [(other.x - one.x) / length, (other.y - one.y) / length, this.layout.radius + 18];
-    const aside = width && 0.3 * width * Math.abs(dy) + 16 * Math.abs(dx) + (this.isCut(from, to) ? 11 : 0);
-    let bend = from === "" ? detour(this.layout, other) : 0;
-    if (to === "") bend = -detour(this.layout, one);
-    const { x, y } = pointBetween(one, other, (margin + fraction * (length - 2 * margin)) / length, bend);
-    return `${(x - dy * aside).toFixed(1)} ${(y + dx * aside).toFixed(1)}`;
+  isCut(member, peer) {
+    return isLinkCut(required(this.scene), member, peer);
   }
 
-  drawWires({ members }) {
-    const links = members.flatMap(({ name }, number) => members.slice(number + 1).map((other) => [name, other.name]));
-    const create = (link) =>
-      this.listen(
-        svgElement(
-          "g",
-          { "data-link": link.join(" ") },
-          svgElement("path", { class: "reach" }),
-          svgElement("path", { class: "cable" }),
-          svgElement("path", { class: "break", d: "M-7-7l14 14m0-14l-14 14" }),
-        ),
-        () => ({ link }),
-      );
-    reconcileChildren(this.layers.wires, links, (link) => link.join(" "), create, (node, link) => {
-      const [at, isCut] = [(fraction) => this.between(...link, fraction), this.isCut(...link)];
-      const [reach, cable, cross] = node.children;
-      set(node, {
-        class: isCut ? "wire is-cut" : "wire",
-        "aria-label": `Link between ${link.join(" and ")}: ${isCut ? "cut" : "works"}`,
-      });
-      set(node, this.roleOf(!this.isReadOnly));
-      set(reach, { d: `M${at(0)}L${at(1)}` });
-      set(cable, { d: isCut ? `M${at(0)}L${at(0.42)}M${at(0.58)}L${at(1)}` : `M${at(0)}L${at(1)}` });
-      set(cross, { transform: `translate(${at(0.5)})` });
+  /**
+   * Draws a link between every pair of members.
+   * @param {Scene} scene
+   * @param {RingPaths} paths
+   */
+  #drawLinks({ members }, paths) {
+    /** @type {Link[]} */
+    const links = [];
+    for (const [index, member] of members.entries()) {
+      for (const peer of members.slice(index + 1)) links.push([member.name, peer.name]);
+    }
+    reconcileChildren(
+      this.#layers.links,
+      links,
+      (link) => link.join(" "),
+      (link) => this.#createLink(link),
+      (node, link) => this.#updateLink(node, link, paths),
+    );
+  }
+
+  /** @param {Link} link */
+  #createLink(link) {
+    const hitArea = svgElement("path", { class: "reach" });
+    const cable = svgElement("path", { class: "cable" });
+    const cross = svgElement("path", { class: "break", d: "M-7-7l14 14m0-14l-14 14" });
+    const node = svgElement("g", { "data-link": link.join(" ") }, hitArea, cable, cross);
+    this.#makeSelectable(node, () => ({ link }));
+    return node;
+  }
+
+  /**
+   * @param {Element} node
+   * @param {Link} link
+   * @param {RingPaths} paths
+   */
+  #updateLink(node, link, paths) {
+    const isCut = this.isCut(...link);
+    set(node, {
+      class: isCut ? "wire is-cut" : "wire",
+      "aria-label": `Link between ${link.join(" and ")}: ${isCut ? "cut" : "works"}`,
+      ...this.#roleAttributes(!this.isReadOnly),
     });
+
+    /** @type {(start: number, end: number) => string} */
+    const segment = (start, end) => `M${paths.pointAt(...link, start)}L${paths.pointAt(...link, end)}`;
+    const [hitArea, cable, cross] = node.children;
+    set(hitArea, { d: segment(0, 1) });
+    set(cable, { d: isCut ? segment(0, cutGap.start) + segment(cutGap.end, 1) : segment(0, 1) });
+    set(cross, { transform: `translate(${paths.pointAt(...link, 0.5)})` });
   }
 
-  /** Beside the client are its two newest requests, each with what has come back. */
-  drawClient({ calls, members }) {
-    const { x, y, textX, textY, anchor, letters } = this.layout.client;
-    const lastTime = (call) => call.outputs.at(-1)?.time ?? call.time;
-    const recent = [...calls].sort((one, other) => lastTime(one) - lastTime(other)).slice(-2).sort((one, other) =>
-      one.time - other.time
+  /**
+   * @param {Scene} scene
+   * @param {RingPaths} paths
+   */
+  #drawMembers({ members }, paths) {
+    reconcileChildren(
+      this.#layers.members,
+      members,
+      ({ name }) => name,
+      ({ name }) => {
+        const node = createMember();
+        this.#makeSelectable(badgeOf(node), () => ({ member: name }));
+        return node;
+      },
+      (node, member) => {
+        const isSelectable = !this.isReadOnly || this.display.asksForMember || member.role === "leader";
+        set(badgeOf(node), this.#roleAttributes(isSelectable));
+        updateMember(node, member, paths.placeOf(member.name), this.layout, this.display);
+      },
     );
-    const shown = recent.filter((call) =>
-      call === recent.at(-1) || !call.outputs.length || lastTime(call) > recent.at(-1).time ||
-      call.text.startsWith("watch")
-    );
-    // A watch ends with its member.
-    const open = shown.filter(({ text, member }) =>
-      !text.startsWith("watch") || members.find(({ name }) => name === member)?.role !== "down"
-    );
-    const state = JSON.stringify([shown, open.length, this.layout, this.display]);
-    if (this.layers.client.state === state) return;
-    this.layers.client.state = state;
-    if (this.display.hides.includes("client")) return fill(this.layers.client);
-    const isCompared = shown.length === 2 &&
-      shown.every(({ text }) => text.startsWith(shown[0].text.split(" ")[0]) && text.includes("--endpoints"));
-    const row = (number, classes, text) =>
-      svgElement(
-        "text",
-        { class: classes, x: textX, y: textY + 19 + 23 * (number - shown.length), "text-anchor": anchor },
-        text,
+  }
+
+  /**
+   * @param {Scene} scene
+   * @param {RingPaths} paths
+   */
+  #drawPackets(scene, paths) {
+    /** @type {{ dots: Packet[], packets: Packet[] }} */
+    const byLayer = { dots: [], packets: [] };
+    for (const packet of scene.packets) {
+      if (!paths.has(packet.from) || !paths.has(packet.to)) continue;
+      // Of the messages that are waiting for an fsync, we only show votes. Acknowledgments would pile up.
+      if (packet.start > scene.time && packet.type !== "voteResp") continue;
+
+      if (packet.kind === "dot") byLayer.dots.push(packet);
+      else if (this.display.mutes?.includes(packet.word)) byLayer.dots.push({ ...packet, kind: "dot" });
+      else byLayer.packets.push(packet);
+    }
+
+    for (const layer of /** @type {const} */ (["dots", "packets"])) {
+      reconcileChildren(
+        this.#layers[layer],
+        byLayer[layer],
+        ({ key }) => key,
+        (packet) => this.#createSelectablePacket(packet),
+        (node, packet) => {
+          this.#shownPackets.set(node, packet);
+          movePacket(node, packet, scene, paths);
+        },
       );
-    const wired = new Set(
-      (this.places.size === 2 ? [...this.places.keys()].slice(1) : open.map(({ member }) => member)).filter((member) =>
-        this.places.has(member)
-      ),
-    );
-    const way = (member) => Array.from({ length: 21 }, (_, number) => this.between("", member, number / 20));
-    fill(
-      this.layers.client,
-      [...wired].map((member) => svgElement("path", { class: "line-to-client", d: `M${way(member).join("L")}` })),
-      svgElement(
-        "g",
-        { class: "client", transform: `translate(${x} ${y})` },
-        svgElement("rect", { x: -25, y: -24, width: 50, height: 34, rx: 5 }),
-        svgElement("path", { d: "M-32 17h64M-15-13l7 6-7 6m12 0h9" }),
-        svgElement("text", { y: 40 }, "client"),
-      ),
-      shown.map((call, number) => {
-        const output = call.outputs.at(-1);
-        const silence = call.text.startsWith("watch") ? "watching…" : "waiting…";
-        const result = output ? summary(output) : silence;
-        return [
-          row(
-            2 * number,
-            "asked",
-            truncate(call.text.replace(/ --endpoints[= ](\S+)/, isCompared ? " at $1" : ""), letters),
-          ),
-          row(2 * number + 1, `result ${outcome(output)}`, truncate(result, letters)),
-        ];
-      }),
-    );
+    }
   }
 
-  createPacket(packet) {
-    const word = truncate(packet.word, 13);
-    const width = Math.max(packet.kind === "entry" ? 44 : 0, 22 + 8.6 * word.length);
-    const body = packet.kind === "dot"
-      ? [
-        svgElement("circle", { class: "reach", r: 16 }),
-        svgElement("circle", { r: packet.type === "heartbeat" ? 5.5 : 3.5 }),
-      ]
-      : [
-        svgElement("rect", { x: -width / 2, y: -15, width, height: 30, rx: packet.kind === "entry" ? 7 : 15 }),
-        word
-          ? svgElement("text", { y: 5.5 }, word)
-          : svgElement("path", { d: icons.leader, transform: "translate(0 2) scale(.8)" }),
-      ];
-    const node = svgElement(
-      "g",
-      { class: `packet is-${packet.kind} ${termColorClass(packet.term)}`, "data-word": packet.word },
-      svgElement("title", {}, packet.title),
-      body,
-    );
-    node.span = packet.kind === "dot" ? 0 : width;
-    // Tab does not stop at heartbeats.
-    set(node, { ...this.roleOf(packet.message), ...(packet.kind === "dot" && { tabindex: -1 }) });
+  /** @param {Packet} packet */
+  #createSelectablePacket(packet) {
+    const node = createPacket(packet);
+    set(node, this.#roleAttributes(Boolean(packet.message)));
+    // The Tab key shouldn't stop at every heartbeat.
+    if (packet.kind === "dot") set(node, { tabindex: -1 });
     node.addEventListener("pointerdown", ({ button }) => {
       this.isHeld = button === 0;
     });
-    return this.listen(node, () => ({ packet: node.packet }));
+    this.#makeSelectable(node, () => ({ packet: this.#shownPackets.get(node) }));
+    return node;
   }
 
-  /** A message that is lost fades at the cut, or on its way. One for a member that is down fades there. */
-  move(node, { from, to, start, end, isLost }, { time, members }) {
-    const fraction = Math.max(0, (time - start) / (end - start || 1));
-    let limit = members.find(({ name }) => name === to)?.role === "down" ? 0.9 : 0.6;
-    if (this.isCut(from, to)) limit = 0.42;
-    if (!isLost) limit = 1;
-    const eased = isLost ? Math.min(fraction, limit) : 0.6 * fraction + 0.4 * fraction * fraction * (3 - 2 * fraction);
-    const opacity = fraction > limit ? Math.max(0, 1 - (fraction - limit) / Math.min(0.4, 1 - limit)) : 1;
-    set(node, {
-      transform: `translate(${this.between(from, to, 0.06 + 0.88 * eased, from && to ? node.span : 0)})`,
-      opacity: opacity.toFixed(2),
+  /**
+   * Returns the attributes that make an element either a button or a plain image.
+   * @param {boolean} isSelectable
+   */
+  #roleAttributes(isSelectable) {
+    return this.choose && isSelectable ? { role: "button", tabindex: 0 } : { role: "img", tabindex: -1 };
+  }
+
+  /**
+   * Calls `choose` on a click, Enter or Space, provided that the element is a button at the time.
+   * @param {SVGElement} node
+   * @param {() => Selection} currentSelection
+   */
+  #makeSelectable(node, currentSelection) {
+    /** @param {Event} event */
+    const select = (event) => {
+      if (node.getAttribute("role") !== "button") return;
+      event.preventDefault();
+      this.choose?.(currentSelection(), node);
+    };
+    node.addEventListener("click", select);
+    // A click takes no focus, so Space keeps its meaning.
+    node.addEventListener("mousedown", (event) => event.preventDefault());
+    node.addEventListener("keydown", (event) => {
+      if (event.key === "Enter" || event.key === " ") select(event);
     });
   }
 }
 
-/** The class for the output of a request. */
-export function outcome(output) {
-  if (!output) return "is-open";
-  return output.isError ? "is-error" : "";
-}
+/** @type {WeakMap<Element, string>} The text that `showCaption` last put in each element. */
+const shownCaptions = new WeakMap();
 
-/** The output of etcdctl in one line. */
-export function summary({ kind, detail, isError }) {
-  const lines = detail.split("\n");
-  switch (kind) {
-    case "timeout":
-      return "no answer";
-    case "watchCompacted":
-      return "canceled: compacted";
-    case "memberAdded":
-      return "added";
-    case "memberPromoted":
-      return "promoted";
-    case "memberRemoved":
-      return "removed";
-    case "snapshotSaved":
-      return "saved";
-    case "putEvent":
-      return `PUT ${lines.slice(-2).join("=")}`;
-  }
-  if (isError) return abbreviateAPIError(lines[0]);
-  if (detail === "") return "no such key";
-  return lines.join(lines.length === 2 ? "=" : " ");
-}
+/**
+ * Shows what happened and why in the caption below the ring. Returns whether the text changed.
+ * @param {Element} node
+ * @param {Caption | null | undefined} caption
+ * @param {string} placeholder Shown if there's no caption.
+ */
+export function showCaption(node, caption, placeholder) {
+  const event = caption ? `${caption.words}.` : placeholder;
+  const cause = caption?.reason ? `${caption.opening} ${caption.reason}.` : "";
+  if (shownCaptions.get(node) === event + cause) return false;
 
-/** Shortens an error message so it fits beside the client. These messages are part of etcd's API, so they're stable. */
-function abbreviateAPIError(message) {
-  return message.replace(/^etcdserver: (mvcc: )?(required )?/, "").replace("has been ", "");
-}
-
-/** Shows what happens and why. Both come from the same source as the lines of the event list. */
-export function showCaption(node, step, otherwise) {
-  const [words, why] = step ? [`${step.words}.`, step.reason && `${step.opening} ${step.reason}.`] : [otherwise, ""];
-  if (node.state === words + why) return;
-  node.state = words + why;
-  fill(node, element("span", { class: "happens" }, words), " ", element("span", { class: "because" }, why));
+  shownCaptions.set(node, event + cause);
+  fill(node, element("span", { class: "happens" }, event), " ", element("span", { class: "because" }, cause));
+  return true;
 }

@@ -5,165 +5,247 @@
 //
 // READ NEXT  RingMember.js
 
+import { clamp } from "Numbers.js";
+
+/** @typedef {{ x: number, y: number }} Point */
+/** @typedef {{ width: number, height: number }} Size */
+
+/**
+ * A member's center, the top left corner of its card, and whether the card is on its left.
+ * @typedef {Point & { cardX: number, cardY: number, isLeft?: boolean }} MemberPlace
+ */
+
+/**
+ * The client's center, and the position, alignment and maximum line length of the text beside it.
+ * @typedef {Point & { textX: number, textY: number, anchor: string, letters: number }} ClientPlace
+ */
+
+/**
+ * @typedef {object} Layout
+ * @property {number} width
+ * @property {number} height
+ * @property {number} radius The radius of a member's circle.
+ * @property {number} cardWidth
+ * @property {number} cellWidth The width of a log entry on a card.
+ * @property {MemberPlace[]} places One for each member.
+ * @property {ClientPlace} client
+ * @property {Point & Size} [inset] Where a story can show a message's fields, in place of the client.
+ */
+
+/** A container that's narrower or shorter than this many pixels may need a phone layout. */
+const phoneLimit = { width: 600, height: 300 };
+
+export const fullCardWidth = 300;
+const compactCardWidth = 195;
 const cardHeight = 104;
+const cellWidth = 50;
+/** The width of a character in the client's monospaced text. */
+const characterWidth = 10.3;
 
 /** For a space of this many pixels. Each place has the centre of a member, and the top left corner of its card. */
 export function ringLayout(count, { width, height }) {
-  if (count > 1 && height < 300 && width > 2 * height) return flat(count, width / height);
-  if (width < 600 || width < height) return count > 3 ? tall(count) : narrow(count);
-  // In a small frame, shorter cards leave the letters larger.
-  return count === 1 ? alone() : wide(count, width < 2 * height ? 195 : 300, width / height);
+  const isLandscapePhone = height < phoneLimit.height && width > 2 * height;
+  if (isLandscapePhone && count > 1) return landscapePhoneLayout(count, width / height);
+
+  const isPortrait = width < phoneLimit.width || width < height;
+  if (isPortrait) return count > 3 ? largePortraitLayout(count) : smallPortraitLayout(count);
+  if (count === 1) return singleMemberLayout();
+
+  // When width is scarce, narrower cards keep the text larger.
+  const cardWidth = width < 2 * height ? compactCardWidth : fullCardWidth;
+  return desktopLayout(count, cardWidth, width / height);
 }
 
-function alone() {
-  const client = { x: 250, y: 160, textX: 200, textY: 160, anchor: "end", letters: 18 };
+/** @returns {Layout} */
+function singleMemberLayout() {
   return {
     width: 800,
     height: 290,
     radius: 46,
     cardWidth: 200,
-    cellWidth: 50,
-    client,
+    cellWidth,
+    client: { x: 250, y: 160, textX: 200, textY: 160, anchor: "end", letters: 18 },
     places: [{ x: 520, y: 160, cardX: 596, cardY: 108 }],
   };
 }
 
-function beside(x, y, isLeft, gap, cardWidth) {
-  return { x, y, isLeft, cardX: isLeft ? x - gap - cardWidth : x + gap, cardY: y - cardHeight / 2 };
-}
+/**
+ * Puts the members on an ellipse, or side by side if there are only two.
+ * @param {number} count
+ * @param {number} cardWidth
+ * @param {number} aspectRatio
+ * @returns {Layout}
+ */
+function desktopLayout(count, cardWidth, aspectRatio) {
+  const { radiusX, radiusY, centerY, height } = desktopEllipse(count, cardWidth, aspectRatio);
+  const radius = count > 5 ? 38 : 46;
+  const cardDistance = radius + 30;
+  const sideMargin = 80;
+  const centerX = cardWidth + radiusX + sideMargin;
 
-/** A large ring becomes an ellipse if the space is wide enough. */
-function wide(count, cardWidth, aspect) {
-  const stretched = Math.round(Math.max(215, Math.min(330, 295 * aspect - cardWidth - 85)));
-  let ring = { rx: 225, ry: 215, middle: 305, height: 490 };
-  if (count === 4) ring = { rx: stretched, ry: 178, middle: 268, height: 512 };
-  if (count > 4) ring = { rx: stretched, ry: 208, middle: count % 2 ? 335 : 310, height: 590 };
-  const { rx, ry, middle, height } = ring;
-  const [radius, centre] = [count > 5 ? 38 : 46, cardWidth + rx + 80];
-  const points = count === 2
-    ? [[190, 330], [-190, 330]]
-    : angles(count).map((angle) => [rx * Math.sin(angle), middle - ry * Math.cos(angle)]);
-  const places = points.map(([x, y]) => beside(centre + x, y, x < -1, radius + 30, cardWidth));
+  const positions = count === 2
+    ? [{ dx: 190, y: 330 }, { dx: -190, y: 330 }]
+    : angles(count).map((angle) => ({ dx: radiusX * Math.sin(angle), y: centerY - radiusY * Math.cos(angle) }));
+  const places = positions.map(({ dx, y }) =>
+    withCard({ x: centerX + dx, y, isLeft: dx < -1 }, cardDistance, cardWidth)
+  );
+
+  // In larger rings, the top and bottom cards move outward, away from the links to their neighbors.
   if (count > 3) places[0].cardY -= count > 5 ? 55 : 40;
   if (count === 4) places[2].cardY += 14;
-  const [x, y] = [centre - (cardWidth < 300 ? 245 : 290), count > 3 ? 52 : 90];
-  const client = { x, y, textX: x - 50, textY: y, anchor: "end", letters: Math.floor((x - 50) / 10.3) };
+
+  // The client and the inset share the top left corner.
+  const clientX = centerX - (cardWidth < fullCardWidth ? 245 : 290);
+  const clientY = count > 3 ? 52 : 90;
+  const client = withTextOnLeft({ x: clientX, y: clientY, textX: clientX - 50, textY: clientY });
   const inset = count > 3
-    ? { x: centre - 490, y: 20, width: 410, height: 150 }
-    : { x: centre - 495, y: 30, width: 340, height: 290 };
-  return {
-    width: 2 * centre,
-    height,
-    radius,
-    cardWidth,
-    cellWidth: 50,
-    places,
-    client,
-    inset,
-  };
+    ? { x: centerX - 490, y: 20, width: 410, height: 150 }
+    : { x: centerX - 495, y: 30, width: 340, height: 290 };
+  return { width: 2 * centerX, height, radius, cardWidth, cellWidth, places, client, inset };
 }
 
-/** For a phone on its side. The rows are as close as their cards allow, so that the letters stay large. */
-function flat(count, aspect) {
-  const [rows, gap] = [Math.floor(count / 2), count > 3 ? 108 : 150];
-  const height = cardHeight + 8 + rows * gap;
-  const [cardWidth, rx] = aspect * height < 780 ? [195, 160] : [250, count > 3 ? 215 : 160];
-  const centre = cardWidth + rx + (count > 3 ? 56 : 34);
-  const places = angles(count).map((angle, number) =>
-    beside(
-      centre + rx * Math.sin(angle),
-      54 + gap * Math.min(number, count - number),
-      Math.sin(angle) < -0.01,
-      54,
-      cardWidth,
-    )
-  );
-  const client = {
-    x: centre - 170,
-    y: 40,
-    textX: centre - 215,
-    textY: 46,
-    anchor: "end",
-    letters: Math.floor((centre - 215) / 10.3),
-  };
+/**
+ * Returns the ring's shape and the drawing's height. With more than three members, it stretches to use spare width.
+ * @param {number} count
+ * @param {number} cardWidth
+ * @param {number} aspectRatio
+ */
+function desktopEllipse(count, cardWidth, aspectRatio) {
+  if (count <= 3) return { radiusX: 225, radiusY: 215, centerY: 305, height: 490 };
+
+  const fullHeight = 590;
+  const sideMargin = 85;
+  const radiusLimits = { min: 215, max: 330 };
+  const availableRadius = (fullHeight / 2) * aspectRatio - cardWidth - sideMargin;
+  const radiusX = Math.round(clamp(availableRadius, radiusLimits.min, radiusLimits.max));
+  if (count === 4) return { radiusX, radiusY: 178, centerY: 268, height: 512 };
+
+  // An odd ring has no member at the very bottom, so it can sit lower.
+  return { radiusX, radiusY: 208, centerY: count % 2 === 1 ? 335 : 310, height: fullHeight };
+}
+
+/**
+ * Flattens the ring into rows that are as close together as their cards allow.
+ * @param {number} count
+ * @param {number} aspectRatio
+ * @returns {Layout}
+ */
+function landscapePhoneLayout(count, aspectRatio) {
+  const { rowHeight, fullRadiusX, sideMargin } = count > 3
+    ? { rowHeight: 108, fullRadiusX: 215, sideMargin: 56 }
+    : { rowHeight: 150, fullRadiusX: 160, sideMargin: 34 };
+  const firstRowY = 54;
+  const cardDistance = 54;
+  const verticalPadding = 8;
+  const minFullWidth = 780;
+
+  const height = cardHeight + verticalPadding + Math.floor(count / 2) * rowHeight;
+  const isCompact = aspectRatio * height < minFullWidth;
+  const cardWidth = isCompact ? compactCardWidth : 250;
+  const radiusX = isCompact ? 160 : fullRadiusX;
+  const centerX = cardWidth + radiusX + sideMargin;
+  const places = angles(count).map((angle, index) => {
+    const x = centerX + radiusX * Math.sin(angle);
+    const y = firstRowY + rowHeight * rowOf(index, count);
+    return withCard({ x, y, isLeft: index > count / 2 }, cardDistance, cardWidth);
+  });
   return {
-    width: 2 * centre,
+    width: 2 * centerX,
     height,
     radius: 32,
     cardWidth,
-    cellWidth: 50,
+    cellWidth,
     places,
-    client,
-    inset: { x: Math.max(0, centre - 490), y: 0, width: Math.min(400, centre - 60), height: gap + 4 },
+    client: withTextOnLeft({ x: centerX - 170, y: 40, textX: centerX - 215, textY: 46 }),
+    inset: { x: Math.max(0, centerX - 490), y: 0, width: Math.min(400, centerX - 60), height: rowHeight + 4 },
   };
 }
 
-function narrow(count) {
-  const below = (x, y) => ({ x, y, cardX: Math.min(244, x - 95), cardY: y + 60 });
-  const places = [
-    count === 1 ? { x: 180, y: 270, cardX: 240, cardY: 218 } : { x: 190, y: 180, cardX: 248, cardY: 124 },
-    below(345, 372),
-    below(100, 372),
+/**
+ * Puts up to three members in a triangle below the client. The lower two have their cards underneath.
+ * @param {number} count
+ * @returns {Layout}
+ */
+function smallPortraitLayout(count) {
+  const triangle = [
+    { x: 190, y: 180, cardX: 248, cardY: 124 },
+    { x: 345, y: 372, cardX: 244, cardY: 432 },
+    { x: 100, y: 372, cardX: 5, cardY: 432 },
   ];
-  const client = { x: 46, y: 48, textX: 116, textY: 52, anchor: "start", letters: 30 };
   return {
     width: 440,
     height: 540,
     radius: 38,
     cardWidth: 192,
-    cellWidth: 50,
-    places: places.slice(0, count),
-    client,
+    cellWidth,
+    places: count === 1 ? [{ x: 180, y: 270, cardX: 240, cardY: 218 }] : triangle.slice(0, count),
+    client: { x: 46, y: 48, textX: 116, textY: 52, anchor: "start", letters: 30 },
     inset: { x: 0, y: 0, width: 440, height: 116 },
   };
 }
 
-/** The ring is stretched, so that the cards fit on both sides. */
-function tall(count) {
-  const places = angles(count).map((angle, number) => {
+/**
+ * Makes the ring tall and thin, so that cards fit on both sides.
+ * @param {number} count
+ * @returns {Layout}
+ */
+function largePortraitLayout(count) {
+  const width = 580;
+  const cardWidth = 156;
+  const cardDistance = 44;
+  const firstRowY = 185;
+  const rowHeight = 135;
+  const bottomMargin = 65;
+  const radiusX = 52;
+  const halfColumnGap = 36;
+
+  const places = angles(count).map((angle, index) => {
     const side = Math.round(100 * Math.sin(angle)) / 100;
-    return beside(
-      290 + Math.sign(side) * 36 + 52 * side,
-      185 + 135 * Math.min(number, count - number),
-      side < 0,
-      44,
-      156,
-    );
+    const x = width / 2 + Math.sign(side) * halfColumnGap + radiusX * side;
+    const y = firstRowY + rowHeight * rowOf(index, count);
+    return withCard({ x, y, isLeft: side < 0 }, cardDistance, cardWidth);
   });
-  const client = { x: 130, y: 48, textX: 190, textY: 52, anchor: "start", letters: 32 };
-  const inset = { x: 30, y: 0, width: 520, height: 140 };
   return {
-    width: 580,
-    height: 250 + 135 * Math.floor(count / 2),
+    width,
+    height: firstRowY + rowHeight * Math.floor(count / 2) + bottomMargin,
     radius: 27,
-    cardWidth: 156,
+    cardWidth,
     cellWidth: 40,
     places,
-    client,
-    inset,
+    client: { x: 130, y: 48, textX: 190, textY: 52, anchor: "start", letters: 32 },
+    inset: { x: 30, y: 0, width: 520, height: 140 },
   };
 }
 
 /**
- * The point at a fraction of the way between two places. Its middle lies `bend` pixels to the right of the straight
- * line.
+ * Places a card beside a member, `distance` away from its center.
+ * @param {Point & { isLeft: boolean }} member
+ * @param {number} distance
+ * @param {number} cardWidth
+ * @returns {MemberPlace}
  */
-export function pointBetween(one, other, fraction, bend) {
-  const [dx, dy] = [other.x - one.x, other.y - one.y];
-  const aside = (4 * fraction * (1 - fraction) * bend) / (Math.hypot(dx, dy) || 1);
-  return { x: one.x + dx * fraction - dy * aside, y: one.y + dy * fraction + dx * aside };
+function withCard({ x, y, isLeft }, distance, cardWidth) {
+  return { x, y, isLeft, cardX: isLeft ? x - distance - cardWidth : x + distance, cardY: y - cardHeight / 2 };
 }
 
-/** How far the way from the client to a member has to bend, so that it does not seem to lead through another member. */
-export function detour({ client, places, radius }, goal) {
-  const fractions = Array.from({ length: 19 }, (_, number) => (number + 1) / 20);
-  const isNear = (point) =>
-    places.some((place) => place !== goal && Math.hypot(place.x - point.x, place.y - point.y) < radius + 24);
-  return [0, 30, -30, 60, -60, 90, -90].find((bend) =>
-    !fractions.some((fraction) => isNear(pointBetween(client, goal, fraction, bend)))
-  ) ?? 0;
+/**
+ * Right-aligns the client's text, and lets it extend to the drawing's left edge.
+ * @param {Omit<ClientPlace, "anchor" | "letters">} client
+ * @returns {ClientPlace}
+ */
+function withTextOnLeft(client) {
+  return { ...client, anchor: "end", letters: Math.floor(client.textX / characterWidth) };
+}
+
+/**
+ * Returns a member's row. The members go down the right side and back up the left.
+ * @param {number} index
+ * @param {number} count
+ */
+function rowOf(index, count) {
+  return Math.min(index, count - index);
 }
 
 function angles(count) {
-  return Array.from({ length: count }, (_, number) => (2 * Math.PI * number) / count);
+  return Array.from({ length: count }, (_, index) => (2 * Math.PI * index) / count);
 }
