@@ -1,11 +1,16 @@
-// ChapterFacts.js: the facts of one part of a history.
+// ChapterFacts.js: decodes one chapter of a recorded run, and looks up what was true at a given step.
 //
-// Each fact holds from one step until another (FactTable.swift). A view asks which facts hold now, and draws them. A linear
-// search through 100,000 rows takes about a millisecond, so there is no index.
+// A step is one trace event. Long runs are split into chapters so that the page doesn't have to decode them all at
+// once. A chapter consists of tables of facts (FactTable.swift), and each fact holds for a range of steps:
+//
+//     roles:   { from: 40, until: 212, member: 0, role: "leader", term: 2 }
+//
+// To draw a step, a view just asks which facts hold at that step. Scanning 100,000 rows takes about a millisecond, so
+// the tables aren't indexed.
 //
 // READ NEXT  Viewer.js
 
-/** @import { StoreFact } from "Types/ReplayData.js" */
+/** @import { EncodedChapter, EncodedTable, MemberIndex, StepNumber, StoreFact, Tables } from "Types/ReplayData.js" */
 
 export class ChapterFacts {
   /**
@@ -20,6 +25,7 @@ export class ChapterFacts {
   /** The number of its last step, or -1 if it's empty. */
   last;
 
+  /** @param {EncodedChapter} chapter */
   constructor({ tables, texts }) {
     const decoded = Object.entries(tables).map(([name, table]) => [name, decodeTable(table, texts)]);
     this.tables = Object.fromEntries(decoded);
@@ -28,7 +34,14 @@ export class ChapterFacts {
     this.last = this.first + this.steps.length - 1;
   }
 
-  /** The facts that hold at a step; with `member`, only those about it. */
+  /**
+   * Returns the facts in a table that hold at `step`.
+   * @template {keyof Tables} Name
+   * @param {StepNumber} step
+   * @param {Name} table
+   * @param {MemberIndex} [member] Limits the result to facts about this member.
+   * @returns {Tables[Name][number][]}
+   */
   at(step, table, member) {
     return this.tables[table].filter((fact) => {
       if (step < fact.from || step >= fact.until) return false;
@@ -36,12 +49,22 @@ export class ChapterFacts {
     });
   }
 
-  /** The facts that hold at any step from `first` to `last`. */
+  /**
+   * Returns the facts in a table that hold at any step from `first` through `last`.
+   * @template {keyof Tables} Name
+   * @param {StepNumber} first
+   * @param {StepNumber} last
+   * @param {Name} table
+   * @returns {Tables[Name][number][]}
+   */
   during(first, last, table) {
     return this.tables[table].filter((fact) => fact.from <= last && first < fact.until);
   }
 
-  /** The steps that name a key, and all steps of the requests for it. */
+  /**
+   * Returns the numbers of the steps that mention a key or belong to a request for it.
+   * @param {string} key
+   */
   stepsAbout(key) {
     const numbers = new Set(this.steps.filter((step) => step.key === key).map((step) => step.from));
     for (const request of this.tables.requests) {
@@ -59,6 +82,7 @@ export class ChapterFacts {
 function decodeTable({ columns, textColumns, rows }, texts) {
   const isText = columns.map((name) => textColumns.includes(name));
   return rows.map((row) => {
+    /** @type {Record<string, string | number | number[]>} */
     const fact = {};
     for (let column = 0; column < columns.length; column++) {
       fact[columns[column]] = isText[column] ? texts[Number(row[column])] : row[column];
@@ -76,7 +100,13 @@ export function untracedRanges(store) {
   return store.untracedFirst.map((first, index) => ({ first, last: store.untracedLast[index] }));
 }
 
-/** Binary search: the number of elements before the first one for which `isAfter` is true. */
+/**
+ * Uses binary search to count the items before the first one that satisfies `isAfter`. All later items must satisfy it
+ * too.
+ * @template Item
+ * @param {Item[]} list
+ * @param {(item: Item) => boolean} isAfter
+ */
 export function countBefore(list, isAfter) {
   let low = 0;
   let high = list.length;

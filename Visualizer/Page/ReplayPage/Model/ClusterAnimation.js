@@ -1,14 +1,14 @@
-// ClusterAnimation.js: the facts of a chapter as a function of time.
+// ClusterAnimation.js: computes what a cluster looks like at any point in time.
 //
-// The facts change from step to step, but a message must move smoothly between two steps. An animation therefore counts in
-// milliseconds, and returns a SCENE for any of them: the members, the cut links, the messages in flight, and the
-// client.
+// A chapter's facts (ChapterFacts.js) only change at steps, that is, at trace events. But messages and election timers
+// have to move smoothly in between. An animation therefore works in milliseconds, and returns a scene for any time: the
+// members, the cut links, the packets in flight and the client's requests.
 //
-// THE PACE changes. A message can take a ten-thousandth of the time of an election timeout, so no single speed shows
-// both. The animation slows down until the message can be followed, and speeds up while only heartbeats fly.
+// It also sets the playback speed. A message can be ten thousand times shorter than an election timeout, so no single
+// speed shows both. `advance` slows down until a message is easy to follow, and speeds up while there are only
+// heartbeats.
 //
-// A recorded trace, a live playground and the simulator in the browser all become animations. Only the simulator also knows
-// what its client has typed and printed (`sandbox`, from Animation.swift).
+// Recorded traces, the live playground and the simulated cluster in the browser (the sandbox) all use this class.
 //
 // READ NEXT  Packets.js
 
@@ -92,6 +92,12 @@ export class ClusterAnimation {
   /** @type {StepState | undefined} Cached because many consecutive frames show the same step. */
   #stepState;
 
+  /**
+   * @param {ChapterFacts} chapter
+   * @param {string[]} names
+   * @param {SandboxData | null} sandbox
+   * @param {(animation: ClusterAnimation) => Call[]} findCalls Called once `latency` is known.
+   */
   constructor(chapter, names, sandbox = null, findCalls = callsOf) {
     this.chapter = chapter;
     this.names = names;
@@ -111,27 +117,48 @@ export class ClusterAnimation {
     }));
   }
 
+  /**
+   * Returns the step with this number, if it's in the chapter.
+   * @param {Replay.StepNumber} number
+   * @returns {Replay.Step | undefined}
+   */
   step(number) {
     return this.chapter.steps[number - this.chapter.first];
   }
 
-  /** Steps outside the chapter count as its first or last one. */
+  /**
+   * Returns a step's time in milliseconds. Steps outside the chapter count as its first or last step.
+   * @param {Replay.StepNumber} number
+   */
   timeOf(number) {
     const microseconds = this.step(clamp(number, this.chapter.first, this.chapter.last))?.time ?? 0;
     return microseconds / 1000;
   }
 
+  /**
+   * Returns the number of the last step at or before `time`, or of the chapter's first step if there's none.
+   * @param {number} time
+   */
   stepAt(time) {
     const stepsSoFar = countBefore(this.chapter.steps, (step) => step.time / 1000 > time);
     return this.chapter.first + Math.max(0, stepsSoFar - 1);
   }
 
-  /** The step that the sentence is about. */
+  /**
+   * Returns the latest headline at or before a step.
+   * @param {Replay.StepNumber} number
+   * @returns {Headline | undefined}
+   */
   headlineAt(number) {
     return this.headlines[countBefore(this.headlines, (headline) => headline.from > number) - 1];
   }
 
-  /** The time after a reader has watched for some seconds. It never skips the start of a message. */
+  /**
+   * Returns the time that playback reaches from `time` after `seconds` of real time.
+   * @param {number} time
+   * @param {number} seconds
+   * @param {number} speedup Multiplies the idle speed.
+   */
   advance(time, seconds, speedup = 1) {
     const nextIndex = countBefore(this.notablePackets, (packet) => packet.ready > time);
     const recent = this.notablePackets.slice(Math.max(0, nextIndex - maxPacingPackets), nextIndex);
@@ -151,6 +178,12 @@ export class ClusterAnimation {
     return Math.min(time + rate * seconds, nextCreation, ...departures);
   }
 
+  /**
+   * Returns the cluster's state at `time`.
+   * @param {number} time
+   * @param {Replay.StepNumber} step Chooses among steps that have the same time.
+   * @returns {Scene}
+   */
   scene(time, step = this.stepAt(time)) {
     if (this.#stepState?.step !== step) this.#stepState = this.#stateAt(step);
     const state = this.#stepState;
@@ -163,6 +196,7 @@ export class ClusterAnimation {
       ...member,
       timer: member.countdown ? this.#remainingTimeout(member.countdown, time) : null,
       lease: typeof member.leaseEnd === "number" && Math.max(0, member.leaseEnd - time),
+      // A packet that hasn't left yet is waiting for its sender's fsync.
       isWriting: member.isWriting || packets.some((packet) => packet.from === member.name && time < packet.start),
     }));
 
@@ -191,6 +225,7 @@ export class ClusterAnimation {
       members.push(this.member(name, facts, step));
     }
 
+    /** @type {Link[]} */
     const cuts = this.chapter.at(step, "cuts").map((cut) => [this.names[cut.member], this.names[cut.peer]]);
     const progress = this.chapter.at(step, "progress").map((fact) => ({
       ...fact,
@@ -245,8 +280,10 @@ export class ClusterAnimation {
   }
 
   /**
-   * An empty label is drawn as a crown. A leader also appends an empty entry in place of a membership change that it
-   * rejects.
+   * Returns a log entry's label. The empty entry that starts a leader's term gets "", which is drawn as a crown. A
+   * leader also appends an empty entry in place of a membership change that it rejects, and that one gets "empty".
+   * @param {Replay.EntryFact} entry
+   * @returns {string}
    */
   label({ term, index, type, label, beginsTerm }) {
     const fallbacks = { empty: beginsTerm ? "" : "empty", confChange: "members", request: "…" };
@@ -296,6 +333,10 @@ export class ClusterAnimation {
     return time - this.timeOf(timer.from) - timePaused;
   }
 
+  /**
+   * Whether an election timer ends by firing, as opposed to being reset.
+   * @param {Replay.TimerFact} timer
+   */
   runsOut(timer) {
     return this.step(timer.until)?.event === "timeout-fired";
   }
@@ -355,6 +396,7 @@ function isBootstrapEntry({ term, type }) {
  * @returns {EntryState}
  */
 function entryState({ index }, { commit, durable }) {
+  // A quorum of other members can commit an entry before it reaches this member's disk.
   if (index <= commit) return index <= durable || durable < 0 ? "committed" : "unsaved";
   return index <= durable ? "stored" : "fresh";
 }

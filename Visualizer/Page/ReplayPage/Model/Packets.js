@@ -1,9 +1,12 @@
-// Packets.js: everything that flies in an animation: messages between members, and the requests and replies of the client.
+// Packets.js: turns Raft messages, client requests and replies into the packets that move across the ring.
 //
-//     ready            start                     end
-//       |  waits for the disk  |  flies  ------->  |        times in milliseconds
+// A packet has a shape, a short label and three times, in milliseconds:
 //
-// A packet is ROUTINE if it changes nothing, like a heartbeat. It is then only a dot, and does not slow the animation down.
+//     ready                  start                 end
+//       |  waits for an fsync  |  in flight ------>  |
+//
+// Most messages carry no news: heartbeats, for example, or a repeated acknowledgment. These routine packets are drawn
+// as small dots, and playback doesn't slow down for them.
 //
 // READ NEXT  Ring.js
 
@@ -38,7 +41,10 @@ function injectedDelay(animation, { from, member, receiver }) {
   return delays.reduce((sum, { milliseconds }) => sum + milliseconds, 0);
 }
 
-/** The median time that a message has needed, not counting injected delays. */
+/**
+ * Returns the median message latency, not counting injected delays, or 1 ms if there's nothing to measure.
+ * @param {ClusterAnimation} animation
+ */
 export function typicalLatency(animation) {
   const latencies = [];
   for (const message of animation.chapter.tables.messages) {
@@ -50,7 +56,11 @@ export function typicalLatency(animation) {
   return median(latencies) ?? 1;
 }
 
-/** The requests of the client, each with the outputs that it has led to. */
+/**
+ * Returns the client's requests, each with its results.
+ * @param {ClusterAnimation} animation
+ * @returns {Call[]}
+ */
 export function callsOf(animation) {
   const { sandbox, chapter, names, latency } = animation;
   if (sandbox) return sandbox.lines.filter((line) => line.member);
@@ -70,6 +80,11 @@ export function callsOf(animation) {
   });
 }
 
+/**
+ * Returns all of an animation's packets, in the order they were created.
+ * @param {ClusterAnimation} animation
+ * @returns {Packet[]}
+ */
 export function packetsOf(animation) {
   /** @type {Map<string, number>} */
   const reportedIndexes = new Map();
@@ -158,7 +173,12 @@ function withKey(packet) {
   return { ...packet, key: `${packet.from} ${packet.to} ${packet.start} ${packet.kind} ${packet.word}` };
 }
 
-/** `kind` is its shape, and `word` what is written on it. */
+/**
+ * Chooses a message's shape and label.
+ * @param {ClusterAnimation} animation
+ * @param {MessageFact} message
+ * @returns {Appearance}
+ */
 function appearanceOf(animation, message) {
   if (message.isRejection) return { kind: "no", word: "no" };
   switch (message.type) {
@@ -249,7 +269,10 @@ function clientPacket(fields, latency) {
   return withKey({ ...fields, ready: fields.start, end: fields.start + latency, title: fields.word });
 }
 
-/** The label on a reply as it travels to the client. */
+/**
+ * The label on a reply as it travels to the client.
+ * @param {Output} output
+ */
 function replyLabel({ kind, text, isError }) {
   if (isError) return "error";
   const lines = text.split("\n");

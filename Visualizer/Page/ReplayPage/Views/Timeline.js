@@ -1,11 +1,12 @@
-// Timeline.js: the strip along the bottom of replays, the sandbox and the live page. Drag it to move through time, or
-// click an episode's number to jump there.
+// Timeline.js: the strip along the bottom of replays, the sandbox and the live page.
 //
-// TimelineStrip.swift decides what it shows. All we do here is choose positions. A lecture has minutes of talking
-// between events that last milliseconds, so the space between two milestones grows with the logarithm of the time
-// between them. A slide folds idle time instead, but a fold would make a growing strip jump.
+// It shows each member's role over time, along with faults and numbered episodes such as a request or a crash. The user
+// can drag it to move through time, or click an episode's number to jump there.
 //
-// READ NEXT  Overview.js
+// TimelineStrip.swift decides what the strip shows, and TimelineLayout.js where each part goes. This file keeps the DOM
+// up to date and handles input. Times are in milliseconds.
+//
+// READ NEXT  TimelineLayout.js
 
 import { asInstance, byID, element, reconcileChildren, required, set } from "Elements.js";
 import { formatSeconds, TimelineLayout } from "TimelineLayout.js";
@@ -33,7 +34,11 @@ const sliderOvershoot = 1000;
 /** The approximate width of a character, in ems. */
 const characterWidthInEms = 0.56;
 
-/** A replay's intervals, in milliseconds. States that last until its final event get no end. */
+/**
+ * Returns a recording's intervals in milliseconds. States that still hold at its last event end at infinity.
+ * @param {Recording} recording
+ * @returns {TimelineItem[]}
+ */
 export function intervalsOf({ timeline }) {
   const roles = timeline.filter(({ kind }) => kind === "role");
   const lastTime = roles.reduce((time, { end }) => Math.max(time, end), 0);
@@ -91,7 +96,11 @@ export class Timeline {
     }).observe(this.#root);
   }
 
-  /** Shows the `intervals` from `start` to `end`. If the run `isGrowing`, some room stays free on the right. */
+  /**
+   * Shows a run with the cursor at `time`. It's cheap to call on every frame with the same array of intervals.
+   * @param {TimelineRun} run
+   * @param {number} time
+   */
   draw(run, time) {
     if (!this.#canReuseLayout(run)) this.#layOut(run);
     this.#time = time;

@@ -1,7 +1,13 @@
-// Ring.js: draws a scene of an animation: members in a ring, their links, the messages between them, and the client.
+// Ring.js: draws a cluster as a ring of members, with their links, the packets in flight and the client.
 //
-// It is called for every frame. Elements stay as long as what they show, so CSS can animate their changes, and the
-// keyboard's focus is not lost. With `choose`, members, links and messages are buttons.
+// `draw` receives a scene (ClusterAnimation.js) on every frame. It updates the SVG in place, keeping each element for
+// as long as the thing it shows exists. That lets CSS animate changes, and preserves the keyboard focus.
+//
+// This file manages the layers, the links and user input. The rest is delegated:
+//
+//     RingLayout.js    where everything goes             RingPaths.js     the routes between those positions
+//     RingMember.js    a member and its state            RingPacket.js    a message, request or reply
+//     RingClient.js    the client and its requests
 //
 // READ NEXT  RingLayout.js
 
@@ -23,15 +29,16 @@ const minFullInsetHeight = 160;
 const insetWidthInEms = 18;
 
 export class Ring {
-  /** Called with `{ member }`, `{ link }` or `{ packet }`, and the element. */
-  choose = null;
-  /** Whether only the leader and the messages can be chosen. */
-  isReadOnly = false;
-  /** Whether a pointer is down on a message, which then should not fly away. */
-  isHeld = false;
   /**
-   * A story can hide "roles", "terms", "timers", "logs" and "client", and turn messages with certain words into dots.
+   * Called when the user picks a member, link or packet. While it's null, they're images instead of buttons.
+   * @type {((selection: Selection, node?: Element) => void) | null}
    */
+  choose = null;
+  /** Whether only the leader and the messages can be picked. */
+  isReadOnly = false;
+  /** Whether the pointer is down on a packet. Playback pauses so that the packet doesn't escape the click. */
+  isHeld = false;
+  /** @type {DisplayOptions} */
   display = { hides: [], mutes: [], showsRevisions: false };
   /** @type {Scene | undefined} The scene that was drawn last. */
   scene;
@@ -59,6 +66,7 @@ export class Ring {
    */
   #shownPackets = new WeakMap();
 
+  /** @param {HTMLElement} root The container, which the ring fills. */
   constructor(root) {
     this.svg.append(this.inset, ...Object.values(this.#layers));
     root.append(this.svg);
@@ -76,10 +84,16 @@ export class Ring {
     resize();
   }
 
+  /**
+   * Chooses a scene's layout. A subclass can override this to make room for its own content.
+   * @param {Scene} scene
+   * @returns {Layout}
+   */
   layoutOf({ members }) {
     return ringLayout(members.length, this.space);
   }
 
+  /** @param {Scene} scene */
   draw(scene) {
     this.scene = scene;
     this.layout = this.layoutOf(scene);
@@ -250,7 +264,7 @@ export class Ring {
       this.choose?.(currentSelection(), node);
     };
     node.addEventListener("click", select);
-    // A click takes no focus, so Space keeps its meaning.
+    // Keep a click from moving the focus here, or the element would take over the page's Space shortcut.
     node.addEventListener("mousedown", (event) => event.preventDefault());
     node.addEventListener("keydown", (event) => {
       if (event.key === "Enter" || event.key === " ") select(event);

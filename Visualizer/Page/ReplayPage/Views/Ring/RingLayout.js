@@ -1,9 +1,17 @@
-// RingLayout.js: where the members, their cards and the client stand.
+// RingLayout.js: decides where the members, their cards and the client go.
 //
-// A CARD has a member's role, log and keys. The cards are outside the ring, so that messages have its inside for
-// themselves. The INSET is where a story can show the fields of a message, in place of the client.
+//     client      (n1) card
+//                 /  \
+//       card  (n3)----(n2)  card
 //
-// READ NEXT  RingMember.js
+// A card shows a member's role, log and keys. Cards go outside the ring, which leaves the inside free for messages.
+// Members are arranged clockwise from the top.
+//
+// Coordinates are in SVG units, and the browser scales the whole drawing to fit. A drawing whose shape doesn't match
+// the screen would end up with tiny text, so there's a separate layout for each kind of screen. The measurements are
+// design choices: they trade room for messages and log entries against the size of the text.
+//
+// READ NEXT  RingPaths.js
 
 import { clamp } from "Numbers.js";
 
@@ -42,7 +50,12 @@ const cellWidth = 50;
 /** The width of a character in the client's monospaced text. */
 const characterWidth = 10.3;
 
-/** For a space of this many pixels. Each place has the centre of a member, and the top left corner of its card. */
+/**
+ * Chooses the layout for `count` members.
+ * @param {number} count
+ * @param {Size} space The container's size in pixels.
+ * @returns {Layout}
+ */
 export function ringLayout(count, { width, height }) {
   const isLandscapePhone = height < phoneLimit.height && width > 2 * height;
   if (isLandscapePhone && count > 1) return landscapePhoneLayout(count, width / height);
@@ -200,6 +213,7 @@ function largePortraitLayout(count) {
   const halfColumnGap = 36;
 
   const places = angles(count).map((angle, index) => {
+    // Rounding makes this exactly 0 for a member at the bottom, which belongs in neither column.
     const side = Math.round(100 * Math.sin(angle)) / 100;
     const x = width / 2 + Math.sign(side) * halfColumnGap + radiusX * side;
     const y = firstRowY + rowHeight * rowOf(index, count);
@@ -246,6 +260,10 @@ function rowOf(index, count) {
   return Math.min(index, count - index);
 }
 
+/**
+ * Returns evenly spaced angles in radians, clockwise from the top.
+ * @param {number} count
+ */
 function angles(count) {
   return Array.from({ length: count }, (_, index) => (2 * Math.PI * index) / count);
 }

@@ -1,9 +1,10 @@
-// RingMember.js: one member in the ring: its circle with the election timer, and its card.
+// RingMember.js: draws one member in the ring, as a round badge with a card beside it (RingCard.js).
 //
-// Each term has a colour. The leader wears it, and so does every entry that it creates. A box of the log is dashed
-// while the entry is only in memory, outlined when it is on disk, and filled when it is committed.
+// The badge has the member's name and an icon for its role. An arc around it shrinks as the election timer runs down.
+// Each term has a color, which is shared by its leader's badge and the entries that leader creates. This file only sets
+// the classes, and Ring.css turns them into colors and outlines.
 //
-// This is the last file of the page.
+// READ NEXT  RingCard.js
 
 import { asInstance, set, svgElement } from "Elements.js";
 import { createCard, formatLease, updateCard } from "RingCard.js";
