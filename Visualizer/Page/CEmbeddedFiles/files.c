@@ -103,6 +103,15 @@ static const struct { const char *name; const unsigned char *text; } files[] = {
     {"TimelineLayout.js", (const unsigned char[]){
         #embed "../ReplayPage/Views/TimelineLayout.js" suffix(, 0)
     }},
+    {"FrameLoop.js", (const unsigned char[]){
+        #embed "../ReplayPage/Controls/FrameLoop.js" suffix(, 0)
+    }},
+    {"Keyboard.js", (const unsigned char[]){
+        #embed "../ReplayPage/Controls/Keyboard.js" suffix(, 0)
+    }},
+    {"MessageArrows.js", (const unsigned char[]){
+        #embed "../ReplayPage/Views/Details/MessageArrows.js" suffix(, 0)
+    }},
     {"Ring.css", (const unsigned char[]){
         #embed "../ReplayPage/Views/Ring/Ring.css" suffix(, 0)
     }},

@@ -4,21 +4,27 @@
 //
 // READ NEXT  ChapterFacts.js
 
-import { connectURLState } from "URLState.js";
 import { connectControls } from "Controls.js";
+import { byID } from "Elements.js";
 import { connectOverview } from "Overview.js";
 import { connectSearch } from "Search.js";
+import { connectURLState } from "URLState.js";
 import { Viewer } from "Viewer.js";
 
-const data = document.querySelectorAll('script[type="application/json"]');
-const viewer = new Viewer();
-viewer.load((number) => JSON.parse(data[number].textContent));
+/** @import { Contents, EncodedChapter } from "Types/ReplayData.js" */
+
+const [contentsScript, ...chapterScripts] = document.querySelectorAll('script[type="application/json"]');
+/** @type {Contents} */
+const contents = JSON.parse(contentsScript.textContent);
+/** @type {(index: number) => EncodedChapter} */
+const readChapter = (index) => JSON.parse(chapterScripts[index].textContent);
+const viewer = new Viewer(contents, readChapter);
 
 connectControls(viewer);
 connectSearch(viewer);
 connectURLState(viewer);
 connectOverview(viewer);
-new ResizeObserver(() => viewer.draw()).observe(document.getElementById("stages"));
+new ResizeObserver(() => viewer.draw()).observe(byID("stages"));
 
-// For the browser's console, and for tests.
-window.viewer = viewer;
+// For the browser's console, for tests, and for pages that show a replay in an iframe (Player.js).
+Object.assign(window, { viewer });

@@ -5,152 +5,147 @@
 //
 // READ NEXT  Search.js
 
-import { byID, element, fill } from "Elements.js";
+import { asInstance, byID, element, fill, required, set } from "Elements.js";
+import { connectKeyboard } from "Keyboard.js";
+import { clamp } from "Numbers.js";
 import { currentRequest } from "RequestView.js";
 
-const kinds = ["vote", "append", "heartbeat", "snapshot", "read", "other"];
+/** @import { Direction } from "HistoryPane.js" */
+/** @import { Viewer } from "Viewer.js" */
+
+const messageKinds = ["vote", "append", "heartbeat", "snapshot", "read", "other"];
 const landmarks = ["election", "crash", "commit", "error"];
-const keyNames = { " ": "Space", ArrowLeft: "←", ArrowRight: "→" };
+const zoomLimits = { min: -16, max: 10 };
 
 export function connectControls(viewer) {
-  for (const [id, action] of Object.entries({ ...moves(viewer), ...switches(viewer) })) {
-    byID(id).addEventListener("click", (event) => action(event.shiftKey));
-  }
-  byID("chapter").addEventListener(
-    "change",
-    ({ target }) => viewer.go(target.selectedIndex * viewer.contents.chapterLength),
-  );
-  byID("speed").addEventListener("change", ({ target }) => {
-    viewer.speed = Number(target.value);
-  });
+  connectNavigation(viewer);
+  connectSettings(viewer);
   connectKeyboard(viewer);
-  viewer.onDraw.push(() => showPosition(viewer), () => showSettings(viewer));
+  viewer.onDraw.push(() => updateNavigation(viewer), () => updateSettings(viewer));
 }
 
-/** The actions that change the moment, by the ID of their button. */
-function moves(viewer) {
-  const step = (direction) => (isSingle) =>
-    viewer.go(isSingle ? viewer.step + direction : viewer.pane.nextStop(viewer.step, direction)?.from ?? viewer.step);
-  const jump = (landmark) => (isBack) =>
-    viewer.seek(isBack ? -1 : 1, (each) => each.landmark === landmark && viewer.pane.shows(each.member)) ||
-    viewer.say(`These traces have no ${isBack ? "earlier" : "later"} ${landmark}.`);
-  return {
-    first: () => viewer.go(0),
-    back: step(-1),
-    step: step(1),
-    last: () => viewer.go(viewer.pane.last),
-    play: () => viewer.play(!viewer.isPlaying),
-    difference: () => viewer.go(viewer.contents.difference),
-    ...Object.fromEntries(landmarks.map((landmark) => [landmark, jump(landmark)])),
-  };
+/**
+ * @param {string} id
+ * @param {(event: MouseEvent) => void} listener
+ */
+function onClick(id, listener) {
+  byID(id).addEventListener("click", listener);
 }
 
-/** The actions that change the settings. */
-function switches(viewer) {
+/** @param {Viewer} viewer */
+function connectNavigation(viewer) {
+  onClick("first", () => viewer.go(0));
+  onClick("back", ({ shiftKey }) => takeStep(viewer, -1, shiftKey));
+  onClick("step", ({ shiftKey }) => takeStep(viewer, 1, shiftKey));
+  onClick("last", () => viewer.go(viewer.pane.last));
+  onClick("play", () => viewer.play(!viewer.isPlaying));
+  onClick("difference", () => viewer.go(required(viewer.contents.difference)));
+  for (const landmark of landmarks) {
+    onClick(landmark, ({ shiftKey }) => jumpToLandmark(viewer, landmark, shiftKey ? -1 : 1));
+  }
+
+  const chapterMenu = asInstance(byID("chapter"), HTMLSelectElement);
+  chapterMenu.addEventListener("change", () => viewer.go(chapterMenu.selectedIndex * viewer.contents.chapterLength));
+  const speedMenu = asInstance(byID("speed"), HTMLSelectElement);
+  speedMenu.addEventListener("change", () => {
+    viewer.speed = Number(speedMenu.value);
+  });
+}
+
+/**
+ * @param {Viewer} viewer
+ * @param {Direction} direction
+ * @param {boolean} includesHidden Whether to stop even at an event that the settings filter out.
+ */
+function takeStep(viewer, direction, includesHidden) {
+  if (includesHidden) viewer.go(viewer.step + direction);
+  else viewer.go(viewer.pane.nextStop(viewer.step, direction)?.from ?? viewer.step);
+}
+
+/**
+ * @param {Viewer} viewer
+ * @param {string} landmark
+ * @param {Direction} direction
+ */
+function jumpToLandmark(viewer, landmark, direction) {
+  const isFound = viewer.seek(direction, (step) => step.landmark === landmark && viewer.pane.shows(step.member));
+  if (!isFound) viewer.showNotice(`These traces have no ${direction < 0 ? "earlier" : "later"} ${landmark}.`);
+}
+
+/** @param {Viewer} viewer */
+function connectSettings(viewer) {
   const { settings } = viewer;
-  const toggle = (name) => () => viewer.change({ [name]: !settings[name] });
-  const zoom = (change) => () => viewer.change({ zoom: Math.max(-16, Math.min(10, settings.zoom + change)) });
-  return {
-    all: toggle("showsAll"),
-    projector: toggle("isProjector"),
-    "zoom-in": zoom(1),
-    "zoom-out": zoom(-1),
-    axis: () => viewer.change({ isTrueTime: !settings.isTrueTime, zoom: 0 }),
-    follow: () => viewer.change({ key: settings.key ? "" : keyAtHand(viewer), request: -1 }),
-    theme: () => viewer.change({ theme: viewer.isDark ? "light" : "dark" }),
-    other: () => viewer.lead(1 - settings.side),
-    print: () => print(),
-    help: () => byID("keyboard").showModal(),
-  };
+  /** @param {number} levels */
+  const zoomBy = (levels) => viewer.change({ zoom: clamp(settings.zoom + levels, zoomLimits.min, zoomLimits.max) });
+  onClick("zoom-in", () => zoomBy(1));
+  onClick("zoom-out", () => zoomBy(-1));
+  onClick("all", () => viewer.change({ showsAll: !settings.showsAll }));
+  onClick("projector", () => viewer.change({ isProjector: !settings.isProjector }));
+  onClick("axis", () => viewer.change({ isTrueTime: !settings.isTrueTime, zoom: 0 }));
+  onClick("follow", () => viewer.change({ key: settings.key ? "" : currentKey(viewer), request: -1 }));
+  onClick("theme", () => viewer.change({ theme: viewer.isDark ? "light" : "dark" }));
+  onClick("other", () => viewer.activatePane(1 - settings.side));
+  onClick("print", () => print());
+  onClick("help", () => asInstance(byID("keyboard"), HTMLDialogElement).showModal());
 }
 
-function keyAtHand({ pane }) {
-  return pane.now ? pane.now.key || currentRequest(pane)?.key || "" : "";
+/**
+ * Returns the key that the current step or request is about, or "".
+ * @param {Viewer} viewer
+ */
+function currentKey({ pane }) {
+  if (!pane.hasDrawnStep) return "";
+  return pane.now.key || currentRequest(pane)?.key || "";
 }
 
-function connectKeyboard(viewer) {
-  const changeSpeed = (change) => {
-    const speed = byID("speed");
-    speed.selectedIndex = Math.max(0, Math.min(speed.length - 1, speed.selectedIndex + change));
-    viewer.speed = Number(speed.value);
-  };
-  const others = {
-    w: ["Why? Go to the cause", () => viewer.pane.captionStep?.cause >= 0 && viewer.go(viewer.pane.captionStep.cause)],
-    "/": ["Search; Enter finds the next match, Shift-Enter the previous one", () => byID("search-for").select()],
-    "[": ["Play more slowly", () => changeSpeed(-1)],
-    "]": ["Play faster", () => changeSpeed(1)],
-    Escape: ["Leave a field or a menu, so that these keys work again", () => document.activeElement.blur()],
-    y: ["Predict yes", () => viewer.answer(true)],
-    n: ["Predict no", () => viewer.answer(false)],
-  };
-  const buttons = [...document.querySelectorAll("[data-key]")];
-  const list = [
-    ...buttons.filter((button) => button.title).map((button) => [button.dataset.key, button.title]),
-    ...Object.entries(others).map(([key, [words]]) => [key, words]),
-  ];
-  fill(
-    byID("keyboard").querySelector("dl"),
-    list.map(([key, words]) => [element("dt", {}, element("kbd", {}, keyNames[key] ?? key)), element("dd", {}, words)]),
+/** @param {Viewer} viewer */
+function updateNavigation({ pane, contents, step, isPlaying, notice }) {
+  const chapterMenu = asInstance(byID("chapter"), HTMLSelectElement);
+  const options = pane.recording.chapterTimes.map((time, index) =>
+    element("option", {}, `Chapter ${index + 1}: from ${pane.formatTime(time)}`)
   );
-  // The overview has its own buttons for some keys.
-  const isOfView = (button) =>
-    button.closest("header") || viewer.showsOverview === Boolean(button.closest("#overview"));
-  addEventListener("keydown", (event) => {
-    if (isForBrowser(event)) return;
-    const key = event.key.length === 1 ? event.key.toLowerCase() : event.key;
-    const button = buttons.find((each) => each.dataset.key === key && !each.closest("[hidden]") && isOfView(each));
-    if (!button && !others[key]) return;
-    event.preventDefault();
-    if (button) button.dispatchEvent(new MouseEvent("click", { shiftKey: event.shiftKey }));
-    else others[key][1]();
-  });
+  fill(chapterMenu, options);
+  chapterMenu.hidden = options.length < 2;
+  chapterMenu.selectedIndex = Math.floor(step / contents.chapterLength);
+
+  byID("play").textContent = isPlaying ? "Pause" : "Play";
+  byID("notice").textContent = notice;
 }
 
-/** Whether a key has its own meaning: in a shortcut, in a field, or as Space on a button. */
-function isForBrowser({ ctrlKey, metaKey, altKey, key, target }) {
-  if (ctrlKey || metaKey || altKey || byID("keyboard").open) return true;
-  return (key !== "Escape" && target.matches('input[type="search"], select')) ||
-    (key === " " && target.matches("button:not([data-episode])"));
-}
+/** @param {Viewer} viewer */
+function updateSettings(viewer) {
+  const { settings, contents, pane } = viewer;
+  fill(byID("member-switches"), pane.recording.members.map((name) => filterButton(viewer, "hiddenMembers", name)));
+  fill(byID("kind-switches"), messageKinds.map((kind) => filterButton(viewer, "hiddenKinds", kind)));
 
-function showPosition(viewer) {
-  const { pane, contents, step } = viewer;
-  const { chapterTimes } = pane.recording;
-  fill(
-    byID("chapter"),
-    chapterTimes.map((time, number) => element("option", {}, `Chapter ${number + 1}: from ${pane.when({ time })}`)),
-  );
-  Object.assign(byID("chapter"), {
-    hidden: chapterTimes.length < 2,
-    selectedIndex: Math.floor(step / contents.chapterLength),
-  });
-  byID("play").textContent = viewer.isPlaying ? "Pause" : "Play";
-  byID("notice").textContent = viewer.notice;
-}
+  set(byID("all"), { "aria-pressed": settings.showsAll });
+  set(byID("axis"), { "aria-pressed": settings.isTrueTime });
+  set(byID("projector"), { "aria-pressed": settings.isProjector });
+  set(byID("theme"), { "aria-pressed": viewer.isDark });
 
-function showSettings(viewer) {
-  const { settings, contents } = viewer;
-  const hider = (setting, name, classes) => {
-    const isShown = !settings[setting].includes(name);
-    const onclick = () =>
-      viewer.change({
-        [setting]: isShown ? [...settings[setting], name] : settings[setting].filter((each) => each !== name),
-      });
-    return element("button", { class: classes, "aria-pressed": isShown, "data-name": name, onclick }, name);
-  };
-  fill(byID("member-switches"), viewer.pane.recording.members.map((name) => hider("hiddenMembers", name, "")));
-  fill(byID("kind-switches"), kinds.map((kind) => hider("hiddenKinds", kind, kind)));
-  const pressed = {
-    all: settings.showsAll,
-    axis: settings.isTrueTime,
-    projector: settings.isProjector,
-    theme: viewer.isDark,
-    follow: settings.key,
-  };
-  for (const [id, isOn] of Object.entries(pressed)) byID(id).setAttribute("aria-pressed", Boolean(isOn));
-  const key = settings.key || keyAtHand(viewer);
-  Object.assign(byID("follow"), { hidden: !key, textContent: `${settings.key ? "following" : "follow"} ${key}` });
+  const isFollowing = settings.key !== "";
+  const key = isFollowing ? settings.key : currentKey(viewer);
+  set(byID("follow"), { "aria-pressed": isFollowing }, `${isFollowing ? "following" : "follow"} ${key}`);
+  byID("follow").hidden = !key;
+
   byID("other").hidden = contents.recordings.length < 2;
-  byID("difference").hidden = !(contents.difference >= 0);
-  document.title = byID("title").textContent = contents.title;
+  byID("difference").hidden = contents.difference === undefined || contents.difference < 0;
+  byID("title").textContent = contents.title;
+  document.title = contents.title;
+}
+
+/**
+ * Creates a button that shows or hides one member or one kind of message.
+ * @param {Viewer} viewer
+ * @param {"hiddenMembers" | "hiddenKinds"} setting
+ * @param {string} name
+ */
+function filterButton(viewer, setting, name) {
+  const isShown = !viewer.settings[setting].includes(name);
+  const toggle = () => {
+    const hidden = viewer.settings[setting];
+    viewer.change({ [setting]: isShown ? [...hidden, name] : hidden.filter((other) => other !== name) });
+  };
+  const colorClass = setting === "hiddenKinds" ? name : "";
+  return element("button", { class: colorClass, "aria-pressed": isShown, "data-name": name, onclick: toggle }, name);
 }

@@ -5,30 +5,55 @@
 //
 // READ NEXT  URLState.js
 
-/** For each kind of search, a function that returns the test for a step. */
-const tests = {
-  text: (text) => (step) => step.words.toLowerCase().includes(text.toLowerCase()),
-  key: (text) => (step) => step.key.startsWith(text),
-  term: (text) => (step) => step.term > 0 && step.term === Number(text),
-  request: (text) => (step, chapter) =>
-    step.sequence === Number(text) && chapter.tables.requests.some(({ from }) => from === step.from),
+import { asInstance, byID } from "Elements.js";
+
+/** @import { ChapterFacts } from "ChapterFacts.js" */
+/** @import { Direction, StepPredicate } from "HistoryPane.js" */
+/** @import { Step } from "Types/ReplayData.js" */
+/** @import { Viewer } from "Viewer.js" */
+
+/**
+ * How each kind of search in the menu tests a step.
+ * @type {Record<string, (query: string, step: Step, chapter: ChapterFacts) => boolean>}
+ */
+const matchers = {
+  text: (query, step) => step.words.toLowerCase().includes(query.toLowerCase()),
+  key: (query, step) => step.key.startsWith(query),
+  term: (query, step) => step.term > 0 && step.term === Number(query),
+  // A request is identified by the sequence number of the event in which it arrived.
+  request: (query, step, chapter) =>
+    step.sequence === Number(query) && chapter.tables.requests.some(({ from }) => from === step.from),
 };
 
 export function connectSearch(viewer) {
-  const [by, field] = [document.getElementById("search-by"), document.getElementById("search-for")];
-  document.getElementById("search").addEventListener("submit", (event) => event.preventDefault());
-  field.addEventListener("keydown", (event) => {
-    if (event.key === "Enter" && field.value) search(viewer, by.value, field.value, event.shiftKey ? -1 : 1);
+  const kindMenu = asInstance(byID("search-by"), HTMLSelectElement);
+  const input = asInstance(byID("search-for"), HTMLInputElement);
+  byID("search").addEventListener("submit", (event) => event.preventDefault());
+  input.addEventListener("keydown", (event) => {
+    if (event.key === "Enter" && input.value) search(viewer, kindMenu.value, input.value, event.shiftKey ? -1 : 1);
   });
 }
 
-function search(viewer, kind, text, direction) {
-  const { pane } = viewer;
-  const isWanted = tests[kind](text);
-  const found = pane.find(viewer.step, direction, isWanted) ??
-    pane.find(direction > 0 ? -1 : pane.last + 1, direction, isWanted);
-  if (!found) return viewer.say(`No event matches the ${kind} “${text}”.`);
-  if (kind === "key") Object.assign(viewer.settings, { key: found.key, request: -1 });
-  if (kind === "request") Object.assign(viewer.settings, { key: "", request: found.from });
+/**
+ * @param {Viewer} viewer
+ * @param {string} kind
+ * @param {string} query
+ * @param {Direction} direction
+ */
+function search(viewer, kind, query, direction) {
+  const { pane, settings } = viewer;
+  /** @type {StepPredicate} */
+  const matches = (step, chapter) => matchers[kind](query, step, chapter);
+  const wrapAroundStart = direction > 0 ? -1 : pane.last + 1;
+  const found = pane.find(viewer.step, direction, matches) ?? pane.find(wrapAroundStart, direction, matches);
+  if (!found) return viewer.showNotice(`No event matches the ${kind} “${query}”.`);
+
+  if (kind === "key") {
+    settings.key = found.key;
+    settings.request = -1;
+  } else if (kind === "request") {
+    settings.key = "";
+    settings.request = found.from;
+  }
   viewer.go(found.from);
 }

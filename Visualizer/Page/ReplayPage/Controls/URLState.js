@@ -7,44 +7,64 @@
 //
 // READ NEXT  Timeline.js
 
+import { clamp } from "Numbers.js";
 import { defaults } from "Viewer.js";
 
+/** @import { Settings, Viewer } from "Viewer.js" */
+
+const settingNames = /** @type {(keyof Settings)[]} */ (Object.keys(defaults));
+
 export function connectURLState(viewer) {
-  read(viewer);
+  readURL(viewer);
   // Inside the cluster in a browser tab, a replay has no address of its own.
   if (location.protocol === "about:") return;
-  viewer.onDraw.push(() => write(viewer));
-  addEventListener("hashchange", () => read(viewer));
+  viewer.onDraw.push(() => writeURL(viewer));
+  addEventListener("hashchange", () => readURL(viewer));
 }
 
-function read(viewer) {
+/** @param {Viewer} viewer */
+function readURL(viewer) {
   const fields = new URLSearchParams(location.hash.slice(1));
-  for (const [name, usual] of Object.entries(defaults)) viewer.settings[name] = parsed(fields.get(name), usual);
-  if (!viewer.pane) viewer.settings.side = 0;
-  // Two futures open where they begin to differ.
-  const event = parsed(fields.get("event"), (viewer.contents.difference ?? 0) + 1);
-  viewer.step = Math.max(0, Math.min(event - 1, viewer.pane.last));
+  const settings = settingNames.map((name) => [name, parseField(fields.get(name), defaults[name])]);
+  Object.assign(viewer.settings, Object.fromEntries(settings));
+  if (!viewer.panes[viewer.settings.side]) viewer.settings.side = 0;
+
+  // By default, a comparison of two recordings opens at their first difference.
+  const defaultStep = viewer.contents.difference ?? 0;
+  const event = parseField(fields.get("event"), defaultStep + 1);
+
+  // Set the step first, or `go` would stop at any unanswered question on the way.
+  viewer.step = clamp(event - 1, 0, viewer.pane.last);
   viewer.go(viewer.step);
 }
 
-/** An address can be damaged or edited, so a value of the wrong type counts as missing. */
-function parsed(text, usual) {
+/**
+ * Parses a field. URLs get truncated and edited, so anything that doesn't have the default's type counts as missing.
+ * @template {Settings[keyof Settings]} Value
+ * @param {string | null} text
+ * @param {Value} defaultValue
+ */
+function parseField(text, defaultValue) {
+  if (text === null) return defaultValue;
   try {
     const value = JSON.parse(text);
-    return value?.constructor === usual.constructor && Number.isInteger(value) === Number.isInteger(usual)
-      ? value
-      : usual;
+    const hasSameType = value?.constructor === defaultValue.constructor &&
+      Number.isInteger(value) === Number.isInteger(defaultValue);
+    return hasSameType ? /** @type {Value} */ (value) : defaultValue;
   } catch {
-    return usual;
+    return defaultValue;
   }
 }
 
-function write(viewer) {
-  const fields = new URLSearchParams({ event: viewer.step + 1 });
-  for (const [name, usual] of Object.entries(defaults)) {
+/** @param {Viewer} viewer */
+function writeURL(viewer) {
+  // Browsers limit how often a page can change its URL.
+  if (viewer.isPlaying) return;
+
+  const fields = new URLSearchParams({ event: `${viewer.step + 1}` });
+  for (const name of settingNames) {
     const text = JSON.stringify(viewer.settings[name]);
-    if (text !== JSON.stringify(usual)) fields.set(name, text);
+    if (text !== JSON.stringify(defaults[name])) fields.set(name, text);
   }
-  // Browsers limit how often a page can change its address.
-  if (!viewer.isPlaying && location.hash.slice(1) !== `${fields}`) history.replaceState(null, "", `#${fields}`);
+  if (location.hash.slice(1) !== `${fields}`) history.replaceState(null, "", `#${fields}`);
 }

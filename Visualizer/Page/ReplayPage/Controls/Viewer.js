@@ -7,7 +7,14 @@
 //
 // READ NEXT  HistoryPane.js
 
+import { required } from "Elements.js";
+import { FrameLoop } from "FrameLoop.js";
 import { HistoryPane } from "HistoryPane.js";
+import { clamp } from "Numbers.js";
+
+/** @import { Direction, StepPredicate } from "HistoryPane.js" */
+/** @import { Contents, EncodedChapter, QuestionFact, StepNumber } from "Types/ReplayData.js" */
+
 
 export const defaults = {
   side: 0,
@@ -25,76 +32,46 @@ export const defaults = {
 };
 
 export class Viewer {
+  contents;
   settings = { ...defaults };
   panes = [];
   step = 0;
-  /** While it plays: how far the moment has moved towards the next stop, from 0 to 1. */
-  progress = 0;
+  /** A message for the user, shown until the next move. */
+  notice = "";
+
   isPlaying = false;
   speed = 1;
+  /** How far playback has moved toward the next step that it will show, from 0 to 1. */
+  progress = 0;
+  #frames = new FrameLoop();
+
+  /** Whether the user is being asked for predictions. */
+  predicts;
   /** Whether each prediction was right, by the step of its question. */
   answers = new Map();
   verdict = null;
-  notice = "";
+
   /** Called after each drawing, and after each move that the person makes. */
   onDraw = [];
   onMove = [];
 
-  /** `read(n)` returns element n of the data. */
-  load(read) {
-    this.contents = read(0);
-    this.predicts ??= Boolean(this.contents.predicts);
-    let next = 1;
-    this.contents.recordings.forEach((recording, side) => {
-      const first = next;
-      next += recording.chapterTimes.length;
-      this.panes[side] ??= new HistoryPane(this, side);
-      this.panes[side].load(recording, (chapter) => read(first + chapter));
-    });
+  /**
+   * @param {Contents} contents
+   * @param {(index: number) => EncodedChapter} readChapter Its index counts the chapters of all recordings in order.
+   */
+  constructor(contents, readChapter) {
+    this.contents = contents;
+    this.predicts = Boolean(contents.predicts);
+    let chapterCount = 0;
+    for (const [side, recording] of contents.recordings.entries()) {
+      const firstChapter = chapterCount;
+      chapterCount += recording.chapterTimes.length;
+      this.panes.push(new HistoryPane(this, side, recording, (index) => readChapter(firstChapter + index)));
+    }
   }
 
   get pane() {
     return this.panes[this.settings.side];
-  }
-
-  change(settings) {
-    Object.assign(this.settings, settings);
-    this.draw();
-  }
-
-  /** Shows a step, or the first unanswered question on the way to it. */
-  go(step) {
-    const wanted = Math.max(0, Math.min(step, this.pane.last));
-    this.step = this.firstQuestion(this.step, wanted - 1)?.from ?? wanted;
-    [this.progress, this.verdict, this.notice] = [0, null, ""];
-    if (this.question) this.isPlaying = false;
-    this.onMove.forEach((listener) => listener());
-    this.draw();
-  }
-
-  /** Goes to the next or previous step for which `isWanted(step, chapter)` is true. Returns whether there is one. */
-  seek(direction, isWanted) {
-    const found = this.pane.find(this.step, direction, isWanted);
-    if (found) this.go(found.from);
-    return Boolean(found);
-  }
-
-  say(notice) {
-    this.notice = notice;
-    this.draw();
-  }
-
-  /** Lets the other future lead. */
-  lead(side) {
-    this.step = this.stepOf(this.panes[side]);
-    this.change({ side, request: -1 });
-  }
-
-  /** The step that a stage shows. Up to the first difference, both futures have the same steps. */
-  stepOf(pane) {
-    const { difference } = this.contents;
-    if (pane === this.pane || difference < 0 || this.step <= difference) return Math.min(this.step, pane.last);
-    return Math.min(pane.last, Math.max(difference, pane.lastStepAt(this.pane.stepAt(this.step).time)));
   }
 
   /** Two futures and predictions exist only in the details. */
@@ -111,31 +88,105 @@ export class Viewer {
     return theme ? theme === "dark" : matchMedia("(prefers-color-scheme: dark)").matches;
   }
 
+  /** @param {Partial<Settings>} changes */
+  change(changes) {
+    Object.assign(this.settings, changes);
+    this.draw();
+  }
+
+  /** @param {string} notice */
+  showNotice(notice) {
+    this.notice = notice;
+    this.draw();
+  }
+
   draw() {
-    // The size applies first, because the views measure their space.
-    Object.assign(document.documentElement.dataset, {
-      theme: this.isDark ? "dark" : "light",
-      projector: this.settings.isProjector,
-    });
+    // Apply the page-wide styles first, because the views measure the space they have.
+    document.documentElement.dataset.theme = this.isDark ? "dark" : "light";
+    document.documentElement.dataset.projector = `${this.settings.isProjector}`;
     document.body.classList.toggle("two", this.panes.length === 2);
     document.body.classList.toggle("overview", this.showsOverview);
-    if (!this.showsOverview) { for (const pane of this.panes) pane.draw(this.stepOf(pane)); }
+
+    if (!this.showsOverview) {
+      for (const pane of this.panes) pane.draw(this.#stepIn(pane));
+    }
     this.onDraw.forEach((listener) => listener());
   }
 
   // Predicting
 
-  get question() {
-    return this.firstQuestion(this.step, this.step);
+  /**
+   * Moves to a step, or to the first unanswered question on the way there.
+   * @param {StepNumber} step
+   */
+  go(step) {
+    const target = clamp(step, 0, this.pane.last);
+    this.step = this.#firstOpenQuestion(this.step, target - 1)?.from ?? target;
+    this.progress = 0;
+    this.verdict = null;
+    this.notice = "";
+    if (this.question) this.isPlaying = false;
+    this.onMove.forEach((listener) => listener());
+    this.draw();
   }
 
-  firstQuestion(first, last) {
-    if (!this.predicts) return undefined;
-    for (let step = first; step <= last; step = this.pane.chapterAt(step).last + 1) {
-      const open = this.pane.chapterAt(step).tables.questions.filter(
-        ({ from }) => first <= from && from <= last && !this.answers.has(from),
+  /**
+   * Moves to the next or previous matching step. Returns whether there is one.
+   * @param {Direction} direction
+   * @param {StepPredicate} matches
+   */
+  seek(direction, matches) {
+    const found = this.pane.find(this.step, direction, matches);
+    if (found) this.go(found.from);
+    return Boolean(found);
+  }
+
+  /**
+   * Makes a pane the active one, at the step it's already showing.
+   * @param {number} side
+   */
+  activatePane(side) {
+    this.step = this.#stepIn(this.panes[side]);
+    this.change({ side, request: -1 });
+  }
+
+  /**
+   * Returns the step that a pane should show.
+   * @param {HistoryPane} pane
+   */
+  #stepIn(pane) {
+    const { difference = -1 } = this.contents;
+    const hasDiverged = difference >= 0 && this.step > difference;
+    if (pane === this.pane || !hasDiverged) return Math.min(this.step, pane.last);
+
+    // Once the recordings diverge, their step numbers no longer correspond, so we match them up by time.
+    const { time } = required(this.pane.stepAt(this.step));
+    return Math.min(pane.last, Math.max(difference, pane.lastStepAt(time)));
+  }
+
+  // Predictions
+
+  /** The unanswered question at the current step, if any. */
+  get question() {
+    return this.#firstOpenQuestion(this.step, this.step);
+  }
+
+  /**
+   * Returns the earliest unanswered question from step `first` through `last`.
+   * @param {StepNumber} first
+   * @param {StepNumber} last
+   * @returns {QuestionFact | undefined}
+   */
+  #firstOpenQuestion(first, last) {
+    if (!this.predicts || this.pane.isEmpty) return undefined;
+    let step = first;
+    while (step <= last) {
+      const chapter = this.pane.chapterAt(step);
+      const open = chapter.tables.questions.filter(({ from }) =>
+        first <= from && from <= last && !this.answers.has(from)
       );
-      if (open.length > 0 || this.pane.last < 0) return open.sort((one, other) => one.from - other.from)[0];
+      if (open.length > 0) return open.sort((left, right) => left.from - right.from)[0];
+      step = chapter.last + 1;
     }
     return undefined;
   }
@@ -153,23 +204,19 @@ export class Viewer {
   // Playing
 
   play(isPlaying) {
-    cancelAnimationFrame(this.frame);
     this.isPlaying = isPlaying && !this.question;
-    let before;
-    const frame = (now) => {
-      if (!this.isPlaying) return;
-      this.advance(Math.min(0.1, (now - (before ?? now)) / 1000));
-      before = now;
-      this.frame = requestAnimationFrame(frame);
-    };
-    this.frame = requestAnimationFrame(frame);
+    this.#frames.start((seconds) => {
+      if (this.isPlaying) this.#advance(seconds);
+      else this.#frames.stop();
+    });
     this.draw();
   }
 
-  /** Between two stops, only the view of the members changes. */
-  advance(seconds) {
+  /** @param {number} seconds */
+  #advance(seconds) {
     const next = this.pane.nextStop(this.step, 1);
     if (!next) return this.play(false);
+
     this.progress += (seconds * this.speed) / this.pane.secondsTo(next);
     if (this.progress >= 1) this.go(next.from);
     else this.pane.drawMembers();

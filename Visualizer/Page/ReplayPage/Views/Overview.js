@@ -7,122 +7,143 @@
 
 import { countBefore } from "ChapterFacts.js";
 import { ClusterAnimation } from "ClusterAnimation.js";
-import { byID } from "Elements.js";
+import { byID, required } from "Elements.js";
+import { FrameLoop } from "FrameLoop.js";
 import { Ring, showCaption } from "Ring.js";
 import { intervalsOf, Timeline } from "Timeline.js";
 
+/** @import { ChapterFacts } from "ChapterFacts.js" */
+/** @import { Direction } from "HistoryPane.js" */
+/** @import { Viewer } from "Viewer.js" */
+
 export function connectOverview(viewer) {
-  const overview = (viewer.overview = new Overview(viewer));
-  const actions = {
-    view: () => {
-      viewer.play(false);
-      overview.play(false);
-      viewer.change({ view: viewer.showsOverview ? "details" : "" });
-    },
-    "ring-back": () => overview.jump(-1),
-    "ring-next": () => overview.jump(1),
-    "ring-play": () => overview.play(!overview.isPlaying),
-  };
-  for (const [id, action] of Object.entries(actions)) byID(id).addEventListener("click", action);
+  const overview = new Overview(viewer);
+  byID("view").addEventListener("click", () => {
+    viewer.play(false);
+    overview.play(false);
+    viewer.change({ view: viewer.showsOverview ? "details" : "" });
+  });
+  byID("ring-back").addEventListener("click", () => overview.jumpToHeadline(-1));
+  byID("ring-next").addEventListener("click", () => overview.jumpToHeadline(1));
+  byID("ring-play").addEventListener("click", () => overview.play(!overview.isPlaying));
   viewer.onMove.push(() => overview.stop());
   viewer.onDraw.push(() => overview.draw());
   overview.draw();
 }
 
 class Overview {
-  isPlaying = false;
-  /** While it plays: milliseconds, as the animation counts them. */
-  time = null;
+  #viewer;
+  #ring = new Ring(byID("ring"));
+  #timeline;
+  /** The timeline's intervals for each of the viewer's panes. */
+  #intervals;
+  #frames = new FrameLoop();
+  /** @type {number | null} The playback position in milliseconds, or null while paused. */
+  #time = null;
+  /** @type {WeakMap<ChapterFacts, ClusterAnimation>} */
+  #animations = new WeakMap();
 
   constructor(viewer) {
-    [this.viewer, this.ring] = [viewer, new Ring(byID("ring"))];
-    this.timeline = new Timeline((time) => viewer.go(viewer.pane.lastStepAt(Math.round(1000 * time))), "any");
+    this.#viewer = viewer;
+    this.#timeline = new Timeline((time) => viewer.go(viewer.pane.lastStepAt(Math.round(1000 * time))), "any");
+    this.#intervals = viewer.panes.map((pane) => intervalsOf(pane.recording));
   }
 
-  get animation() {
-    const { pane, step } = this.viewer;
+  get isPlaying() {
+    return this.#time !== null;
+  }
+
+  /** Returns the animation for the chapter that contains the current step, building it on first use. */
+  #currentAnimation() {
+    const { pane, step } = this.#viewer;
     const chapter = pane.chapterAt(step);
-    return (chapter.animation ??= new ClusterAnimation(chapter, pane.recording.members));
+    const animation = this.#animations.get(chapter) ?? new ClusterAnimation(chapter, pane.recording.members);
+    this.#animations.set(chapter, animation);
+    return animation;
   }
 
-  /** Goes to the next or the previous sentence. */
-  jump(direction) {
-    const { animation, viewer } = this;
-    const current = countBefore(animation.headlines, (step) => step.from > viewer.step) - 1;
-    const wanted = animation.headlines[current + direction];
-    const beyond = direction > 0 ? animation.chapter.last + 1 : animation.chapter.first - 1;
-    viewer.go(
-      wanted ? animation.stepAt(wanted.time / 1000) : beyond,
-    );
+  /**
+   * Moves to the next or previous step that has a caption, or into the adjacent chapter if this one has no more.
+   * @param {Direction} direction
+   */
+  jumpToHeadline(direction) {
+    const animation = this.#currentAnimation();
+    const { headlines, chapter } = animation;
+    const currentIndex = countBefore(headlines, (headline) => headline.from > this.#viewer.step) - 1;
+    const target = headlines[currentIndex + direction];
+    if (target) this.#viewer.go(animation.stepAt(target.time / 1000));
+    else this.#viewer.go(direction > 0 ? chapter.last + 1 : chapter.first - 1);
   }
 
   stop() {
-    cancelAnimationFrame(this.frame);
-    [this.isPlaying, this.time] = [false, null];
+    this.#frames.stop();
+    this.#time = null;
   }
 
   play(isPlaying) {
-    const { viewer } = this;
-    viewer.go(isPlaying && viewer.step >= viewer.pane.last ? 0 : viewer.step);
-    this.isPlaying = isPlaying;
-    if (isPlaying) this.animate(this.animation.timeOf(viewer.step));
+    // Any move stops playback (see `connectOverview`) and brings the rest of the page up to date.
+    const viewer = this.#viewer;
+    const startsOver = isPlaying && viewer.step >= viewer.pane.last;
+    viewer.go(startsOver ? 0 : viewer.step);
+
+    if (isPlaying) {
+      this.#time = this.#currentAnimation().timeOf(viewer.step);
+      this.#frames.start((seconds) => this.#advance(seconds));
+    }
     this.draw();
   }
 
-  animate(start) {
-    cancelAnimationFrame(this.frame);
-    let before;
-    const frame = (now) => {
-      this.time = this.animation.advance(this.time, Math.min(0.1, (now - (before ?? now)) / 1000));
-      before = now;
-      const { animation, viewer } = this;
-      viewer.step = Math.min(
-        viewer.pane.last,
-        this.time > animation.end ? animation.chapter.last + 1 : animation.stepAt(this.time),
-      );
-      if (this.time > animation.end && viewer.step === viewer.pane.last) return viewer.go(viewer.step);
-      this.frame = requestAnimationFrame(frame);
-      this.drawMoment();
-    };
-    this.time = start;
-    this.frame = requestAnimationFrame(frame);
+  /** @param {number} seconds */
+  #advance(seconds) {
+    const viewer = this.#viewer;
+    const animation = this.#currentAnimation();
+    this.#time = animation.advance(required(this.#time), seconds);
+
+    // We set the step directly, since `go` would stop playback. That's only what we want at the very end.
+    const isPastChapter = this.#time > animation.end;
+    const step = isPastChapter ? animation.chapter.last + 1 : animation.stepAt(this.#time);
+    viewer.step = Math.min(viewer.pane.last, step);
+    if (isPastChapter && viewer.step === viewer.pane.last) return viewer.go(viewer.step);
+
+    this.#drawRing();
+    this.#drawTimeline();
   }
 
   draw() {
-    const { viewer } = this;
-    Object.assign(byID("view"), {
-      hidden: !viewer.hasOverview,
-      textContent: viewer.showsOverview ? "Details" : "Overview",
-    });
-    if (viewer.showsOverview) return this.drawMoment();
-    this.stop();
-    this.drawTimeline();
+    const { hasOverview, showsOverview } = this.#viewer;
+    byID("view").hidden = !hasOverview;
+    byID("view").textContent = showsOverview ? "Details" : "Overview";
+    if (showsOverview) this.#drawRing();
+    else this.stop();
+    this.#drawTimeline();
   }
 
-  /** While the viewer is predicting, the timeline stops at the present so that it gives nothing away. */
-  drawTimeline() {
-    const { pane, step, predicts } = this.viewer;
-    const time = this.time ?? (pane.stepAt(step)?.time ?? 0) / 1000;
-    pane.intervals ??= intervalsOf(pane.recording);
-    const intervals = predicts
-      ? pane.intervals.filter(({ kind, start }) => kind === "role" && start < time)
-      : pane.intervals;
-    const end = predicts ? time : pane.recording.end / 1000;
-    this.timeline.draw({ intervals, start: 0, end, hasTimes: Boolean(pane.recording.hasTimes) }, time);
-  }
+  #drawRing() {
+    const { pane } = this.#viewer;
+    const animation = this.#currentAnimation();
+    const step = this.#time === null ? this.#viewer.step : animation.stepAt(this.#time);
 
-  drawMoment() {
-    const { animation, viewer, time } = this;
-    const step = time === null ? viewer.step : animation.stepAt(time);
-    // At its very first step, a trace knows only one member.
-    const shown = step === 0 ? animation.stepAt(animation.start) : step;
-    if (viewer.pane.last >= 0) this.ring.draw(animation.scene(time ?? animation.timeOf(step), shown));
-    showCaption(
-      byID("told"),
-      animation.headlineAt(step),
-      viewer.pane.last < 0 ? "No event has been recorded yet." : "The recording begins here.",
-    );
+    // The very first step only tells us about one member, so we include the other steps that have the same time.
+    const sceneStep = step === 0 ? animation.stepAt(animation.start) : step;
+    if (!pane.isEmpty) this.#ring.draw(animation.scene(this.#time ?? animation.timeOf(step), sceneStep));
+
+    const placeholder = pane.isEmpty ? "No event has been recorded yet." : "The recording begins here.";
+    showCaption(byID("told"), animation.headlineAt(step), placeholder);
     byID("ring-play").textContent = this.isPlaying ? "Pause" : "Play";
-    this.drawTimeline();
+  }
+
+  #drawTimeline() {
+    const { pane, step, predicts, settings } = this.#viewer;
+    const stepTime = pane.stepAt(step)?.time ?? 0;
+    const time = this.#time ?? stepTime / 1000;
+    let intervals = this.#intervals[settings.side];
+    let end = pane.recording.end / 1000;
+
+    // While the user is making predictions, we only show past roles, so as not to give away the answers.
+    if (predicts) {
+      intervals = intervals.filter(({ kind, start }) => kind === "role" && start < time);
+      end = time;
+    }
+    this.#timeline.draw({ intervals, start: 0, end, hasTimes: Boolean(pane.recording.hasTimes) }, time);
   }
 }

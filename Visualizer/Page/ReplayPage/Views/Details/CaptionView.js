@@ -4,20 +4,26 @@
 
 import { element } from "Elements.js";
 
+/** @import { HistoryPane } from "HistoryPane.js" */
+/** @import { QuestionFact } from "Types/ReplayData.js" */
+/** @import { Verdict, Viewer } from "Viewer.js" */
+
 export function captionView(pane) {
   const { captionStep, viewer } = pane;
-  const leads = viewer.pane === pane;
   return [
     element("div", { class: `sign ${captionStep.ink}`, "aria-hidden": true }, captionStep.sign),
-    element("div", { class: "said" }, element("p", { class: "what" }, captionStep.words), why(pane)),
-    element("div", { class: "when" }, element("b", {}, pane.when(captionStep)), place(pane)),
-    leads && viewer.verdict && verdict(viewer),
-    leads && viewer.question && question(viewer),
+    element("div", { class: "said" }, element("p", { class: "what" }, captionStep.words), causeLine(pane)),
+    element("div", { class: "when" }, element("b", {}, pane.formatTime(captionStep.time)), positionText(pane)),
+    pane.isActive && viewer.verdict && verdictBanner(viewer, viewer.verdict),
+    pane.isActive && viewer.question && questionBanner(viewer, viewer.question),
   ];
 }
 
-/** Without a known cause, the line stays empty, so that the page does not jump. */
-function why(pane) {
+/**
+ * Links to the step's cause. If that's unknown, a blank line keeps the page from jumping.
+ * @param {HistoryPane} pane
+ */
+function causeLine(pane) {
   const { cause, opening, reason, isInferred } = pane.captionStep;
   if (cause < 0) return element("p", { class: "why" }, "\u00a0");
   return element(
@@ -29,15 +35,25 @@ function why(pane) {
   );
 }
 
-function place({ captionStep, recording, viewer }) {
+/**
+ * Says where the step is in its recording and, when two are being compared, whether they still agree.
+ * @param {HistoryPane} pane
+ */
+function positionText({ captionStep, recording, viewer }) {
   const { difference } = viewer.contents;
-  const words = `event ${captionStep.from + 1} of ${recording.count}`;
-  if (difference === undefined || (difference >= 0 && captionStep.from > difference)) return words;
-  return `${words} · ${captionStep.from === difference ? "the first difference" : "the same in both"}`;
+  const position = `event ${captionStep.from + 1} of ${recording.count}`;
+  if (difference === undefined) return position;
+  if (difference < 0 || captionStep.from < difference) return `${position} · the same in both`;
+  return captionStep.from === difference ? `${position} · the first difference` : position;
 }
 
-function question(viewer) {
-  const choice = (words, onclick) => element("button", { "data-name": words, onclick }, words);
+/**
+ * @param {Viewer} viewer
+ * @param {QuestionFact} question
+ */
+function questionBanner(viewer, question) {
+  /** @type {(label: string, onclick: () => void) => HTMLElement} */
+  const button = (label, onclick) => element("button", { "data-name": label, onclick }, label);
   const stopAsking = () => {
     viewer.predicts = false;
     viewer.draw();
@@ -45,20 +61,24 @@ function question(viewer) {
   return element(
     "p",
     { class: "question" },
-    element("b", {}, viewer.question.words),
-    choice("Yes", () => viewer.answer(true)),
-    choice("No", () => viewer.answer(false)),
-    choice("Stop asking", stopAsking),
+    element("b", {}, question.words),
+    button("Yes", () => viewer.answer(true)),
+    button("No", () => viewer.answer(false)),
+    button("Stop asking", stopAsking),
   );
 }
 
-function verdict({ verdict: { isRight, explanation }, answers }) {
-  const right = [...answers.values()].filter(Boolean).length;
+/**
+ * @param {Viewer} viewer
+ * @param {Verdict} verdict
+ */
+function verdictBanner({ answers }, { isRight, explanation }) {
+  const score = [...answers.values()].filter(Boolean).length;
   return element(
     "p",
     { class: "verdict" },
     element("b", { class: isRight ? "success" : "failure" }, isRight ? "✓ Right. " : "✕ Not this time. "),
     explanation,
-    element("span", { class: "quiet" }, ` ${right} of ${answers.size} right so far.`),
+    element("span", { class: "quiet" }, ` ${score} of ${answers.size} right so far.`),
   );
 }

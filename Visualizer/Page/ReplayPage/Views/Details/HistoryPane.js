@@ -5,38 +5,91 @@
 //
 // READ NEXT  CaptionView.js
 
-import { pixelsPerTime } from "TimeAxis.js";
+import { captionView } from "CaptionView.js";
 import { ChapterFacts, countBefore } from "ChapterFacts.js";
-import { element, fill } from "Elements.js";
+import { asInstance, byID, element, fill, note, required } from "Elements.js";
 import { keysView } from "KeysView.js";
 import { logsView } from "LogsView.js";
 import { drawMembers } from "MembersView.js";
+import { clamp } from "Numbers.js";
 import { requestView } from "RequestView.js";
-import { captionView } from "CaptionView.js";
+import { pixelsPerTime } from "TimeAxis.js";
+
+/** @import { Attributes } from "Elements.js" */
+/** @import { EncodedChapter, MemberIndex, Recording, Step, StepNumber, Tables } from "Types/ReplayData.js" */
+/** @import { Settings, Viewer } from "Viewer.js" */
+
+/** @typedef {1 | -1} Direction Forward or backward. */
+/** @typedef {(step: Step, chapter: ChapterFacts) => boolean} StepPredicate */
+
+/** Enough for the current chapter and its neighbors, without keeping a whole long run in memory. */
+const maxCachedChapters = 3;
+/** With a true time axis, playback scrolls at a steady speed, within these limits on the time between stops. */
+const trueTimePlayback = { pixelsPerSecond: 40, minSeconds: 0.05, maxSeconds: 5 };
+/** Times below this many microseconds are shown at full precision. */
+const preciseTimeLimit = 100_000;
 
 export class HistoryPane {
-  constructor(viewer, side) {
-    [this.viewer, this.side, this.settings] = [viewer, side, viewer.settings];
-    this.root = document.getElementById("stage").content.firstElementChild.cloneNode(true);
-    document.getElementById("stages").append(this.root);
+  viewer;
+  /** @type {Settings} Shared with the viewer. */
+  settings;
+  recording;
+  /** The number of the recording's last step, or -1 if it's empty. */
+  last;
+  /** This pane's index in the viewer. */
+  #side;
+  #root;
+  #readChapter;
+  /** @type {Map<number, ChapterFacts>} Decoded chapters by index, least recently used first. */
+  #chapters = new Map();
+  /** @type {WeakMap<ChapterFacts, { filters: string, stops: Step[] }>} */
+  #cachedStops = new WeakMap();
+  /** @type {{ chapter: ChapterFacts, step: Step, captionStep: Step } | undefined} What `draw` last showed. */
+  #drawn;
+
+  /**
+   * Adds a pane to the page.
+   * @param {Viewer} viewer
+   * @param {number} side
+   * @param {Recording} recording
+   * @param {(index: number) => EncodedChapter} readChapter
+   */
+  constructor(viewer, side, recording, readChapter) {
+    this.viewer = viewer;
+    this.settings = viewer.settings;
+    this.recording = recording;
+    this.last = recording.count - 1;
+    this.#side = side;
+    this.#readChapter = readChapter;
+
+    const template = asInstance(byID("stage"), HTMLTemplateElement);
+    this.#root = document.importNode(required(template.content.firstElementChild), true);
+    byID("stages").append(this.#root);
   }
 
-  load(recording, readChapter) {
-    [this.recording, this.readChapter, this.last] = [recording, readChapter, recording.count - 1];
-    this.chapters = new Map();
+  get isEmpty() {
+    return this.last < 0;
   }
 
-  part(name) {
-    return this.root.querySelector(`.${name}`);
+  /** @returns {boolean} Whether the controls apply to this pane. */
+  get isActive() {
+    return this.viewer.pane === this;
   }
+
+  // Finding steps
 
   /** Keeps the three chapters that were used last. */
   chapterAt(step) {
-    const number = Math.floor(Math.max(0, step) / this.viewer.contents.chapterLength);
-    const chapter = this.chapters.get(number) ?? new ChapterFacts(this.readChapter(number));
-    this.chapters.delete(number);
-    this.chapters.set(number, chapter);
-    if (this.chapters.size > 3) this.chapters.delete(this.chapters.keys().next().value);
+    const index = Math.floor(Math.max(0, step) / this.viewer.contents.chapterLength);
+    const chapter = this.#chapters.get(index) ?? new ChapterFacts(this.#readChapter(index));
+
+    // A Map keeps its insertion order, so reinserting the chapter marks it as the most recently used.
+    this.#chapters.delete(index);
+    this.#chapters.set(index, chapter);
+    if (this.#chapters.size > maxCachedChapters) {
+      const [leastRecent] = this.#chapters.keys();
+      this.#chapters.delete(leastRecent);
+    }
     return chapter;
   }
 
@@ -46,21 +99,27 @@ export class HistoryPane {
   }
 
   lastStepAt(time) {
-    const number = Math.max(0, countBefore(this.recording.chapterTimes, (start) => start > time) - 1);
-    const chapter = this.chapterAt(number * this.viewer.contents.chapterLength);
+    const index = Math.max(0, countBefore(this.recording.chapterTimes, (start) => start > time) - 1);
+    const chapter = this.chapterAt(index * this.viewer.contents.chapterLength);
     return chapter.first + countBefore(chapter.steps, (step) => step.time > time) - 1;
   }
 
-  /** The nearest step after or before `start` for which `isWanted(step, chapter)` is true. */
-  find(start, direction, isWanted) {
+  /**
+   * Returns the nearest matching step after or before `start`.
+   * @param {StepNumber} start
+   * @param {Direction} direction
+   * @param {StepPredicate} matches
+   */
+  find(start, direction, matches) {
     let chapter;
     for (let number = start + direction; number >= 0 && number <= this.last; number += direction) {
       if (!chapter || number < chapter.first || number > chapter.last) chapter = this.chapterAt(number);
       const step = chapter.steps[number - chapter.first];
-      if (isWanted(step, chapter)) return step;
+      if (matches(step, chapter)) return step;
     }
     return undefined;
   }
+
 
   /** The columns of the members that are not hidden. */
   get members() {
@@ -74,20 +133,23 @@ export class HistoryPane {
   /** The stops of a chapter. It keeps them until the settings change. */
   stops(chapter) {
     const { hiddenMembers, hiddenKinds, showsAll, key } = this.settings;
-    const settings = JSON.stringify([hiddenMembers, hiddenKinds, showsAll, key]);
-    if (chapter.stopsFor !== settings) {
-      const about = key ? chapter.stepsAbout(key) : null;
-      chapter.stopsFor = settings;
-      chapter.stops = chapter.steps.filter((step) =>
-        (about ? about.has(step.from) : step.isMajor || showsAll) &&
-        this.shows(step.member) && (step.peer < 0 || this.shows(step.peer)) && !hiddenKinds.includes(step.kind)
-      );
-    }
-    return chapter.stops;
+    const filters = JSON.stringify([hiddenMembers, hiddenKinds, showsAll, key]);
+    const cached = this.#cachedStops.get(chapter);
+    if (cached?.filters === filters) return cached.stops;
+
+    const stepsAboutKey = key ? chapter.stepsAbout(key) : null;
+    const stops = chapter.steps.filter((step) => {
+      const isRelevant = stepsAboutKey ? stepsAboutKey.has(step.from) : step.isMajor || showsAll;
+      if (!isRelevant || hiddenKinds.includes(step.kind)) return false;
+      return this.shows(step.member) && (step.peer < 0 || this.shows(step.peer));
+    });
+    this.#cachedStops.set(chapter, { filters, stops });
+    return stops;
   }
 
   nextStop(start, direction) {
-    for (let number = start + direction; number >= 0 && number <= this.last;) {
+    let number = start + direction;
+    while (number >= 0 && number <= this.last) {
       const chapter = this.chapterAt(number);
       const stops = this.stops(chapter);
       const stop = direction > 0
@@ -99,58 +161,107 @@ export class HistoryPane {
     return undefined;
   }
 
+  // The current step
+
+  /** False until the details are first shown, and for an empty recording. The rest of this section requires it. */
+  get hasDrawnStep() {
+    return this.#drawn !== undefined;
+  }
+
+  /** The step that this pane is showing. */
+  get now() {
+    return required(this.#drawn).step;
+  }
+
+  /** The chapter that contains `now`. */
+  get chapter() {
+    return required(this.#drawn).chapter;
+  }
+
+  /** The step that the caption describes. In the inactive pane, it can be earlier than `now`. */
+  get captionStep() {
+    return required(this.#drawn).captionStep;
+  }
+
   /**
-   * How long playing takes to reach a stop. In true time, the picture moves by 40 pixels per second, or faster in a
-   * lull.
+   * Returns the facts in a table that hold at the current step, optionally for just one member.
+   * @template {keyof Tables} Name
+   * @param {Name} table
+   * @param {MemberIndex} [member]
    */
-  secondsTo(stop) {
-    if (!this.settings.isTrueTime) return 1;
-    return Math.max(0.05, Math.min(5, ((stop.time - this.now.time) * pixelsPerTime(this)) / 40));
-  }
-
-  /** The time of a step, as the event list counts it. */
-  when({ time }) {
-    if (!this.recording.hasTimes) return `step ${time}`;
-    return `${time % 1000 === 0 ? time / 1000 : (time / 1000).toFixed(time < 100_000 ? 3 : 1)} ms`;
-  }
-
-  /** Goes to a step of this history, also if the other one leads. */
-  go(step) {
-    if (this.viewer.pane !== this) this.viewer.lead(this.side);
-    this.viewer.go(step);
-  }
-
-  /** A button that leads to a step. */
-  link(step, words, attributes = {}) {
-    return element("button", {
-      class: "link",
-      "data-name": `step ${step}`,
-      onclick: () => this.go(step),
-      ...attributes,
-    }, words);
-  }
-
-  at(table, member) {
+  facts(table, member) {
     return this.chapter.at(this.now.from, table, member);
   }
 
-  draw(step) {
-    this.root.classList.toggle("leading", this.viewer.pane === this);
-    this.part("future").textContent = this.recording.title;
-    if (this.last < 0) return fill(this.part("sentence"), "No event has been recorded yet.");
-    [this.chapter, this.now] = [this.chapterAt(step), this.stepAt(step)];
-    // A step that the viewer has not chosen is usually a heartbeat, so the sentence is then about the last stop.
-    const isChosen = this.viewer.pane === this || step === this.viewer.step;
-    this.captionStep = (!isChosen && this.nextStop(step + 1, -1)) || this.now;
-    fill(this.part("sentence"), captionView(this));
-    fill(this.part("logs"), logsView(this));
-    fill(this.part("keys"), keysView(this));
-    fill(this.part("request"), requestView(this));
-    fill(this.part("remarks"), this.recording.remarks.map((remark) => element("p", { class: "note" }, remark)));
+  /**
+   * Returns how long playback should take to reach a stop at normal speed.
+   * @param {Step} stop
+   */
+  secondsTo(stop) {
+    if (!this.settings.isTrueTime) return 1;
+    const { pixelsPerSecond, minSeconds, maxSeconds } = trueTimePlayback;
+    const pixels = (stop.time - this.now.time) * pixelsPerTime(this);
+    return clamp(pixels / pixelsPerSecond, minSeconds, maxSeconds);
+  }
+
+  // Drawing
+
+  /** @param {StepNumber} number */
+  draw(number) {
+    this.#root.classList.toggle("leading", this.isActive);
+    this.section("future").textContent = this.recording.title;
+    if (this.isEmpty) return fill(this.section("sentence"), "No event has been recorded yet.");
+
+    // If this pane is just keeping up with the other one's time, it usually lands on a heartbeat. The most recent stop
+    // makes a more useful caption.
+    const chapter = this.chapterAt(number);
+    const step = required(this.stepAt(number));
+    const isChosenByUser = this.isActive || number === this.viewer.step;
+    const captionStep = isChosenByUser ? step : this.nextStop(number + 1, -1) ?? step;
+    this.#drawn = { chapter, step, captionStep };
+
+    fill(this.section("sentence"), captionView(this));
+    fill(this.section("logs"), logsView(this));
+    fill(this.section("keys"), keysView(this));
+    fill(this.section("request"), requestView(this));
+    fill(this.section("remarks"), this.recording.remarks.map((remark) => note(remark)));
     this.drawMembers();
   }
 
   drawMembers() {
-    drawMembers(this, this.part("members"));
+    drawMembers(this, this.section("members"));
+  }
+
+  /** @param {string} className A class from the pane's template in Page.html. */
+  section(className) {
+    return required(this.#root.querySelector(`.${className}`));
+  }
+
+  /** @param {number} time In microseconds, or logical if the trace has no timestamps. */
+  formatTime(time) {
+    if (!this.recording.hasTimes) return `step ${time}`;
+    const milliseconds = time / 1000;
+    if (Number.isInteger(milliseconds)) return `${milliseconds} ms`;
+    return `${milliseconds.toFixed(time < preciseTimeLimit ? 3 : 1)} ms`;
+  }
+
+  /**
+   * Creates a button that moves to a step.
+   * @param {StepNumber} step
+   * @param {string | number} label
+   * @param {Attributes} attributes
+   */
+  link(step, label, attributes = {}) {
+    const onclick = () => this.go(step);
+    return element("button", { class: "link", "data-name": `step ${step}`, onclick, ...attributes }, label);
+  }
+
+  /**
+   * Moves to a step in this recording, activating this pane if necessary.
+   * @param {StepNumber} step
+   */
+  go(step) {
+    if (!this.isActive) this.viewer.activatePane(this.#side);
+    this.viewer.go(step);
   }
 }

@@ -8,111 +8,140 @@
 import { untracedRanges } from "ChapterFacts.js";
 import { counted, element, heading, note } from "Elements.js";
 
-/** How many keys, leases or watchers are listed. */
-const limit = 30;
+/** @import { Child } from "Elements.js" */
+/** @import { HistoryPane } from "HistoryPane.js" */
+/** @import { LeaseFact, MemberIndex, RevisionFact, StoreFact, WatcherFact } from "Types/ReplayData.js" */
+
+/** How many keys, leases or watchers are listed. The rest are only counted. */
+const maxRows = 30;
+const maxRevisionsPerKey = 4;
+const columnTitles = ["key", "value", "version", "lease", "revisions"];
 
 export function keysView(pane) {
-  const stores = pane.at("stores").filter(({ member }) => pane.shows(member)).sort((one, other) =>
-    one.member - other.member
-  );
-  const roles = pane.at("roles");
-  const rank = ({ member, revision }) =>
-    2 * revision + roles.some((state) => state.member === member && state.role !== "down");
-  const store = stores.find(({ member }) => member === pane.settings.store) ??
-    stores.reduce((best, each) => (rank(each) > rank(best) ? each : best), stores[0]);
-  if (!store) return [heading("Keys"), note("No store has been recorded up to this moment.")];
+  const stores = pane.facts("stores").filter(({ member }) => pane.shows(member));
+  if (stores.length === 0) return [heading("Keys"), note("No store has been recorded up to this moment.")];
+  stores.sort((left, right) => left.member - right.member);
+
+  const store = stores.find(({ member }) => member === pane.settings.store) ?? newestStore(pane, stores);
+  const { member, revision, compacted, unknownKeys } = store;
+  let subtitle = `${pane.recording.members[member]} at revision ${revision}`;
+  if (compacted > 0) subtitle += `, compacted at ${compacted}`;
+  const tabs = stores.map((candidate) => memberTab(pane, candidate.member, candidate.member === member));
   const untraced = untracedRanges(store).map(({ first, last }) => `${first} to ${last}`).join(", ");
-  const compacted = store.compacted > 0 ? `, compacted at ${store.compacted}` : "";
   return [
-    heading(
-      "Keys",
-      note(`${pane.recording.members[store.member]} at revision ${store.revision}${compacted}`),
-      tabs(pane, stores, store),
-    ),
-    element("div", { class: "rows" }, keys(pane, store.member)),
-    some(
-      pane.at("leases", store.member),
-      "lease",
-      ({ lease, ttl }) => [element("b", {}, `lease ${lease}`), `: TTL ${ttl} s`],
-    ),
-    some(pane.at("watchers", store.member), "watcher", watcher),
-    store.unknownKeys > 0 &&
-    note(`The store started with ${counted(store.unknownKeys, "key")} that no event describes.`),
-    untraced &&
-    note(`Revisions ${untraced} were not recorded on this member, so a key may have a newer value.`),
+    heading("Keys", note(subtitle), element("div", { class: "group" }, tabs)),
+    element("div", { class: "rows" }, keyTable(pane, member)),
+    limitedList(pane.facts("leases", member), "lease", describeLease),
+    limitedList(pane.facts("watchers", member), "watcher", describeWatcher),
+    unknownKeys > 0 && note(`The store started with ${counted(unknownKeys, "key")} that no event describes.`),
+    untraced && note(`Revisions ${untraced} were not recorded on this member, so a key may have a newer value.`),
   ];
 }
 
-function tabs(pane, stores, shown) {
-  const choose = (member) => pane.viewer.change({ store: pane.settings.store === member ? -1 : member });
-  return element(
-    "div",
-    { class: "group" },
-    stores.map(({ member }) =>
-      element("button", {
-        "aria-pressed": member === shown.member,
-        "data-name": `store ${member}`,
-        onclick: () => choose(member),
-      }, pane.recording.members[member])
-    ),
-  );
+/**
+ * Returns the store with the highest revision. In a tie, it prefers a member that isn't down.
+ * @param {HistoryPane} pane
+ * @param {StoreFact[]} stores
+ */
+function newestStore(pane, stores) {
+  const highestRevision = Math.max(...stores.map(({ revision }) => revision));
+  const newest = stores.filter(({ revision }) => revision === highestRevision);
+  const running = pane.facts("roles").filter(({ role }) => role !== "down").map(({ member }) => member);
+  return newest.find(({ member }) => running.includes(member)) ?? newest[0];
 }
 
-/** The keys that changed last come first. */
-function keys(pane, member) {
-  const followed = pane.settings.key;
-  const revisions = pane.at("revisions", member).filter(({ key }) => !followed || key === followed);
-  const histories = [
-    ...Map.groupBy(
-      revisions.sort((one, other) => other.revision - one.revision || other.from - one.from),
-      ({ key }) => key,
-    ).values(),
-  ];
-  if (histories.length === 0) {
-    return note(followed ? "No revision of this key has been recorded here." : "No key has been recorded here.");
+/**
+ * Creates the button that picks a member's store. A second click goes back to choosing automatically.
+ * @param {HistoryPane} pane
+ * @param {MemberIndex} member
+ * @param {boolean} isShown
+ */
+function memberTab({ viewer, settings, recording }, member, isShown) {
+  const onclick = () => viewer.change({ store: settings.store === member ? -1 : member });
+  const name = recording.members[member];
+  return element("button", { "aria-pressed": isShown, "data-name": `store ${member}`, onclick }, name);
+}
+
+/**
+ * Lists a member's keys, most recently changed first. If the user is following a key, it only lists that one.
+ * @param {HistoryPane} pane
+ * @param {MemberIndex} member
+ */
+function keyTable(pane, member) {
+  const followedKey = pane.settings.key;
+  const revisions = pane.facts("revisions", member).filter(({ key }) => !followedKey || key === followedKey);
+  if (revisions.length === 0) {
+    return note(followedKey ? "No revision of this key has been recorded here." : "No key has been recorded here.");
   }
+
+  revisions.sort((left, right) => right.revision - left.revision || right.from - left.from);
+  const histories = [...Map.groupBy(revisions, ({ key }) => key).values()];
+  const header = element("tr", {}, columnTitles.map((title) => element("th", {}, title)));
+  const rows = histories.slice(0, maxRows).map((history) => keyRow(pane, history));
   return [
-    element(
-      "table",
-      {},
-      element("tr", {}, ["key", "value", "version", "lease", "revisions"].map((words) => element("th", {}, words))),
-      histories.slice(0, limit).map((history) => row(pane, history)),
-    ),
-    histories.length > limit && note(`and ${counted(histories.length - limit, "key")} that changed earlier`),
+    element("table", {}, header, rows),
+    histories.length > maxRows && note(`and ${counted(histories.length - maxRows, "key")} that changed earlier`),
   ];
 }
 
-function row(pane, history) {
+/**
+ * @param {HistoryPane} pane
+ * @param {RevisionFact[]} history One key's revisions, newest first.
+ */
+function keyRow(pane, history) {
   const { key, value, version, lease, isDeletion, from } = history[0];
-  const follow = () => pane.viewer.change({ key: pane.settings.key === key ? "" : key, request: -1 });
-  const revision = (each) =>
-    pane.link(each.from, each.revision, {
-      class: `link ${each.isDeletion ? "deletion" : ""}`,
-      title: each.isDeletion ? "deleted" : each.value,
-    });
+  const toggleFollowing = () => pane.viewer.change({ key: pane.settings.key === key ? "" : key, request: -1 });
+  const keyAttributes = {
+    class: "link",
+    title: "Follow this key",
+    "data-name": `key ${key}`,
+    onclick: toggleFollowing,
+  };
+  const revisionLinks = history.slice(0, maxRevisionsPerKey).reverse().map((write) => revisionLink(pane, write));
   return element(
     "tr",
     { class: from === pane.now.from ? "key fresh" : "key" },
-    element(
-      "td",
-      {},
-      element("button", { class: "link", title: "Follow this key", "data-name": `key ${key}`, onclick: follow }, key),
-    ),
+    element("td", {}, element("button", keyAttributes, key)),
     element("td", { class: isDeletion ? "quiet" : "" }, isDeletion ? "(deleted)" : value),
     element("td", {}, isDeletion ? "" : version),
     element("td", {}, lease),
-    element("td", { class: "revisions" }, history.length > 4 && "… ", history.slice(0, 4).reverse().map(revision)),
+    element("td", { class: "revisions" }, history.length > maxRevisionsPerKey && "… ", revisionLinks),
   );
 }
 
-function watcher({ name, keys, changes, revision, isSynced }) {
+/**
+ * Links to the step that wrote a revision.
+ * @param {HistoryPane} pane
+ * @param {RevisionFact} write
+ */
+function revisionLink(pane, { from, revision, value, isDeletion }) {
+  return pane.link(from, revision, {
+    class: `link ${isDeletion ? "deletion" : ""}`,
+    title: isDeletion ? "deleted" : value,
+  });
+}
+
+/** @param {LeaseFact} lease */
+function describeLease({ lease, ttl }) {
+  return [element("b", {}, `lease ${lease}`), `: TTL ${ttl} s`];
+}
+
+/** @param {WatcherFact} watcher */
+function describeWatcher({ name, keys, changes, revision, isSynced }) {
   const sent = changes > 0 ? `${counted(changes, "change")} sent, up to revision ${revision}` : "nothing sent yet";
   return [element("b", {}, `watcher ${name}`), ` of ${keys}: ${sent}${isSynced ? "" : "; catching up"}`];
 }
 
-function some(facts, noun, describe) {
+/**
+ * Describes up to `maxRows` items, and says how many more there are.
+ * @template Item
+ * @param {Item[]} items
+ * @param {string} noun What an item is called, which is also its CSS class.
+ * @param {(item: Item) => Child} describe
+ */
+function limitedList(items, noun, describe) {
   return [
-    facts.slice(0, limit).map((fact) => element("p", { class: noun }, describe(fact))),
-    facts.length > limit && note(`and ${counted(facts.length - limit, `more ${noun}`)}`),
+    items.slice(0, maxRows).map((item) => element("p", { class: noun }, describe(item))),
+    items.length > maxRows && note(`and ${counted(items.length - maxRows, `more ${noun}`)}`),
   ];
 }

@@ -5,86 +5,117 @@
 //
 // READ NEXT  KeysView.js
 
-import { element, heading, note, rem } from "Elements.js";
+import { element, heading, note, rem, required } from "Elements.js";
 import { termColorClass } from "Symbols.js";
 
-const numbers = ["commit", "durable", "applied"];
+/** @import { HistoryPane } from "HistoryPane.js" */
+/** @import { EntryFact, LogFact, MemberIndex } from "Types/ReplayData.js" */
+
+const progressColumns = /** @type {const} */ (["commit", "durable", "applied"]);
+const legend = "number = term · thick = known to be committed · dashed = only in memory · " +
+  "struck out = differs from the leader's";
+
+// Widths are in rem.
+const nameColumn = { padding: 1, perCharacter: 0.55, maxWidth: 8 };
+const entryWidth = 2.9;
+/** The room for the progress columns and the panel's padding. */
+const reservedWidth = 13;
+
+const minEntryColumns = 3;
+/** How many indexes to show past the end of a lagging log. */
+const lookahead = 2;
 
 export function logsView(pane) {
-  const logs = pane.at("logs");
-  const indexes = columns(pane, logs);
-  const entries = pane.at("entries").filter(({ index }) => indexes[0] <= index && index <= indexes.at(-1));
-  const edge = (words) => element("th", { class: "edge" }, words);
-  return [
-    heading(
-      "Logs",
-      note(
-        "number = term · thick = known to be committed · dashed = only in memory · struck out = differs from " +
-          "the leader's",
-      ),
-    ),
-    element(
-      "table",
-      {},
-      element(
-        "tr",
-        {},
-        element("th", { style: `width: ${nameWidth(pane)}rem` }),
-        indexes.map((index) => element("th", { scope: "col" }, index)),
-        numbers.map(edge),
-      ),
-      pane.members.map((member) => row(pane, member, logs.find((log) => log.member === member), indexes, entries)),
-    ),
-  ];
+  const logs = pane.facts("logs");
+  const indexes = visibleIndexes(pane, logs);
+  const lastIndex = indexes[indexes.length - 1];
+  const entries = pane.facts("entries").filter(({ index }) => indexes[0] <= index && index <= lastIndex);
+  const header = element(
+    "tr",
+    {},
+    element("th", { style: `width: ${nameWidth(pane)}rem` }),
+    indexes.map((index) => element("th", { scope: "col" }, index)),
+    progressColumns.map((title) => element("th", { class: "edge" }, title)),
+  );
+  const rows = pane.members.map((member) => {
+    const log = logs.find((candidate) => candidate.member === member);
+    return memberRow(pane, member, log, indexes, entries);
+  });
+  return [heading("Logs", note(legend)), element("table", {}, header, rows)];
 }
 
 /** In rem. */
 function nameWidth({ recording }) {
-  return Math.min(8, 1 + 0.55 * Math.max(...recording.members.map((name) => name.length)));
+  const longestName = Math.max(...recording.members.map((name) => name.length));
+  return Math.min(nameColumn.maxWidth, nameColumn.padding + nameColumn.perCharacter * longestName);
 }
 
-function columns(pane, logs) {
-  const count = Math.max(3, Math.floor((pane.part("panels").clientWidth / rem() - 13 - nameWidth(pane)) / 2.9));
-  const newest = Math.max(0, ...logs.filter(({ member }) => pane.shows(member)).map(({ last }) => last));
-  const own = logs.find(({ member }) => member === pane.now.member).last;
-  const last = Math.max(count, own > newest - count ? newest : own + 2);
-  return Array.from({ length: count }, (_, place) => last - count + 1 + place);
+/**
+ * Chooses as many consecutive log indexes as fit in the panel.
+ * @param {HistoryPane} pane
+ * @param {LogFact[]} logs
+ */
+function visibleIndexes(pane, logs) {
+  const availableWidth = pane.section("panels").clientWidth / rem() - reservedWidth - nameWidth(pane);
+  const count = Math.max(minEntryColumns, Math.floor(availableWidth / entryWidth));
+
+  // We show the newest entries, unless the current step's member lags so far that its log would be out of view.
+  const newestIndex = Math.max(0, ...logs.filter(({ member }) => pane.shows(member)).map(({ last }) => last));
+  const currentLog = required(logs.find(({ member }) => member === pane.now.member));
+  const isLagging = currentLog.last <= newestIndex - count;
+  const lastIndex = isLagging ? currentLog.last + lookahead : newestIndex;
+  const firstIndex = Math.max(1, lastIndex - count + 1);
+  return Array.from({ length: count }, (_, offset) => firstIndex + offset);
 }
 
-function row(pane, member, log, indexes, entries) {
+/**
+ * @param {HistoryPane} pane
+ * @param {MemberIndex} member
+ * @param {LogFact | undefined} log
+ * @param {number[]} indexes
+ * @param {EntryFact[]} entries All members' entries at those indexes.
+ */
+function memberRow(pane, member, log, indexes, entries) {
   const name = element("th", { scope: "row" }, pane.recording.members[member]);
   if (!log) return element("tr", {}, name, element("td", { class: "quiet", colspan: indexes.length }, "no events yet"));
-  const [conflict] = pane.at("conflicts", member);
-  const cells = indexes.map((index) => {
-    const entry = entries.find((each) => each.member === member && each.index === index);
-    return entry ? box(pane, entry, log, conflict) : gap(index, log);
+
+  const conflict = pane.facts("conflicts", member).at(0);
+  const entryCells = indexes.map((index) => {
+    const entry = entries.find((candidate) => candidate.member === member && candidate.index === index);
+    return entry ? entryCell(pane, entry, log, conflict) : missingEntryCell(index, log);
   });
-  return element(
-    "tr",
-    {},
-    name,
-    cells,
-    numbers.map((number) => element("td", { class: number }, log[number] < 0 ? "?" : log[number])),
+  const progressCells = progressColumns.map((column) =>
+    element("td", { class: column }, log[column] < 0 ? "?" : log[column])
   );
+  return element("tr", {}, name, entryCells, progressCells);
 }
 
-function box(pane, { index, term, command, from }, log, conflict) {
-  const differs = conflict && conflict.first <= index && index <= conflict.last;
+/**
+ * @param {HistoryPane} pane
+ * @param {EntryFact} entry
+ * @param {LogFact} log
+ * @param {{ first: number, last: number } | undefined} conflict The indexes where this log differs from the leader's.
+ */
+function entryCell(pane, { index, term, command, from }, log, conflict) {
   let status = index <= log.commit ? "committed" : "open";
-  if (differs) status = "conflicting";
+  if (conflict && conflict.first <= index && index <= conflict.last) status = "conflicting";
   const isInMemory = log.durable >= 0 && index > log.durable;
-  const classes = `box ${status} ${termColorClass(term)} ${isInMemory ? "in-memory" : ""} ${
-    from === pane.now.from ? "fresh" : ""
-  }`;
+  const isNew = from === pane.now.from;
+  const classes = ["box", status, termColorClass(term), isInMemory ? "in-memory" : "", isNew ? "fresh" : ""];
   return element(
     "td",
-    { class: classes, title: `entry ${index} of term ${term}: ${command}`, "data-index": index },
+    { class: classes.join(" "), title: `entry ${index} of term ${term}: ${command}`, "data-index": index },
     element("span", {}, term),
     element("small", {}, command),
   );
 }
 
-function gap(index, { first, commit, isWhole }) {
+/**
+ * A committed entry from before the start of the log was either compacted or not traced. Other cells stay blank.
+ * @param {number} index
+ * @param {LogFact} log
+ */
+function missingEntryCell(index, { first, commit, isWhole }) {
   if (index >= first || index > commit) return element("td", {});
   return element("td", { class: "gone", title: isWhole ? "in the snapshot" : "not recorded" }, isWhole ? "--" : "?");
 }

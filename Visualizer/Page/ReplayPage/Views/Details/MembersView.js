@@ -11,185 +11,244 @@
 //
 // READ NEXT  TimeAxis.js
 
-import { layOut } from "TimeAxis.js";
-import { fill, rem, svgElement } from "Elements.js";
+import { fill, rem, required, set, svgElement } from "Elements.js";
+import { drawMessages } from "MessageArrows.js";
+import { clamp } from "Numbers.js";
 import { faultLabels, termColorClass } from "Symbols.js";
+import { layOutTimeAxis } from "TimeAxis.js";
 
-const barWidths = { leader: 20, candidate: 15, "pre-candidate": 13, down: 5 };
-const top = 74;
-/** More arrows than this would be one blot, and slow to draw. */
-const arrowLimit = 200;
+/** @import { HistoryPane } from "HistoryPane.js" */
+/** @import { TimeAxis } from "TimeAxis.js" */
+/** @import { MemberIndex, Role, Step } from "Types/ReplayData.js" */
+
+/**
+ * @typedef {object} Diagram
+ * @property {HistoryPane} pane
+ * @property {number} width
+ * @property {number} height
+ * @property {number} columnWidth
+ * @property {(member: MemberIndex) => number} x The center of a member's column.
+ * @property {number} textX Where the event descriptions start, to the right of the columns.
+ * @property {TimeAxis} axis
+ */
+
+/** Measurements are in pixels at this root font size. In projector mode, the whole diagram is scaled up. */
+const normalFontSize = 14;
+const header = { height: 74, boxMargin: 3, nameY: 20, roleY: 35, termY: 48, remarksY: 66 };
+const timestampWidth = 66;
+/** The timestamps and columns take `share` of the width, as long as each column stays within its limits. */
+const columns = { share: 0.48, minWidth: 62, maxWidth: 112, rightMargin: 6 };
+const cursorHeight = 22;
+/** Descriptions or symbols that are closer together than this would overlap. */
+const minLineSpacing = 15;
+const characterWidths = { regular: 6.2, bold: 6.9 };
+
+/** @type {Record<Role, number>} */
+const barWidths = {
+  leader: 20,
+  candidate: 15,
+  "pre-candidate": 13,
+  follower: 9,
+  learner: 9,
+  paused: 9,
+  unknown: 9,
+  down: 5,
+};
 
 export function drawMembers(pane, section) {
-  const scale = rem() / 14;
-  const [width, height] = [section.clientWidth / scale, section.clientHeight / scale];
-  const { members } = pane;
-  const gap = Math.max(62, Math.min(112, (width * 0.48 - 66) / members.length));
-  const x = (member) => 66 + gap * (members.indexOf(member) + 0.5);
-  const view = { pane, width, height, gap, x, wordsX: 72 + gap * members.length, ...layOut(pane, top, height) };
-  const messages = visibleMessages(view);
-  const drawn = messages.filter((_, number) => number % Math.ceil(messages.length / arrowLimit) === 0).map((each) =>
-    ends(view, each)
-  );
-  const svg = section.firstElementChild;
-  svg.setAttribute("viewBox", `0 0 ${width} ${height}`);
-  svg.setAttribute("aria-label", members.map((member) => headWords(pane, member).join(", ")).join("; "));
+  const diagram = layOutDiagram(pane, section);
+  const { width, height, axis: { cursorY } } = diagram;
+  const { arrows, dots, omittedCount } = drawMessages(diagram);
+  const cursor = svgElement("rect", { class: "now", y: cursorY - cursorHeight / 2, width, height: cursorHeight });
+  const overlayClass = `veil ${pane.viewer.predicts ? "opaque" : ""}`;
+  const futureOverlay = svgElement("rect", { class: overlayClass, y: cursorY + cursorHeight / 2, width, height });
+  const headerBackground = svgElement("rect", { class: "paper", width, height: header.height });
+
+  const svg = required(section.firstElementChild);
+  const summaries = pane.members.map((member) => Object.values(headerTexts(pane, member)).join(", "));
+  set(svg, { viewBox: `0 0 ${width} ${height}`, "aria-label": summaries.join("; ") });
+
   fill(
     svg,
-    svgElement("rect", { class: "now", y: view.now - 11, width, height: 22 }),
-    bars(view),
-    drawn.map(arrow),
-    lines(view),
-    svgElement("rect", { class: `veil ${pane.viewer.predicts ? "opaque" : ""}`, y: view.now + 11, width, height }),
-    drawn.map((each) => dot(view, each)),
-    svgElement("rect", { class: "paper", width, height: top }),
-    members.map((member) => head(view, member)),
-    caption(view, messages.length - drawn.length),
+    cursor,
+    roleBars(diagram),
+    arrows,
+    eventLines(diagram),
+    futureOverlay,
+    dots,
+    headerBackground,
+    pane.members.map((member) => columnHeader(diagram, member)),
+    legend(diagram, omittedCount),
   );
 }
 
-function headWords(pane, member) {
-  const [state] = pane.at("roles", member);
-  const remarks = pane.at("faults", member).map(({ kind }) => faultLabels[kind]);
-  if (pane.recording.inferred.includes(member)) remarks.push("inferred");
-  else if (state && pane.at("unrecorded", member).length > 0) remarks.push("last known");
-  return [
-    pane.recording.members[member],
-    state?.role ?? "no events",
-    state?.term >= 0 ? `term ${state.term}` : "",
-    remarks.join(", "),
-  ];
+/**
+ * @param {HistoryPane} pane
+ * @param {Element} section
+ * @returns {Diagram}
+ */
+function layOutDiagram(pane, section) {
+  const { members } = pane;
+  const scale = rem() / normalFontSize;
+  const width = section.clientWidth / scale;
+  const height = section.clientHeight / scale;
+  const preferredWidth = (width * columns.share - timestampWidth) / members.length;
+  const columnWidth = clamp(preferredWidth, columns.minWidth, columns.maxWidth);
+  return {
+    pane,
+    width,
+    height,
+    columnWidth,
+    x: (member) => timestampWidth + columnWidth * (members.indexOf(member) + 0.5),
+    textX: timestampWidth + columns.rightMargin + columnWidth * members.length,
+    axis: layOutTimeAxis(pane, header.height, height),
+  };
 }
 
-function head({ pane, x, gap }, member) {
-  const [name, role, term, remark] = headWords(pane, member);
-  const [state] = pane.at("roles", member);
-  const isFaulty = pane.at("faults", member).length > 0;
-  const text = (y, kind, words) => svgElement("text", { class: `middle ${kind}`, x: x(member), y }, words);
+/**
+ * Describes a member's current state.
+ * @param {HistoryPane} pane
+ * @param {MemberIndex} member
+ */
+function headerTexts(pane, member) {
+  const state = pane.facts("roles", member).at(0);
+  const remarks = pane.facts("faults", member).map(({ kind }) => faultLabels[kind]);
+  if (pane.recording.inferred.includes(member)) remarks.push("inferred");
+  else if (state && pane.facts("unrecorded", member).length > 0) remarks.push("last known");
+  return {
+    name: pane.recording.members[member],
+    role: state?.role ?? "no events",
+    term: state && state.term >= 0 ? `term ${state.term}` : "",
+    remarks: remarks.join(", "),
+  };
+}
+
+/**
+ * @param {Diagram} diagram
+ * @param {MemberIndex} member
+ */
+function columnHeader({ pane, x, columnWidth }, member) {
+  const state = pane.facts("roles", member).at(0);
+  const roleClass = state && state.term >= 0 ? state.role : "absent";
+  const box = svgElement("rect", {
+    class: `role ${roleClass} ${termColorClass(state?.term)}`,
+    x: x(member) - columnWidth / 2 + header.boxMargin,
+    y: 8,
+    width: columnWidth - 2 * header.boxMargin,
+    height: 50,
+    rx: 8,
+  });
+
+  const { name, role, term, remarks } = headerTexts(pane, member);
+  const isFaulty = pane.facts("faults", member).length > 0;
+  /** @type {(y: number, classes: string, text: string) => Element} */
+  const centered = (y, classes, text) => svgElement("text", { class: `middle ${classes}`, x: x(member), y }, text);
   return svgElement(
     "g",
     { class: "head" },
-    svgElement("rect", {
-      class: `role ${term ? role : "absent"} ${termColorClass(state?.term ?? 0)}`,
-      x: x(member) - gap / 2 + 3,
-      y: 8,
-      width: gap - 6,
-      height: 50,
-      rx: 8,
-    }),
-    text(20, "name", name),
-    text(35, "small", role),
-    text(48, "small", term),
-    text(66, isFaulty ? "small failure" : "small quiet", remark),
+    box,
+    centered(header.nameY, "name", name),
+    centered(header.roleY, "small", role),
+    centered(header.termY, "small", term),
+    centered(header.remarksY, isFaulty ? "small failure" : "small quiet", remarks),
   );
 }
 
-function caption({ pane, wordsX }, omitted) {
-  const axis = pane.settings.isTrueTime ? "↓ true time" : "↓ one line per event, causes above effects";
-  const rest = omitted > 0 ? `${omitted} messages are not drawn; zoom in` : "● in flight   ✕ lost   ? not recorded";
-  return [axis, rest].map((words, row) =>
-    svgElement("text", { class: "small quiet", x: wordsX, y: 26 + 16 * row }, words)
-  );
+/**
+ * @param {Diagram} diagram
+ * @param {number} omittedCount How many messages weren't drawn.
+ */
+function legend({ pane, textX }, omittedCount) {
+  const axisText = pane.settings.isTrueTime ? "↓ true time" : "↓ one line per event, causes above effects";
+  const messageText = omittedCount > 0
+    ? `${omittedCount} messages are not drawn; zoom in`
+    : "● in flight   ✕ lost   ? not recorded";
+  return [
+    svgElement("text", { class: "small quiet", x: textX, y: 26 }, axisText),
+    svgElement("text", { class: "small quiet", x: textX, y: 42 }, messageText),
+  ];
 }
 
-function bars({ pane, x, y, first, last, height }) {
-  return pane.chapter.during(first, last, "roles").filter(({ member }) => pane.shows(member)).map((state) => {
-    const width = barWidths[state.role] ?? 9;
-    const start = Math.max(0, y(state.from));
-    const end = Math.min(height, state.until > pane.chapter.last ? y(pane.chapter.last) + 11 : y(state.until));
-    return svgElement("rect", {
-      class: `role ${state.role} ${termColorClass(state.term)}`,
-      x: x(state.member) - width / 2,
-      y: start,
-      width,
-      height: Math.max(0, end - start),
-    }, svgElement("title", {}, state.term < 0 ? state.role : `${state.role}, term ${state.term}`));
+/**
+ * Draws a vertical bar for each period that a member spent in one role and term.
+ * @param {Diagram} diagram
+ */
+function roleBars({ pane, x, axis, height }) {
+  const { chapter } = pane;
+  const periods = chapter.during(axis.first, axis.last, "roles").filter(({ member }) => pane.shows(member));
+  return periods.map(({ member, role, term, from, until }) => {
+    const width = barWidths[role];
+    const endY = until > chapter.last ? axis.y(chapter.last) + cursorHeight / 2 : axis.y(until);
+    const top = Math.max(0, axis.y(from));
+    const bottom = Math.min(height, endY);
+    const bounds = { x: x(member) - width / 2, y: top, width, height: Math.max(0, bottom - top) };
+    const tooltip = svgElement("title", {}, term < 0 ? role : `${role}, term ${term}`);
+    return svgElement("rect", { class: `role ${role} ${termColorClass(term)}`, ...bounds }, tooltip);
   });
 }
 
-/** The sign of each stop on its member's bar, and its sentence if there is space for it. */
-function lines({ pane, lines, x, y, wordsX, width }) {
-  const current = y(pane.now.from);
-  let [lastWords, lastSign] = [-Infinity, []];
-  return lines.map((step) => {
-    const [height, isCurrent] = [y(step.from), step === pane.now];
-    if (isCurrent && step !== pane.captionStep) {
-      return svgElement("text", { class: "current", x: wordsX, y: height }, "now");
-    }
-    const hasWords = isCurrent || (height - lastWords >= 15 && Math.abs(height - current) >= 15);
-    const hasSign = !step.kind && (hasWords || !(height - lastSign[step.member] < 15)) && pane.shows(step.member);
-    if (hasWords) lastWords = height;
-    if (hasSign) lastSign[step.member] = height;
-    if (!hasWords && !hasSign) return null;
+/**
+ * Draws each event's symbol on its member's bar, and its description on the right, as far as there's room.
+ * @param {Diagram} diagram
+ */
+function eventLines(diagram) {
+  const { pane, axis, textX } = diagram;
+  const currentY = axis.y(pane.now.from);
+  const lastSymbolY = pane.recording.members.map(() => -Infinity);
+  let lastTextY = -Infinity;
+
+  return axis.lines.map((step) => {
+    const y = axis.y(step.from);
+    const isCurrent = step === pane.now;
+    // In a comparison, the inactive pane can be at a step that's not worth describing.
+    if (isCurrent && step !== pane.captionStep) return svgElement("text", { class: "current", x: textX, y }, "now");
+
+    // The current event always gets its text. Others must keep clear of it, and of the text above them.
+    const hasText = isCurrent || (y - lastTextY >= minLineSpacing && Math.abs(y - currentY) >= minLineSpacing);
+    if (hasText) lastTextY = y;
+
+    // A message already has an arrow, so it needs no symbol.
+    const isMessage = step.kind !== "";
+    const isCrowded = !hasText && y - lastSymbolY[step.member] < minLineSpacing;
+    const hasSymbol = !isMessage && !isCrowded && pane.shows(step.member);
+    if (hasSymbol) lastSymbolY[step.member] = y;
+
+    if (!hasText && !hasSymbol) return null;
     return svgElement(
       "g",
       { class: `line ${step.ink} ${isCurrent ? "current" : ""}`, onclick: () => pane.go(step.from) },
-      hasSign && [
-        svgElement("circle", { class: "mark", cx: x(step.member), cy: height, r: step.sign === "·" ? 3 : 7.5 }),
-        step.sign !== "·" && svgElement("text", { class: "middle small", x: x(step.member), y: height }, step.sign),
-      ],
-      hasWords && svgElement("text", { class: "time", x: 66, y: height }, pane.when(step)),
-      hasWords &&
-        svgElement(
-          "text",
-          { class: "words", x: wordsX, y: height },
-          truncate(step.words, (width - wordsX) / (isCurrent ? 6.9 : 6.2)),
-        ),
+      hasSymbol && eventSymbol(step.sign, diagram.x(step.member), y),
+      hasText && eventText(diagram, step, y),
       svgElement("title", {}, step.words),
     );
   });
 }
 
-function truncate(words, length) {
-  return words.length > length ? `${words.slice(0, Math.max(0, length - 1))}…` : words;
+/**
+ * Draws a symbol inside a circle. A plain dot is just a small circle.
+ * @param {string} symbol
+ * @param {number} x
+ * @param {number} y
+ */
+function eventSymbol(symbol, x, y) {
+  if (symbol === "·") return svgElement("circle", { class: "mark", cx: x, cy: y, r: 3 });
+  return [
+    svgElement("circle", { class: "mark", cx: x, cy: y, r: 7.5 }),
+    svgElement("text", { class: "middle small", x, y }, symbol),
+  ];
 }
 
-function visibleMessages({ pane, lines, first, last }) {
-  const { hiddenKinds, key } = pane.settings;
-  const [stops, members] = [new Set(key ? lines.map((step) => step.from) : []), new Set(pane.members)];
-  return pane.chapter.during(first, last, "messages").filter(({ member, receiver, kind, from, arrives }) =>
-    members.has(member) && members.has(receiver) && !hiddenKinds.includes(kind) &&
-    (!key || stops.has(from) || stops.has(arrives))
-  );
-}
-
-/** The two ends of an arrow. A message that does not arrive ends on the way. */
-function ends({ x, y }, message) {
-  const [start, end] = [x(message.member), x(message.receiver)];
-  const [edge, y1] = [Math.sign(end - start) * 8, y(message.leaves)];
-  const x2 = message.arrives < 0 ? end - edge * 3.5 : end - edge;
-  return { message, x1: start + edge, y1, x2, y2: message.arrives < 0 ? y1 + 7 : y(message.arrives) };
-}
-
-function colour({ kind, fate, isRejection }) {
-  if (fate === "notRecorded") return "quiet";
-  return fate !== "received" || isRejection ? "failure" : kind;
-}
-
-function arrow({ message, x1, y1, x2, y2 }) {
-  const angle = (Math.atan2(y2 - y1, x2 - x1) * 180) / Math.PI;
-  const end = message.fate === "received"
-    ? svgElement("path", { d: "M-7 -3.2 L0 0 L-7 3.2", transform: `translate(${x2} ${y2}) rotate(${angle})` })
-    : svgElement("text", { class: "middle name halo", x: x2, y: y2 }, message.fate === "notRecorded" ? "?" : "✕");
-  const classes = `message ${colour(message)} ${message.fate} ${message.isResponse ? "response" : ""}`;
-  return svgElement(
-    "g",
-    { class: classes, "data-kind": message.kind },
-    svgElement("line", { x1, y1, x2, y2 }),
-    end,
-    svgElement("title", {}, message.label),
-  );
-}
-
-/** A message in flight is where its arrow crosses the moment. */
-function dot({ pane, now }, { message, x1, y1, x2, y2 }) {
-  const hasLeft = message.leaves <= pane.now.from || y1 < now;
-  if (!hasLeft || message.arrives <= pane.now.from || y2 < now) return null;
-  const share = y2 > y1 ? Math.max(0, (now - y1) / (y2 - y1)) : 0.5;
-  return svgElement(
-    "g",
-    { class: `flying ${colour(message)}` },
-    svgElement("circle", { cx: x1 + (x2 - x1) * share, cy: now, r: 6 }),
-    svgElement("title", {}, message.label),
-  );
+/**
+ * Draws an event's timestamp, and as much of its description as fits.
+ * @param {Diagram} diagram
+ * @param {Step} step
+ * @param {number} y
+ */
+function eventText({ pane, width, textX }, step, y) {
+  const maxLength = (width - textX) / (step === pane.now ? characterWidths.bold : characterWidths.regular);
+  const text = step.words.length > maxLength ? `${step.words.slice(0, Math.max(0, maxLength - 1))}…` : step.words;
+  return [
+    svgElement("text", { class: "time", x: timestampWidth, y }, pane.formatTime(step.time)),
+    svgElement("text", { class: "words", x: textX, y }, text),
+  ];
 }

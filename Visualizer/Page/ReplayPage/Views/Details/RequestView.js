@@ -7,81 +7,105 @@
 
 import { element, heading, note } from "Elements.js";
 
-export function currentRequest(pane) {
-  const { chapter, now, settings } = pane;
+/** @import { HistoryPane } from "HistoryPane.js" */
+/** @import { RequestFact, StepNumber } from "Types/ReplayData.js" */
+
+/**
+ * Returns the request that the user has pinned, or else the one that the current step belongs to, or else the latest to
+ * arrive. If the user is following a key, only requests for that key count.
+ * @param {HistoryPane} pane
+ */
+export function currentRequest({ chapter, now, settings }) {
   const arrived = chapter.tables.requests.filter(({ from, key }) =>
     from <= now.from && (!settings.key || key === settings.key)
   );
-  return arrived.find(({ from }) => from === settings.request) ??
-    arrived.findLast(({ steps, until }) => now.from < until && steps.includes(now.from)) ?? arrived.at(-1);
+  const pinned = arrived.find(({ from }) => from === settings.request);
+  if (pinned) return pinned;
+
+  const inProgress = arrived.findLast(({ steps, until }) => now.from < until && steps.includes(now.from));
+  return inProgress ?? arrived.at(-1);
 }
 
 export function requestView(pane) {
   const request = currentRequest(pane);
   if (!request) return [heading("Request"), note("No request has arrived up to this moment.")];
   const member = pane.recording.members[request.member];
-  const isSelected = pane.settings.request === request.from;
-  const select = () => pane.viewer.change({ request: isSelected ? -1 : request.from });
-  // The rest of the request would give away the answers.
-  const steps = request.steps.filter((step) => !pane.viewer.predicts || step <= pane.now.from);
-  const isTold = !pane.viewer.predicts || request.until <= pane.now.from + 1;
+  const subtitle = `${request.command} · request ${request.number} of ${member}`;
+
+  // While the user is making predictions, the rest of the request would give away the answers.
+  const showsFuture = !pane.viewer.predicts;
+  const steps = request.steps.filter((step) => showsFuture || step <= pane.now.from);
+  const showsOutcome = showsFuture || request.until <= pane.now.from + 1;
   return [
-    heading(
-      "Request",
-      note(`${request.command} · request ${request.number} of ${member}`),
-      element(
-        "div",
-        { class: "group" },
-        element("button", {
-          "aria-pressed": isSelected,
-          "data-name": "keep",
-          title: "Keep showing this request",
-          onclick: select,
-        }, "keep"),
-      ),
-    ),
-    isTold && request.total && waterfall(pane, request),
-    isTold && request.reply < 0 && note("These traces contain no response."),
-    !request.isFollowed &&
-    note(
-      "This replay has too many requests to follow them all. To see this one, run: ",
-      element(
-        "code",
-        {},
-        `visualizer ${request.picture} --members ${member} --request ${request.number} --from TRACES`,
-      ),
-    ),
+    heading("Request", note(subtitle), element("div", { class: "group" }, pinButton(pane, request))),
+    showsOutcome && request.total && waterfall(pane, request),
+    showsOutcome && request.reply < 0 && note("These traces contain no response."),
+    !request.isFollowed && omittedStepsNote(request, member),
     element("div", { class: "rows" }, element("table", {}, steps.map((step) => stepRow(pane, step)))),
   ];
 }
 
+/**
+ * @param {HistoryPane} pane
+ * @param {RequestFact} request
+ */
+function pinButton({ viewer, settings }, request) {
+  const isPinned = settings.request === request.from;
+  const onclick = () => viewer.change({ request: isPinned ? -1 : request.from });
+  const title = "Keep showing this request";
+  return element("button", { "aria-pressed": isPinned, "data-name": "keep", title, onclick }, "keep");
+}
+
+/**
+ * @param {RequestFact} request
+ * @param {string} member
+ */
+function omittedStepsNote(request, member) {
+  const command = `visualizer ${request.picture} --members ${member} --request ${request.number} --from TRACES`;
+  return note(
+    "This replay has too many requests to follow them all. To see this one, run: ",
+    element("code", {}, command),
+  );
+}
+
 function waterfall(pane, request) {
-  const parts = pane.chapter.tables.parts.filter(({ from }) => from === request.from);
-  const whole = parts.reduce((sum, { nanoseconds }) => sum + nanoseconds, 0);
-  const row = (name, duration, bar) =>
-    element(
-      "tr",
-      { class: "part" },
-      element("td", {}, name),
-      element("td", { class: "duration" }, duration),
-      element("td", { class: "scale" }, bar),
-    );
-  let start = 0;
-  const rows = parts.map(({ name, duration, nanoseconds, ink }) => {
-    const style = `margin-left: ${(100 * start) / whole}%; width: ${(100 * nanoseconds) / whole}%`;
-    start += nanoseconds;
-    return row(name, duration, element("div", { class: `bar ${ink}`, style }));
-  });
-  return element("table", {}, rows, row("total", request.total));
+  const phases = pane.chapter.tables.parts.filter(({ from }) => from === request.from);
+  const total = phases.reduce((sum, { nanoseconds }) => sum + nanoseconds, 0);
+  const rows = [];
+  let elapsed = 0;
+  for (const { name, duration, nanoseconds, ink } of phases) {
+    const style = `margin-left: ${(100 * elapsed) / total}%; width: ${(100 * nanoseconds) / total}%`;
+    rows.push(waterfallRow(name, duration, element("div", { class: `bar ${ink}`, style })));
+    elapsed += nanoseconds;
+  }
+  return element("table", {}, rows, waterfallRow("total", request.total));
+}
+
+/**
+ * @param {string} name
+ * @param {string} duration
+ * @param {Element} [bar]
+ */
+function waterfallRow(name, duration, bar) {
+  return element(
+    "tr",
+    { class: "part" },
+    element("td", {}, name),
+    element("td", { class: "duration" }, duration),
+    element("td", { class: "scale" }, bar),
+  );
 }
 
 function stepRow(pane, number) {
   const { chapter, now } = pane;
   const step = chapter.steps[number - chapter.first];
+  let rowClass = "";
+  if (number === now.from) rowClass = "current";
+  else if (number > now.from) rowClass = "later";
   return element(
     "tr",
-    { class: { 0: "current", 1: "later" }[Math.sign(number - now.from)] ?? "" },
-    element("td", { class: "duration" }, step && pane.when(step)),
+    { class: rowClass },
+    element("td", { class: "duration" }, step && pane.formatTime(step.time)),
     element("td", {}, pane.link(number, step?.words ?? "a step in another chapter")),
   );
 }

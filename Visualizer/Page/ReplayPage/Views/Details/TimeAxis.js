@@ -9,52 +9,96 @@
 // READ NEXT  LogsView.js
 
 import { countBefore } from "ChapterFacts.js";
+import { clamp } from "Numbers.js";
+
+/** @import { HistoryPane } from "HistoryPane.js" */
+/** @import { Step, StepNumber } from "Types/ReplayData.js" */
+
+/** @typedef {(step: StepNumber) => number} Scale Returns a step's vertical position in pixels. */
+
+/**
+ * @typedef {object} TimeAxis
+ * @property {Scale} y
+ * @property {number} cursorY The position of the present. During playback, it moves between two lines.
+ * @property {StepNumber} first The first step that may be visible.
+ * @property {StepNumber} last The last step that may be visible.
+ * @property {Step[]} lines The steps in that range that get a line.
+ */
+
+/** The true time scale before zooming, in pixels. Each zoom level doubles it. */
+const trueTimeScale = { perMicrosecond: 0.012, perLogicalStep: 12 };
+const lineHeight = { normal: 23, min: 3, max: 90, zoomFactor: 1.3 };
+/** The space above the chapter's first step. */
+const topPadding = 18;
+/** How far down the diagram the cursor sits. During predictions the future is hidden, so it needs less room. */
+const cursorFractions = { normal: 0.68, predicting: 0.9 };
 
 export function pixelsPerTime({ settings, recording }) {
-  return (recording.hasTimes ? 0.012 : 12) * 2 ** settings.zoom;
+  return (recording.hasTimes ? trueTimeScale.perMicrosecond : trueTimeScale.perLogicalStep) * 2 ** settings.zoom;
 }
 
 /**
- * Returns `y(step)`, the height `now` of the moment, the `lines` between `top` and `bottom`, and the `first` and `last`
- * step that can be visible.
+ * Lays out the axis between the vertical positions `top` and `bottom`.
+ * @param {HistoryPane} pane
+ * @param {number} top
+ * @param {number} bottom
+ * @returns {TimeAxis}
  */
-export function layOut(pane, top, bottom) {
+export function layOutTimeAxis(pane, top, bottom) {
   const { chapter, now, viewer } = pane;
+
   const stops = pane.stops(chapter);
-  const lines = [
-    ...stops.slice(0, countBefore(stops, (step) => step.from >= now.from)),
-    now,
-    ...stops.slice(countBefore(stops, (step) => step.from > now.from)),
-  ];
-  const place = pane.settings.isTrueTime ? byTime(pane) : byLine(pane, lines);
-  const next = lines[countBefore(lines, (step) => step.from > now.from)] ?? now;
-  const progress = viewer.pane === pane ? viewer.progress : 0;
-  const moment = place(now.from) + progress * (place(next.from) - place(now.from));
-  const share = viewer.predicts ? 0.9 : 0.68;
-  const shift = Math.min(top + 18 - place(chapter.first), top + (bottom - top) * share - moment);
-  const y = (step) => place(step) + shift;
-  const first = Math.max(0, countBefore(chapter.steps, (step) => y(step.from) >= top) - 1) + chapter.first;
-  const end = Math.min(chapter.last, countBefore(chapter.steps, (step) => y(step.from) > bottom) + chapter.first);
-  const last = viewer.predicts ? now.from : end;
-  const visible = lines.slice(
+  const earlier = stops.slice(0, countBefore(stops, (step) => step.from >= now.from));
+  const later = stops.slice(countBefore(stops, (step) => step.from > now.from));
+  const lines = [...earlier, now, ...later];
+  const position = pane.settings.isTrueTime ? scaleByTime(pane) : scaleByLine(pane, lines);
+
+  // During playback, the cursor is partway to the next line.
+  const next = later[0] ?? now;
+  const progress = pane.isActive ? viewer.progress : 0;
+  const cursor = position(now.from) + progress * (position(next.from) - position(now.from));
+
+  // Scroll the cursor to its usual spot, unless that would leave empty space above the start of the chapter.
+  const cursorFraction = viewer.predicts ? cursorFractions.predicting : cursorFractions.normal;
+  const preferredCursorY = top + (bottom - top) * cursorFraction;
+  const scrollOffset = Math.min(top + topPadding - position(chapter.first), preferredCursorY - cursor);
+  /** @type {Scale} */
+  const y = (step) => position(step) + scrollOffset;
+
+  // Find the steps in view, plus one beyond each edge.
+  const countAboveTop = countBefore(chapter.steps, (step) => y(step.from) >= top);
+  const countAboveBottom = countBefore(chapter.steps, (step) => y(step.from) > bottom);
+  const first = chapter.first + Math.max(0, countAboveTop - 1);
+  const last = viewer.predicts ? now.from : Math.min(chapter.last, chapter.first + countAboveBottom);
+  const visibleLines = lines.slice(
     countBefore(lines, (step) => step.from >= first),
     countBefore(lines, (step) => step.from > last),
   );
-  return { y, now: moment + shift, lines: visible, first, last };
+  return { y, cursorY: cursor + scrollOffset, first, last, lines: visibleLines };
 }
 
-function byTime(pane) {
+/**
+ * @param {HistoryPane} pane
+ * @returns {Scale}
+ */
+function scaleByTime(pane) {
   const { steps, first, last } = pane.chapter;
   const scale = pixelsPerTime(pane);
-  return (step) => steps[Math.max(first, Math.min(last, step)) - first].time * scale;
+  return (step) => steps[clamp(step, first, last) - first].time * scale;
 }
 
-function byLine({ settings, chapter }, lines) {
-  const pitch = Math.max(3, Math.min(90, 23 * 1.3 ** settings.zoom));
+/**
+ * Spaces the lines evenly, and spreads the other steps out between them.
+ * @param {HistoryPane} pane
+ * @param {Step[]} lines
+ * @returns {Scale}
+ */
+function scaleByLine({ settings, chapter }, lines) {
+  const height = clamp(lineHeight.normal * lineHeight.zoomFactor ** settings.zoom, lineHeight.min, lineHeight.max);
   return (step) => {
-    const count = countBefore(lines, (line) => line.from > step);
-    const above = lines[count - 1]?.from ?? chapter.first - 1;
-    const below = lines[count]?.from ?? chapter.last + 1;
-    return pitch * (count + Math.max(0, Math.min(1, (step - above) / (below - above))));
+    const linesSoFar = countBefore(lines, (line) => line.from > step);
+    const stepAbove = lines[linesSoFar - 1]?.from ?? chapter.first - 1;
+    const stepBelow = lines[linesSoFar]?.from ?? chapter.last + 1;
+    return height * (linesSoFar + clamp((step - stepAbove) / (stepBelow - stepAbove), 0, 1));
   };
 }
