@@ -1,6 +1,8 @@
-// Start.js: reads the data at the end of the page, and connects the parts.
+// Start.js: the entry point of a replay, a self-contained page for stepping through a recorded run of a cluster.
 //
-// The first element of the data is the table of contents, and the others are chapters (Replay.swift).
+// The run is embedded at the end of the page as JSON script elements (Replay.swift). The first is the table of
+// contents, and the others are chapters. We hand them to a viewer, which holds the page's state, and connect the
+// controls and views to it.
 //
 // READ NEXT  ChapterFacts.js
 

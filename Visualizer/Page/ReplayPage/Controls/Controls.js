@@ -1,9 +1,9 @@
-// Controls.js: the buttons and the keyboard.
+// Controls.js: the buttons and menus in a replay's toolbars.
 //
-// A button names its key in Page.html. A key presses that button, and the list of keys is made from the same
-// attributes, so the three cannot disagree. Everything else can be reached with Tab.
+// The controls are declared in Page.html. Using one changes the viewer's state (Viewer.js), and after every redraw we
+// update the controls to reflect that state.
 //
-// READ NEXT  Search.js
+// READ NEXT  Keyboard.js
 
 import { asInstance, byID, element, fill, required, set } from "Elements.js";
 import { connectKeyboard } from "Keyboard.js";
@@ -14,9 +14,11 @@ import { currentRequest } from "RequestView.js";
 /** @import { Viewer } from "Viewer.js" */
 
 const messageKinds = ["vote", "append", "heartbeat", "snapshot", "read", "other"];
+/** The kinds of events that the user can jump to. Each has a button with the same ID. */
 const landmarks = ["election", "crash", "commit", "error"];
 const zoomLimits = { min: -16, max: 10 };
 
+/** @param {Viewer} viewer */
 export function connectControls(viewer) {
   connectNavigation(viewer);
   connectSettings(viewer);

@@ -1,7 +1,7 @@
-// Search.js: finding the next step about a key, a request, a term or any text.
+// Search.js: a replay's search box, which finds the next event by text, key, term or request number.
 //
-// A search looks at all events, also minor ones, and continues at the other end of the history. A key that is found is
-// followed, and a request that is found is kept in its view.
+// A search covers all events, including hidden ones, and wraps around at the end of the recording. Finding a key also
+// filters the page to that key, and finding a request pins it in the request panel.
 //
 // READ NEXT  URLState.js
 
@@ -25,6 +25,7 @@ const matchers = {
     step.sequence === Number(query) && chapter.tables.requests.some(({ from }) => from === step.from),
 };
 
+/** @param {Viewer} viewer */
 export function connectSearch(viewer) {
   const kindMenu = asInstance(byID("search-by"), HTMLSelectElement);
   const input = asInstance(byID("search-for"), HTMLInputElement);

@@ -1,9 +1,9 @@
-// URLState.js: the moment and the settings, as the end of the page's address.
+// URLState.js: keeps a replay's current step and settings in the URL fragment.
 //
 //     run.html#event=212&key="color"&hiddenMembers=["n3"]
 //
-// A teacher can send this link, and the class sees the same page. Settings that have their default are left out. Events
-// are counted from 1, as the page shows them.
+// A teacher can share this link, and the class will see the same page. Values are JSON, and settings that have their
+// default value are omitted. Events are numbered from 1, as they are on the page.
 //
 // READ NEXT  Timeline.js
 
@@ -14,9 +14,13 @@ import { defaults } from "Viewer.js";
 
 const settingNames = /** @type {(keyof Settings)[]} */ (Object.keys(defaults));
 
+/**
+ * Restores the viewer's state from the URL, and keeps the two in sync from then on.
+ * @param {Viewer} viewer
+ */
 export function connectURLState(viewer) {
   readURL(viewer);
-  // Inside the cluster in a browser tab, a replay has no address of its own.
+  // The sandbox and the live page show replays in an iframe, which has no URL of its own.
   if (location.protocol === "about:") return;
   viewer.onDraw.push(() => writeURL(viewer));
   addEventListener("hashchange", () => readURL(viewer));
@@ -47,6 +51,7 @@ function readURL(viewer) {
 function parseField(text, defaultValue) {
   if (text === null) return defaultValue;
   try {
+    /** @type {unknown} */
     const value = JSON.parse(text);
     const hasSameType = value?.constructor === defaultValue.constructor &&
       Number.isInteger(value) === Number.isInteger(defaultValue);

@@ -1,9 +1,12 @@
-// Viewer.js: the moment that is shown, and the settings of the person who looks at it.
+// Viewer.js: the state of a replay page: the current step, the user's settings, and playback.
 //
-// Every control changes this state and calls `draw`, which draws all views again. No view remembers anything, so the
-// same state always gives the same page, and the address can describe it.
+// A step is one trace event. Every control changes this state and then calls `draw`, which redraws all views from it.
+// The same state always gives the same page, so a URL can describe it (URLState.js).
 //
-// With two futures, one of them LEADS: the controls step through it, and the other shows the same time.
+// A replay can compare two recordings side by side, each in its own pane. The controls step through the active pane,
+// and the other one shows the same point in time.
+//
+// A replay can also be a quiz. It then stops before votes and commits, and asks the user to predict them.
 //
 // READ NEXT  HistoryPane.js
 
@@ -15,31 +18,48 @@ import { clamp } from "Numbers.js";
 /** @import { Direction, StepPredicate } from "HistoryPane.js" */
 /** @import { Contents, EncodedChapter, QuestionFact, StepNumber } from "Types/ReplayData.js" */
 
+/** @typedef {typeof defaults} Settings */
+/** @typedef {{ isRight: boolean, explanation: string }} Verdict */
 
+/** The default settings. Their names appear in URLs, so renaming one would break existing links. */
 export const defaults = {
+  /** The index of the active pane. */
   side: 0,
+  /** @type {string[]} */
   hiddenMembers: [],
+  /** The kinds of messages to hide. */
   hiddenKinds: ["heartbeat"],
+  /** Whether to stop at minor events too. */
   showsAll: false,
+  /** Whether the time axis is to scale, instead of having one line per event. */
   isTrueTime: false,
+  /** How many times the user has zoomed in. It's negative when zoomed out. */
   zoom: 0,
+  /** The key to follow, or "" for all keys. */
   key: "",
+  /** The first step of the request to keep showing, or -1 to choose automatically. */
   request: -1,
+  /** The index of the member whose keys are shown, or -1 to choose automatically. */
   store: -1,
   isProjector: false,
+  /** "light", "dark", or "" for the system's theme. */
   theme: "",
+  /** "details", or "" for the overview. */
   view: "",
 };
 
 export class Viewer {
   contents;
   settings = { ...defaults };
+  /** @type {HistoryPane[]} One for each recording. */
   panes = [];
+  /** The current step in the active pane. */
   step = 0;
   /** A message for the user, shown until the next move. */
   notice = "";
 
   isPlaying = false;
+  /** The playback speed, as a multiple of the normal one. */
   speed = 1;
   /** How far playback has moved toward the next step that it will show, from 0 to 1. */
   progress = 0;
@@ -47,12 +67,14 @@ export class Viewer {
 
   /** Whether the user is being asked for predictions. */
   predicts;
-  /** Whether each prediction was right, by the step of its question. */
+  /** @type {Map<StepNumber, boolean>} Whether each prediction was right, by its question's step. */
   answers = new Map();
+  /** @type {Verdict | null} Feedback on the latest prediction, shown until the next move. */
   verdict = null;
 
-  /** Called after each drawing, and after each move that the person makes. */
+  /** @type {(() => void)[]} Called at the end of every `draw`. */
   onDraw = [];
+  /** @type {(() => void)[]} Called by `go`, before it draws. */
   onMove = [];
 
   /**
@@ -70,11 +92,12 @@ export class Viewer {
     }
   }
 
+  /** The active pane. */
   get pane() {
     return this.panes[this.settings.side];
   }
 
-  /** Two futures and predictions exist only in the details. */
+  /** Comparisons and predictions are only available in the detailed view. */
   get hasOverview() {
     return this.panes.length === 1 && !this.predicts;
   }
@@ -113,7 +136,7 @@ export class Viewer {
     this.onDraw.forEach((listener) => listener());
   }
 
-  // Predicting
+  // Navigation
 
   /**
    * Moves to a step, or to the first unanswered question on the way there.
@@ -191,6 +214,10 @@ export class Viewer {
     return undefined;
   }
 
+  /**
+   * Grades the user's prediction, and moves on to the step that reveals the answer.
+   * @param {boolean} isYes
+   */
   answer(isYes) {
     const { question } = this;
     if (!question) return;
@@ -201,8 +228,12 @@ export class Viewer {
     this.draw();
   }
 
-  // Playing
+  // Playback
 
+  /**
+   * Starts or pauses playback in the detailed view. It won't start while a question is waiting for an answer.
+   * @param {boolean} isPlaying
+   */
   play(isPlaying) {
     this.isPlaying = isPlaying && !this.question;
     this.#frames.start((seconds) => {
@@ -217,6 +248,7 @@ export class Viewer {
     const next = this.pane.nextStop(this.step, 1);
     if (!next) return this.play(false);
 
+    // Until we reach the next step, only the sequence diagram moves, so there's no need to redraw the rest.
     this.progress += (seconds * this.speed) / this.pane.secondsTo(next);
     if (this.progress >= 1) this.go(next.from);
     else this.pane.drawMembers();

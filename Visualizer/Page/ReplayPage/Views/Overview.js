@@ -1,7 +1,10 @@
-// Overview.js: the view with which a replay opens: the ring, one sentence, and three buttons.
+// Overview.js: the simple view that a replay opens with: the ring of members, a caption and three buttons.
 //
-// It shows the viewer's step, like the details. While it plays, it also has a time between two steps. The timeline below it
-// stays visible in the details too.
+// While paused, it shows the viewer's current step, just like the detailed view. During playback it keeps its own
+// clock, so that messages move smoothly between steps, and it updates the viewer's step as it goes.
+//
+// It also draws the timeline, which stays visible in the detailed view. Recordings count in microseconds, while the
+// animation and the timeline use milliseconds.
 //
 // READ NEXT  ClusterAnimation.js
 
@@ -16,6 +19,7 @@ import { intervalsOf, Timeline } from "Timeline.js";
 /** @import { Direction } from "HistoryPane.js" */
 /** @import { Viewer } from "Viewer.js" */
 
+/** @param {Viewer} viewer */
 export function connectOverview(viewer) {
   const overview = new Overview(viewer);
   byID("view").addEventListener("click", () => {
@@ -43,6 +47,7 @@ class Overview {
   /** @type {WeakMap<ChapterFacts, ClusterAnimation>} */
   #animations = new WeakMap();
 
+  /** @param {Viewer} viewer */
   constructor(viewer) {
     this.#viewer = viewer;
     this.#timeline = new Timeline((time) => viewer.go(viewer.pane.lastStepAt(Math.round(1000 * time))), "any");
@@ -80,6 +85,10 @@ class Overview {
     this.#time = null;
   }
 
+  /**
+   * Starts or pauses playback. At the end of the recording, it starts over.
+   * @param {boolean} isPlaying
+   */
   play(isPlaying) {
     // Any move stops playback (see `connectOverview`) and brings the rest of the page up to date.
     const viewer = this.#viewer;

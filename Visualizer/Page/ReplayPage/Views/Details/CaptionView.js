@@ -1,4 +1,6 @@
-// CaptionView.js: what happened at this step, and why. With `--predict`, also the question about the next one.
+// CaptionView.js: the caption above a replay's detailed view, which says what happened at the current step and why.
+//
+// In a replay made with `--predict`, it also asks the user what will happen next, and says whether they were right.
 //
 // READ NEXT  MembersView.js
 
@@ -8,6 +10,7 @@ import { element } from "Elements.js";
 /** @import { QuestionFact } from "Types/ReplayData.js" */
 /** @import { Verdict, Viewer } from "Viewer.js" */
 
+/** @param {HistoryPane} pane */
 export function captionView(pane) {
   const { captionStep, viewer } = pane;
   return [

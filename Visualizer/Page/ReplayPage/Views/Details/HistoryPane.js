@@ -1,7 +1,10 @@
-// HistoryPane.js: one history on the page, with its five views.
+// HistoryPane.js: the detailed view of one recording.
 //
-// Most events are bookkeeping. A STOP is a step that the settings let through: by default, an event that has a line of
-// its own in the event list. The buttons move from stop to stop, but a link can lead to any step.
+// A pane has five views: a caption, a sequence diagram of the members, their logs, their keys, and a client request. It
+// decodes the recording's chapters on demand, and gives those views the facts at the current step.
+//
+// Every trace event is a step, but most are just bookkeeping. A step that passes the user's filters is called a stop.
+// The Step and Back buttons move from stop to stop, while a link or a search can lead to any step.
 //
 // READ NEXT  CaptionView.js
 
@@ -78,7 +81,10 @@ export class HistoryPane {
 
   // Finding steps
 
-  /** Keeps the three chapters that were used last. */
+  /**
+   * Returns the chapter that contains a step.
+   * @param {StepNumber} step
+   */
   chapterAt(step) {
     const index = Math.floor(Math.max(0, step) / this.viewer.contents.chapterLength);
     const chapter = this.#chapters.get(index) ?? new ChapterFacts(this.#readChapter(index));
@@ -93,11 +99,19 @@ export class HistoryPane {
     return chapter;
   }
 
+  /**
+   * @param {StepNumber} number
+   * @returns {Step | undefined}
+   */
   stepAt(number) {
     const chapter = this.chapterAt(number);
     return chapter.steps[number - chapter.first];
   }
 
+  /**
+   * Returns the number of the last step at or before a time.
+   * @param {number} time In microseconds.
+   */
   lastStepAt(time) {
     const index = Math.max(0, countBefore(this.recording.chapterTimes, (start) => start > time) - 1);
     const chapter = this.chapterAt(index * this.viewer.contents.chapterLength);
@@ -120,17 +134,22 @@ export class HistoryPane {
     return undefined;
   }
 
+  // Filtering
 
-  /** The columns of the members that are not hidden. */
+  /** The indexes of the members that the user hasn't hidden. */
   get members() {
     return [...this.recording.members.keys()].filter((member) => this.shows(member));
   }
 
+  /** @param {MemberIndex} member */
   shows(member) {
     return !this.settings.hiddenMembers.includes(this.recording.members[member]);
   }
 
-  /** The stops of a chapter. It keeps them until the settings change. */
+  /**
+   * Returns the steps in a chapter that pass the user's filters. The result is cached until the filters change.
+   * @param {ChapterFacts} chapter
+   */
   stops(chapter) {
     const { hiddenMembers, hiddenKinds, showsAll, key } = this.settings;
     const filters = JSON.stringify([hiddenMembers, hiddenKinds, showsAll, key]);
@@ -147,6 +166,11 @@ export class HistoryPane {
     return stops;
   }
 
+  /**
+   * Returns the nearest stop after or before `start`, which may be in another chapter.
+   * @param {StepNumber} start
+   * @param {Direction} direction
+   */
   nextStop(start, direction) {
     let number = start + direction;
     while (number >= 0 && number <= this.last) {

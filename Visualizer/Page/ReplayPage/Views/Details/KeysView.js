@@ -1,7 +1,7 @@
-// KeysView.js: the store of one member: its keys with their revisions, its leases and its watchers.
+// KeysView.js: the panel that shows one member's key-value store, with its revisions, leases and watchers.
 //
-// Members apply entries at different moments, so their stores can differ. Unless the viewer chooses one, this is the
-// member with the newest revision, preferably one that runs.
+// Members apply log entries at different times, so their stores can differ. The user can pick a member, and otherwise
+// we show the one that's furthest ahead.
 //
 // READ NEXT  RequestView.js
 
@@ -17,6 +17,7 @@ const maxRows = 30;
 const maxRevisionsPerKey = 4;
 const columnTitles = ["key", "value", "version", "lease", "revisions"];
 
+/** @param {HistoryPane} pane */
 export function keysView(pane) {
   const stores = pane.facts("stores").filter(({ member }) => pane.shows(member));
   if (stores.length === 0) return [heading("Keys"), note("No store has been recorded up to this moment.")];

@@ -1,7 +1,11 @@
-// LogsView.js: the logs of all members, as in one frame of the replication picture.
+// LogsView.js: the panel that lines up all members' Raft logs by index, so that differences stand out.
 //
-// Only a few indexes fit. They are the newest ones, unless the member of the current step lags so far that its log
-// would not be visible.
+//            7    8    9    commit  durable  applied
+//     n1    [2]  [3]  [3]     8        9        8
+//     n2    [2]  [3]          7        8        7
+//
+// Each box is an entry, labeled with its term. The last three columns show how far each log has been committed, fsynced
+// and applied to the key-value store.
 //
 // READ NEXT  KeysView.js
 
@@ -25,6 +29,7 @@ const minEntryColumns = 3;
 /** How many indexes to show past the end of a lagging log. */
 const lookahead = 2;
 
+/** @param {HistoryPane} pane */
 export function logsView(pane) {
   const logs = pane.facts("logs");
   const indexes = visibleIndexes(pane, logs);
@@ -44,7 +49,7 @@ export function logsView(pane) {
   return [heading("Logs", note(legend)), element("table", {}, header, rows)];
 }
 
-/** In rem. */
+/** @param {HistoryPane} pane */
 function nameWidth({ recording }) {
   const longestName = Math.max(...recording.members.map((name) => name.length));
   return Math.min(nameColumn.maxWidth, nameColumn.padding + nameColumn.perCharacter * longestName);

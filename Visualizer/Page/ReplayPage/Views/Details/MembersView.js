@@ -1,15 +1,15 @@
-// MembersView.js: the members as columns, with time flowing down and messages as arrows.
+// MembersView.js: a replay's sequence diagram. Members are columns, time flows down, and messages are arrows.
 //
 //      n1        n2        n3
 //      █         │         │
 //      █────────>○         │      n1 -> n2  Append 2/4
-//      █──────●            │      now: a dot is a message in flight
-//      ░       ╲           ░      what comes later is pale, or hidden while the viewer predicts it
+//      █──────●            │      the cursor marks the present, and a dot on it is a message in flight
+//      ░       ╲           ░      the future is dimmed, or hidden while the user is predicting it
 //
-// The signs are those of the pictures (Palette.swift). An arrow ends with a cross only if the traces show that the
-// message was lost, and with a question mark if they do not show what became of it.
+// A bar's width and color show the member's role. Events use the same symbols as our static diagrams (Palette.swift).
+// TimeAxis.js supplies the vertical positions, and MessageArrows.js draws the messages.
 //
-// READ NEXT  TimeAxis.js
+// READ NEXT  MessageArrows.js
 
 import { fill, rem, required, set, svgElement } from "Elements.js";
 import { drawMessages } from "MessageArrows.js";
@@ -55,6 +55,10 @@ const barWidths = {
   down: 5,
 };
 
+/**
+ * @param {HistoryPane} pane
+ * @param {Element} section The element that contains the diagram's SVG.
+ */
 export function drawMembers(pane, section) {
   const diagram = layOutDiagram(pane, section);
   const { width, height, axis: { cursorY } } = diagram;
@@ -68,6 +72,7 @@ export function drawMembers(pane, section) {
   const summaries = pane.members.map((member) => Object.values(headerTexts(pane, member)).join(", "));
   set(svg, { viewBox: `0 0 ${width} ${height}`, "aria-label": summaries.join("; ") });
 
+  // Later elements cover earlier ones, so the diagram scrolls underneath its header.
   fill(
     svg,
     cursor,

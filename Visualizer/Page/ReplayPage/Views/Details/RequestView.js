@@ -1,7 +1,7 @@
-// RequestView.js: where the time of one request went, and its steps on all members and disks.
+// RequestView.js: the panel that follows one client request through the cluster.
 //
-// The request is the one that the viewer has selected, or else the one to which the current step belongs, or else the
-// last one that arrived. The durations are those of the pictures `write` and `read`.
+// A waterfall chart breaks the request's latency down into phases, the same ones as in the `write` and `read` diagrams.
+// Below it are the request's steps on all members, each linking to that point in the replay.
 //
 // READ NEXT  Elements.js
 
@@ -26,6 +26,7 @@ export function currentRequest({ chapter, now, settings }) {
   return inProgress ?? arrived.at(-1);
 }
 
+/** @param {HistoryPane} pane */
 export function requestView(pane) {
   const request = currentRequest(pane);
   if (!request) return [heading("Request"), note("No request has arrived up to this moment.")];
@@ -68,6 +69,11 @@ function omittedStepsNote(request, member) {
   );
 }
 
+/**
+ * Draws a bar for each phase, starting where the previous one ended.
+ * @param {HistoryPane} pane
+ * @param {RequestFact} request
+ */
 function waterfall(pane, request) {
   const phases = pane.chapter.tables.parts.filter(({ from }) => from === request.from);
   const total = phases.reduce((sum, { nanoseconds }) => sum + nanoseconds, 0);
@@ -96,6 +102,10 @@ function waterfallRow(name, duration, bar) {
   );
 }
 
+/**
+ * @param {HistoryPane} pane
+ * @param {StepNumber} number
+ */
 function stepRow(pane, number) {
   const { chapter, now } = pane;
   const step = chapter.steps[number - chapter.first];

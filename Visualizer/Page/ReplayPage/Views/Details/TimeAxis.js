@@ -1,10 +1,11 @@
-// TimeAxis.js: at which height the view of the members draws each step.
+// TimeAxis.js: maps steps (trace events) to vertical positions in the sequence diagram (MembersView.js).
 //
-//     along causes    each stop has one line, causes above effects; other steps lie between the lines
-//     true time       the distance of two steps is the time between them
+// Messages take microseconds while election timeouts take seconds, so no scale shows both well. The user can choose:
 //
-// Real messages take microseconds and election timeouts take seconds, so true time shows only one of them well. Both
-// axes scroll, to keep the current step in the lower part of the view.
+//     by line      Each step that passes the filters gets a line, with causes above effects. Others fall in between.
+//     true time    The distance between two steps is proportional to the time between them.
+//
+// Either way, the diagram scrolls to keep the current step in its lower half.
 //
 // READ NEXT  LogsView.js
 
@@ -33,6 +34,10 @@ const topPadding = 18;
 /** How far down the diagram the cursor sits. During predictions the future is hidden, so it needs less room. */
 const cursorFractions = { normal: 0.68, predicting: 0.9 };
 
+/**
+ * Returns the true time scale, in pixels per unit of the recording's time.
+ * @param {HistoryPane} pane
+ */
 export function pixelsPerTime({ settings, recording }) {
   return (recording.hasTimes ? trueTimeScale.perMicrosecond : trueTimeScale.perLogicalStep) * 2 ** settings.zoom;
 }
@@ -47,6 +52,7 @@ export function pixelsPerTime({ settings, recording }) {
 export function layOutTimeAxis(pane, top, bottom) {
   const { chapter, now, viewer } = pane;
 
+  // The current step always gets a line, even if the filters would hide it.
   const stops = pane.stops(chapter);
   const earlier = stops.slice(0, countBefore(stops, (step) => step.from >= now.from));
   const later = stops.slice(countBefore(stops, (step) => step.from > now.from));
