@@ -122,7 +122,7 @@ static const struct { const char *name; const unsigned char *text; } files[] = {
         #embed "../Browser/Cluster.css" suffix(, 0)
     }},
     {"Live.js", (const unsigned char[]){
-        #embed "../Browser/Live.js" suffix(, 0)
+        #embed "../Browser/Live/Live.js" suffix(, 0)
     }},
     {"ClusterView.js", (const unsigned char[]){
         #embed "../Browser/Views/ClusterView.js" suffix(, 0)
