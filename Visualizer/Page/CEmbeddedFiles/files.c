@@ -124,6 +124,15 @@ static const struct { const char *name; const unsigned char *text; } files[] = {
     {"Live.js", (const unsigned char[]){
         #embed "../Browser/Live/Live.js" suffix(, 0)
     }},
+    {"LiveAnimation.js", (const unsigned char[]){
+        #embed "../Browser/Live/LiveAnimation.js" suffix(, 0)
+    }},
+    {"DiagramDialog.js", (const unsigned char[]){
+        #embed "../Browser/Live/DiagramDialog.js" suffix(, 0)
+    }},
+    {"OverlayPrompt.js", (const unsigned char[]){
+        #embed "../Browser/Live/OverlayPrompt.js" suffix(, 0)
+    }},
     {"ClusterView.js", (const unsigned char[]){
         #embed "../Browser/Views/ClusterView.js" suffix(, 0)
     }},

@@ -34,10 +34,16 @@ package enum ReplayPage {
         frame + scripts(modules) + data.map { "<script type=\"application/json\">\($0)</script>\n" }.joined()
     }
 
+    /// The modules that the live page needs in addition to the replay's.
+    private static let liveModules = [
+        "Live.js", "LiveAnimation.js", "DiagramDialog.js", "OverlayPrompt.js", "ClusterView.js", "Player.js",
+        "Prompt.js", "Menu.js", "Inspector.js",
+    ]
+
     /// The live page. Its Details button opens a replay, so it carries that page's frame along.
     package static let live =
         frame("Cluster.html", styles: ["Ring.css", "Timeline.css", "Cluster.css"])
-        + scripts(["Live.js", "ClusterView.js", "Player.js", "Prompt.js", "Menu.js", "Inspector.js"] + modules)
+        + scripts(liveModules + modules)
         + "<script type=\"text/plain\" id=\"replay-page\">\(escaped(frame))</script>\n"
 
     private static func frame(_ file: String, styles: [String]) -> String {

@@ -8,8 +8,8 @@
 extern char __heap_base;
 static uintptr_t heap_end;
 
-// Gives `malloc` more memory. The end of the heap is a variable in that memory, so when Simulator.js restores a copy, the
-// heap becomes as small as it was.
+// Gives `malloc` more memory. The end of the heap is a variable in that memory, so when SimulatorWorker.js restores a
+// copy, the heap becomes as small as it was.
 void *sbrk(intptr_t bytes) {
     const uintptr_t page = 65536;
     if (heap_end == 0) heap_end = ((uintptr_t)&__heap_base + page - 1) / page * page;

@@ -3,82 +3,207 @@
 // READ NEXT  DiskChanges.js
 
 import { countBefore } from "ChapterFacts.js";
-import { changeBetween } from "DiskChanges.js";
 import { ClusterAnimation } from "ClusterAnimation.js";
+import { changeBetween } from "DiskChanges.js";
+import { metaPageCount } from "DiskParts.js";
 
-/** The steps of a commit are 60 ms apart. Shortly before a change, one second shows this many milliseconds. */
-const writingRate = 75;
+/** @import { ChapterFacts } from "ChapterFacts.js" */
+/** @import { DiskData, PageData, PieceData, RecordData, SandboxData } from "Types/SandboxData.js" */
+/** @import { Disk, DiskPage, PageRole, Piece, Scene, SceneDisk } from "Types/Scene.js" */
+
+/**
+ * The playback rate just before the disk changes, in simulated milliseconds per second. The steps of a commit are 60 ms
+ * apart, so each stays on screen for almost a second.
+ */
+const diskChangeRate = 75;
 
 export class DiskAnimation extends ClusterAnimation {
-  pieces = new Map(this.sandbox.pieces.map((piece) => [piece.id, piece]));
+  /**
+   * The simulator's data. It's optional in the base class, but always present here.
+   * @override
+   * @type {SandboxData}
+   */
+  sandbox;
+  /** @type {Map<number, PieceData>} */
+  piecesByID;
+  /**
+   * The disks that have been computed so far, by frame index.
+   * @type {Map<number, SceneDisk>}
+   */
+  cachedDisks = new Map();
 
-  frameAt(time) {
+  /**
+   * @param {ChapterFacts} chapter
+   * @param {string[]} names The members' names.
+   * @param {SandboxData} sandbox
+   */
+  constructor(chapter, names, sandbox) {
+    super(chapter, names, sandbox);
+    this.sandbox = sandbox;
+    this.piecesByID = new Map(sandbox.pieces.map((piece) => [piece.id, piece]));
+  }
+
+  /**
+   * Returns the index of the latest frame at `time`, or -1 if there's none yet.
+   * @param {number} time
+   */
+  frameIndexAt(time) {
     return countBefore(this.sandbox.frames, (frame) => frame.time > time) - 1;
   }
 
+  /**
+   * Returns the disk in a frame, or null if the frame doesn't exist or no disk was open.
+   * @param {number} frameIndex
+   */
+  diskDataAt(frameIndex) {
+    const disk = this.sandbox.frames[frameIndex]?.disk;
+    return disk?.member ? /** @type {DiskData} */ (disk) : null;
+  }
+
   scene(time) {
-    const [scene, number] = [super.scene(time), this.frameAt(time)];
-    const [before, frame, next] = [-1, 0, 1].map((offset) => this.sandbox.frames[number + offset]);
-    if (!frame?.disk.member) return scene;
-    frame.shown ??= {
-      ...this.compared(number),
-      before: before?.disk.member && before.time,
-      next: next?.time,
-      since: this.sandbox.frames[0].time,
-    };
-    return { ...scene, disk: frame.shown };
+    const scene = super.scene(time);
+    const frameIndex = this.frameIndexAt(time);
+    const data = this.diskDataAt(frameIndex);
+    if (!data) return scene;
+
+    const disk = this.cachedDisks.get(frameIndex) ?? this.diskWithHistory(data, frameIndex);
+    this.cachedDisks.set(frameIndex, disk);
+    return { ...scene, disk };
   }
 
   advance(time, seconds, speedup = 1) {
-    const [usual, next] = [super.advance(time, seconds, speedup), this.sandbox.frames[this.frameAt(time) + 1]];
-    return next?.disk.member && next.time - time < writingRate
-      ? Math.min(usual, time + writingRate * speedup * seconds)
-      : usual;
+    const normalTime = super.advance(time, seconds, speedup);
+    const nextFrame = this.sandbox.frames[this.frameIndexAt(time) + 1];
+    const isAboutToChange = nextFrame?.disk.member && nextFrame.time - time < diskChangeRate;
+    return isAboutToChange ? Math.min(normalTime, time + diskChangeRate * speedup * seconds) : normalTime;
   }
 
-  /** The disk of a still with its `change`. A piece that was overwritten in place also has the `former` one. */
-  compared(number) {
-    const { time, disk: listing } = this.sandbox.frames[number];
-    const earlier = this.sandbox.frames.slice(0, number).map(({ disk }) => disk);
-    const own = earlier.slice(earlier.findLastIndex(({ member }) => member !== listing.member) + 1);
-    const disk = this.resolve(listing);
-    for (const file of ["records", "pages"]) {
-      for (const piece of disk[file]) {
-        const ids = own.findLast((old) => !old[file]?.includes(piece.id))?.[file] ?? [];
-        piece.former = ids.map((id) => this.pieces.get(id)).find(({ start }) => start === piece.start);
-      }
+  /**
+   * Resolves a frame's disk, and adds how it differs from the frames before it.
+   * @param {DiskData} data
+   * @param {number} frameIndex
+   * @returns {SceneDisk}
+   */
+  diskWithHistory(data, frameIndex) {
+    const { frames } = this.sandbox;
+    const disk = this.resolve(data);
+
+    // Collect the frames since this member's disk was opened, newest first.
+    const history = [];
+    for (let index = frameIndex - 1; index >= 0; index--) {
+      const earlier = this.diskDataAt(index);
+      if (earlier?.member !== data.member) break;
+      history.push(earlier);
     }
-    const isUp = super.scene(time).members.some(({ name, role }) => name === disk.member && role !== "down");
-    return { ...disk, change: changeBetween(own.length > 0 && this.resolve(own.at(-1)), disk, !isUp) };
-  }
+    this.linkOverwrittenPieces(disk.records, history.map(({ records }) => records ?? []));
+    this.linkOverwrittenPieces(disk.pages, history.map(({ pages }) => pages ?? []));
 
-  /** Replaces the numbers of pieces by the pieces, each with its role, and collects the revisions of each key. */
-  resolve(disk) {
-    const piece = (id) => ({ ...this.pieces.get(id), isSynced: !disk.unsynced.includes(id) });
-    const roleOf = ({ id, type, page, transaction }) => {
-      if (type === "meta" && transaction === undefined) return "damaged";
-      if (type === "meta") return page === disk.meta ? "current" : "older";
-      return ["current", "new", "replaced"].find((role) => disk[role]?.includes(id)) ?? "free";
+    const { members } = super.scene(frames[frameIndex].time);
+    const isUp = members.some(({ name, role }) => name === disk.member && role !== "down");
+    const previous = history.length > 0 ? this.resolve(history[0]) : null;
+    return {
+      ...disk,
+      change: changeBetween(previous, disk, !isUp),
+      before: this.diskDataAt(frameIndex - 1) ? frames[frameIndex - 1].time : undefined,
+      next: frames[frameIndex + 1]?.time,
+      since: frames[0].time,
     };
-    const pages = (disk.pages ?? []).map(piece).map((page) => ({ ...page, role: roleOf(page) }));
-    const wanted = pages.filter(({ role }) => role === "current").flatMap(({ children }) => children);
-    for (const page of pages) {
-      if (page.role !== "current" && page.page > 1 && wanted.includes(page.page)) page.role = "damaged";
-    }
-    // Until the current meta page is synced, a power cut leads back to the older tree.
-    const isSwitching = pages[disk.meta]?.isSynced === false;
-    const below = (page) => pages.filter((other) => page.children.includes(other.page) && other.page > 1);
-    const older = new Set(isSwitching ? [pages[1 - disk.meta]] : []);
-    older.forEach((page) => below(page).forEach((child) => older.add(child)));
-    for (const page of pages) {
-      page.shade = page.role;
-      if (isSwitching && !["free", "damaged"].includes(page.role)) page.shade = older.has(page) ? "current" : "new";
-    }
-    const rows = pages.filter(({ role }) => role === "current").flatMap((page) => page.rows).sort((one, other) =>
-      one.revision - other.revision
-    );
-    const keys = [...new Set(rows.map(({ key }) => key))].sort();
-    const index = new Map(keys.map((key) => [key, rows.filter((row) => row.key === key)]));
-    return { ...disk, records: (disk.records ?? []).map(piece), pages, index };
   }
+
+  /**
+   * Sets each piece's `former` to whatever was at its offset just before it was written.
+   * @param {Piece[]} pieces The pieces of one file.
+   * @param {number[][]} history That file's piece IDs in earlier frames, newest first.
+   */
+  linkOverwrittenPieces(pieces, history) {
+    for (const piece of pieces) {
+      const idsBeforeWrite = history.find((ids) => !ids.includes(piece.id)) ?? [];
+      const piecesBeforeWrite = idsBeforeWrite.map((id) => this.piecesByID.get(id));
+      piece.former = piecesBeforeWrite.find((former) => former?.start === piece.start);
+    }
+  }
+
+  /**
+   * Replaces piece IDs with the pieces and their state.
+   * @param {DiskData} data
+   * @returns {Disk}
+   */
+  resolve(data) {
+    const records = (data.records ?? []).map((id) => {
+      const record = /** @type {RecordData} */ (this.piecesByID.get(id));
+      return { ...record, isSynced: !data.unsynced.includes(id) };
+    });
+    const pages = (data.pages ?? []).map((id) => {
+      const page = /** @type {PageData} */ (this.piecesByID.get(id));
+      const role = roleOf(page, data);
+      return { ...page, isSynced: !data.unsynced.includes(id), role, shade: role };
+    });
+    markCorruptChildren(pages);
+    if (data.meta !== undefined && pages[data.meta]?.isSynced === false) {
+      shadeUnfinishedCommit(pages, pages[1 - data.meta]);
+    }
+    return { ...data, records, pages, index: revisionsByKey(pages) };
+  }
+}
+
+/**
+ * Classifies a page. The database has two meta pages, which point to the current tree and the one before it.
+ * @param {PageData} page
+ * @param {DiskData} disk
+ * @returns {PageRole}
+ */
+function roleOf({ id, type, page, transaction }, disk) {
+  if (type === "meta") {
+    if (transaction === undefined) return "damaged";
+    return page === disk.meta ? "current" : "older";
+  }
+  if (disk.current?.includes(id)) return "current";
+  if (disk.new?.includes(id)) return "new";
+  if (disk.replaced?.includes(id)) return "replaced";
+  return "free";
+}
+
+/**
+ * Marks the pages that the current tree points to, but that the simulator couldn't read as part of that tree.
+ * @param {DiskPage[]} pages
+ */
+function markCorruptChildren(pages) {
+  const referenced = pages.filter(({ role }) => role === "current").flatMap(({ children }) => children);
+  for (const page of pages) {
+    if (page.role !== "current" && page.page >= metaPageCount && referenced.includes(page.page)) {
+      page.role = "damaged";
+      page.shade = "damaged";
+    }
+  }
+}
+
+/**
+ * Colors the pages while a commit's meta page is written but not yet fsynced. A power failure could still bring back
+ * the older tree, so that one keeps the color of the current tree.
+ * @param {DiskPage[]} pages
+ * @param {DiskPage} olderMeta
+ */
+function shadeUnfinishedCommit(pages, olderMeta) {
+  // A loop over a set also visits the elements that it adds, so this walks the whole tree.
+  const olderTree = new Set([olderMeta]);
+  for (const parent of olderTree) {
+    for (const page of pages) {
+      if (parent.children.includes(page.page) && page.page >= metaPageCount) olderTree.add(page);
+    }
+  }
+
+  for (const page of pages) {
+    if (page.role !== "free" && page.role !== "damaged") page.shade = olderTree.has(page) ? "current" : "new";
+  }
+}
+
+/**
+ * Groups the current tree's revisions by key. Both keys and revisions are in ascending order.
+ * @param {DiskPage[]} pages
+ */
+function revisionsByKey(pages) {
+  const rows = pages.filter(({ role }) => role === "current").flatMap((page) => page.rows);
+  rows.sort((left, right) => left.revision - right.revision);
+  const keys = [...new Set(rows.map(({ key }) => key))].sort();
+  return new Map(keys.map((key) => [key, rows.filter((row) => row.key === key)]));
 }

@@ -11,28 +11,51 @@
 
 import { DiskAnimation } from "DiskAnimation.js";
 
-/** A member that has no trace yet, or no disk. */
-const blank = { role: "down", term: -1, entries: [], history: [], timer: null, lease: false, isWriting: false };
 
-/** The beginning of a cluster's ID. */
-export const shortID = (id) => id.slice(0, 4);
+/** Operators often have to wait for several seconds, so idle time plays this much faster for them. */
+const operatorSpeedup = 3;
+/** Removed members stay on screen if the ring would otherwise have fewer than this. */
+const minRingSize = 3;
+/** Commands within this many milliseconds of a recovery command count as part of it, so they don't hide it. */
+const recoveryWindow = 100;
+/** Matches the commands that start a new cluster from old data. */
+const recoveryPattern = /snapshot restore|--force/;
+
+/**
+ * The state of a member that has no trace yet, or has lost its disk.
+ * @type {Omit<SceneMember, "name" | "keys">}
+ */
+const emptyState = { role: "down", term: -1, entries: [], history: [], timer: null, lease: false, isWriting: false };
 
 export class MachineAnimation extends DiskAnimation {
+  /** @type {Inventory[]} */
+  inventories;
+
   constructor(chapter, sandbox) {
     super(chapter, sandbox.columns.map(({ name }) => name), sandbox);
-    // The write that has raised the revision of a restored database has no key.
-    const resolved = (store) =>
-      withKeys(store, store.writes.map((number) => sandbox.writes[number]).filter(({ key }) => key));
     this.inventories = sandbox.inventories.map(({ time, machines, clusters, files }) => ({
       time,
-      machines: machines.map(resolved),
-      clusters: clusters.map(counted),
-      files: files.map(resolved),
+      machines: machines.map((machine) => ({ ...machine, ...contentsOf(machine, sandbox.writes) })),
+      clusters: clusters.map(countVoters),
+      files: files.map((file) => ({ ...file, ...contentsOf(file, sandbox.writes) })),
     }));
   }
 
-  member(name, own, step) {
-    return { ...super.member(name, own, step), id: this.sandbox.columns[own.roles[0].member].id };
+  /** The data for the Details dialog. */
+  get replay() {
+    return this.sandbox.replay;
+  }
+
+  /**
+   * Adds the member's ID, which tells apart the members that have run on the same machine.
+   * @override
+   * @param {string} name
+   * @param {MemberFacts} facts
+   * @param {number} step
+   */
+  member(name, facts, step) {
+    const { id } = this.sandbox.columns[facts.roles[0].member];
+    return { ...super.member(name, facts, step), id };
   }
 
   /** After a restore, or a start with a wiped disk, a term and an index no longer name one entry. */
@@ -40,73 +63,113 @@ export class MachineAnimation extends DiskAnimation {
     return this.sandbox.reusesIndexes && entry.type === "request" ? "entry" : super.label(entry);
   }
 
-  /** An operator often has to wait for seconds. */
-  advance(time, seconds, speedup = this.sandbox.inventories.length > 0 ? 3 : 1) {
-    return super.advance(time, seconds, speedup);
-  }
-
   /**
-   * Members should not jump around: a small ring keeps the places of those that have left, and a fourth member takes
-   * the new place.
+   * @override
+   * @param {number} time
+   * @param {number} seconds
    */
-  ringOrder({ machines }) {
-    if (machines.length === 4) return [0, 1, 3, 2].map((number) => machines[number]);
-    const gone = this.sandbox.inventories[0].machines.filter(({ name }) =>
-      !machines.some((machine) => machine.name === name)
-    )
-      .map(({ name }) => ({ name, condition: "removed", keys: [] }));
-    return [...machines, ...gone.slice(0, Math.max(0, 3 - machines.length))].sort((
-      one,
-      other,
-    ) => (one.name < other.name ? -1 : 1));
+  advance(time, seconds, speedup = this.inventories.length > 0 ? operatorSpeedup : 1) {
+    return super.advance(time, seconds, speedup);
   }
 
   scene(time) {
     const scene = super.scene(time);
-    const inventory = this.inventories.findLast((each) => each.time <= time);
+    const inventory = this.inventories.findLast((candidate) => candidate.time <= time);
     if (!inventory) return scene;
-    const hasMultipleClusters =
-      new Set(inventory.machines.filter(({ condition }) => condition !== "diskLost").map(({ cluster }) => cluster))
-        .size >
-        1;
-    const members = this.ringOrder(inventory).map((machine) => ({
-      ...((machine.id && ["", "removed"].includes(machine.condition) &&
-        scene.members.find(({ id }) => id === machine.id)) || blank),
-      ...machine,
-      clusterLabel: machine.id && machine.condition !== "diskLost" && shortID(machine.cluster),
-      hasMultipleClusters,
-    }));
-    const typed = this.sandbox.lines.filter((line) => line.time <= time);
-    const recoveryCommand = typed.findLast((line) => /snapshot restore|--force/.test(line.text));
-    // What the client has heard before is about a cluster that no longer exists.
-    const calls = scene.calls.filter((call) => !recoveryCommand || call.time >= recoveryCommand.time);
-    const isNew = recoveryCommand && typed.at(-1).time - recoveryCommand.time <= 100;
-    return {
-      ...scene,
-      members,
-      calls,
-      clusters: inventory.clusters,
-      files: inventory.files,
-      recoveryCommand: isNew && recoveryCommand.text,
-    };
+
+    const { machines, clusters, files } = inventory;
+    const machinesWithDisks = machines.filter(({ condition }) => condition !== "diskLost");
+    const hasMultipleClusters = new Set(machinesWithDisks.map(({ cluster }) => cluster)).size > 1;
+    const members = this.arrangeInRing(machines.map((machine) => memberOn(machine, scene)));
+    for (const member of members) member.hasMultipleClusters = hasMultipleClusters;
+
+    const commands = this.sandbox.lines.filter((line) => line.time <= time);
+    const recovery = commands.findLast((line) => recoveryPattern.test(line.text));
+    if (!recovery) return { ...scene, members, clusters, files };
+
+    // Requests from before the recovery went to a cluster that no longer exists, so their results would mislead.
+    const calls = scene.calls.filter((call) => call.time >= recovery.time);
+    const isLatestCommand = commands[commands.length - 1].time - recovery.time <= recoveryWindow;
+    return { ...scene, members, calls, clusters, files, recoveryCommand: isLatestCommand && recovery.text };
+  }
+
+  /**
+   * Orders the members so that they don't jump around the ring when one joins or leaves.
+   * @param {SceneMember[]} members
+   */
+  arrangeInRing(members) {
+    // When a ring grows from three to four, the new position opens up between the second and third members.
+    if (members.length === 4) {
+      const [first, second, third, added] = members;
+      return [first, second, added, third];
+    }
+
+    // In a small ring, placeholders keep the positions of the original members that have left.
+    const ring = [...members];
+    for (const { name } of this.inventories[0].machines) {
+      const hasLeft = !members.some((member) => member.name === name);
+      if (hasLeft && ring.length < minRingSize) ring.push({ ...emptyState, name, condition: "removed", keys: [] });
+    }
+    return ring.sort((left, right) => (left.name < right.name ? -1 : 1));
   }
 }
 
-/** A deletion is a write without a value. */
-function withKeys(store, writes) {
-  const newest = new Map(writes.map((write) => [write.key, write]));
-  const keys = [...newest.values()].filter((write) => "value" in write);
-  return { ...store, writes, keys: keys.sort((one, other) => (one.key < other.key ? -1 : 1)) };
+/**
+ * Abbreviates a cluster ID for display.
+ * @param {string} id
+ */
+export function shortID(id) {
+  return id.slice(0, 4);
 }
 
 /** The scene for an operator who has not yet asked the members how they are. */
 export function concealMembers(scene) {
-  const members = scene.members.map(({ name }) => ({ ...blank, name, role: "unknown", keys: [] }));
-  return { ...scene, members, packets: scene.packets.filter(({ message }) => !message), isConcealed: true };
+  return {
+    ...scene,
+    members: scene.members.map(({ name }) => ({ ...emptyState, name, role: "unknown", keys: [] })),
+    packets: scene.packets.filter(({ message }) => !message),
+    isConcealed: true,
+  };
 }
 
-function counted({ cluster, members, source }) {
+/**
+ * Combines a machine with the Raft state of its current member.
+ * @param {Machine} machine
+ * @param {Scene} scene
+ * @returns {SceneMember}
+ */
+function memberOn(machine, scene) {
+  const { id, condition, cluster } = machine;
+  const isTraced = id !== "" && (condition === "" || condition === "removed");
+  const tracedState = isTraced ? scene.members.find((member) => member.id === id) : undefined;
+  const belongsToCluster = id !== "" && condition !== "diskLost";
+  return { ...(tracedState ?? emptyState), ...machine, clusterLabel: belongsToCluster && shortID(cluster) };
+}
+
+/**
+ * Returns the writes in a database or snapshot file, and the live keys that result from them, sorted by key.
+ * @param {StoreData} store
+ * @param {StoredWrite[]} allWrites
+ */
+function contentsOf(store, allWrites) {
+  // A restore can bump the revision with a write that has no key. It isn't user data, so we skip it.
+  const writes = store.writes.map((index) => allWrites[index]).filter(({ key }) => key);
+
+  // A key is live unless its latest write is a deletion, which has no value.
+  const latestWrites = new Map(writes.map((write) => [write.key, write]));
+  const keys = [...latestWrites.values()].filter((write) => "value" in write);
+  keys.sort((left, right) => (left.key < right.key ? -1 : 1));
+  return { writes, keys };
+}
+
+/**
+ * Works out whether a cluster has a quorum, which is a majority of its voters. Learners don't vote.
+ * @param {ClusterHealthData} health
+ * @returns {ClusterHealth}
+ */
+function countVoters({ cluster, members, source }) {
   const voters = members.filter(({ isLearner }) => !isLearner);
-  const [working, needed] = [voters.filter(({ works }) => works).length, Math.floor(voters.length / 2) + 1];
+  const working = voters.filter(({ works }) => works).length;
+  const needed = Math.floor(voters.length / 2) + 1;
   return { cluster, members, source, voters: voters.length, working, needed, hasMajority: working >= needed };
 }

@@ -5,223 +5,411 @@
 //
 // READ NEXT  CaptionPacer.js
 
+import { CaptionPacer } from "CaptionPacer.js";
 import { Challenge } from "Challenge.js";
 import { ClusterView } from "ClusterView.js";
-import { byID } from "Elements.js";
+import { byID, required } from "Elements.js";
 import { limits, link, linkOfRun, readActions, readSetup, readTime } from "Links.js";
-import { CaptionPacer } from "CaptionPacer.js";
 import { operatorDisplay } from "OperationsClaims.js";
+import { Prompt } from "Prompt.js";
 import { withLeader } from "Setups.js";
 import { intervalsOf } from "Timeline.js";
 
-/**
- * An animation is replaced when less than this is left of it, in milliseconds. Of its past, it has all events for `memory`.
- */
-const [reserve, memory] = [1500, 7000];
-/**
- * With this seed, the timers of n2 and n3 differ so much that the first crash leads to an election with one candidate.
- */
-const calmSeed = 13;
+/** @import { URLField } from "Links.js" */
+/** @import { MachineAnimation } from "MachineAnimation.js" */
+/** @import { Player } from "Player.js" */
+/** @import { TimelineItem } from "Types/ReplayData.js" */
+/** @import { CommandLine } from "Types/SandboxData.js" */
+/** @import { DisplayOptions } from "Types/Scene.js" */
+/** @import { Action, Run, SeededChallenge, Setup } from "Types/Story.js" */
+
+/** We request the next animation when less than this remains of the current one. */
+const prefetchMargin = 1500;
+/** How far back an animation is sure to have every event. The simulator discards most older ones. */
+const retainedHistory = 7000;
+/** How far an arrow key moves the timeline. */
+const arrowKeyStep = 10;
+/** Browsers limit how often a page may change its URL, so we wait for a pause of this many real milliseconds. */
+const urlUpdateDelay = 150;
+/** With this seed, n2 and n3 have such different timeouts that the first crash leads to an uncontested election. */
+const defaultSeed = 13;
 const noIntervals = [];
 
 export class Sandbox extends ClusterView {
-  run = null;
+  /** @type {Prompt} */
+  prompt = new Prompt(this);
+  /** @type {Challenge} */
+  challenge = new Challenge(this);
   captionPacer = new CaptionPacer();
 
+  /**
+   * Null while another part of the site is open. A run is never modified, only replaced.
+   * @type {Run | null}
+   */
+  run = null;
+  /**
+   * The actions that prepared the cluster before the user arrived, such as electing n1.
+   * @type {Action[]}
+   */
+  opening = [];
+  /** When the user arrived. They can't rewind past this. */
+  begin = 0;
+  /** The latest time that the user has reached in this run, which is where the timeline ends. */
+  furthestTime = 0;
+  /**
+   * The time that was drawn last. Set it to null to force a redraw.
+   * @type {number | null}
+   */
+  shown = null;
+  /**
+   * The timeline from this run's longest animation. We keep it so that later events don't disappear on rewinding.
+   * @type {{ run: Run | null, end: number, intervals: TimelineItem[] }}
+   */
+  longestTimeline = { run: null, end: 0, intervals: noIntervals };
+
+  /** The time that `animation` was requested for. */
+  loadedTime = 0;
+  /** Whether `animation` no longer matches the run or the time, and so must not be drawn. */
+  isStale = false;
+  /**
+   * Identifies the request that the simulator is working on. Clearing it makes us ignore the response.
+   * @type {symbol | null}
+   */
+  pendingRequest = null;
+  /** Whether the run or the time has changed since that request was sent. */
+  isRequestOutdated = false;
+
+  /**
+   * The URL fields that select the sandbox or a challenge.
+   * @type {URLField[]}
+   */
+  routeFields = [];
+  /** @type {ReturnType<typeof setTimeout> | undefined} */
+  urlTimer;
+
   constructor(player) {
-    super(player, 10);
-    this.challenge = new Challenge(this);
+    super(player, arrowKeyStep);
+
     // This also works after a trap, when there is no animation.
     byID("again").addEventListener("click", () => this.restart());
     addEventListener("keydown", (event) => {
-      const isCovered = byID("replay").open || byID("menu").matches(":popover-open");
-      if (event.key === "Escape" && this.animation && !this.isStale && this.scene.disk && !isCovered) {
-        this.act("disk close");
-      }
+      if (event.key !== "Escape" || player.areDetailsOpen || player.isMenuOpen) return;
+      if (this.animation && !this.isStale && this.scene?.disk) this.act("disk close");
     });
   }
 
-  open(fields, challenge) {
-    const isNew = !fields.has("do") && !fields.has("at");
-    const setup = challenge
-      ? this.challenge.setup(challenge, fields)
-      : readSetup(fields, isNew ? { seed: `${calmSeed}` } : {});
-    // The election of n1 has happened before the reader comes. Only a link can lead to a run without it.
-    const [[first, second], { actions: opening, start }] = [readActions(fields), challenge?.setup ?? withLeader(setup)];
-    const isLed = challenge || isNew || (`${first}` === `${opening[0]}` && !(second?.[0] < start));
-    [this.opening, this.begin] = isLed ? [opening, start] : [[], 0];
-    // An address cannot change what has happened before the reader came.
-    const actions = [...this.opening, ...readActions(fields).filter(([time]) => time >= this.begin)];
+  /**
+   * Starts the run that a URL describes. Throws if the URL is invalid.
+   * @param {URLSearchParams} fields
+   * @param {SeededChallenge | null} task The challenge to play, if any.
+   */
+  open(fields, task) {
+    const isNewRun = !fields.has("do") && !fields.has("at");
+    const setup = task
+      ? this.challenge.setup(task, fields)
+      : readSetup(fields, isNewRun ? { seed: `${defaultSeed}` } : {});
+    const linkedActions = readActions(fields);
+
+    // Normally, n1 has already been elected when the user arrives. Only a link can describe a run without that.
+    const prepared = task?.setup ?? withLeader(setup);
+    const isPrepared = task || isNewRun || startsWithElection(linkedActions, prepared);
+    this.opening = isPrepared ? prepared.actions : [];
+    this.begin = isPrepared ? prepared.start : 0;
+
+    // The URL can't change what happened before the user arrived.
+    const actions = [...this.opening, ...linkedActions.filter(([time]) => time >= this.begin)];
+    const [lastActionTime] = actions.at(-1) ?? [0];
     this.time = Math.max(this.begin, readTime(fields.get("at") ?? "0"));
-    this.head = challenge
-      ? [
-        ["challenge", challenge.name],
-        ["seed", challenge.seed],
-        ...(setup.without || challenge.setup ? [] : [["rule", "on"]]),
-      ]
-      : [["sandbox", ""]];
-    [this.run, this.furthest] = [{ setup, actions }, Math.max(this.time, actions.at(-1)?.[0] ?? 0)];
-    this.challenge.open(challenge);
-    Object.assign(this.player.ring, {
-      display: setup.style === "operated"
-        ? { ...operatorDisplay, showsRevisions: true }
-        : { hides: ["manual", "stepwise"].includes(setup.style) ? ["timers"] : [], showsRevisions: false },
-      choose: (what, node) => this.choose(what, node),
-      isReadOnly: false,
-    });
-    this.play(!this.player.prefersReducedMotion || Boolean(challenge), false);
-    this.load(true);
+    this.routeFields = task ? challengeFields(task, !setup.without && !task.setup) : [["sandbox", ""]];
+    this.run = { setup, actions };
+    this.furthestTime = Math.max(this.time, lastActionTime);
+    this.challenge.open(task);
+
+    const { ring } = this.player;
+    ring.display = displayOptionsFor(setup);
+    ring.choose = (selection, node) => this.choose(selection, node);
+    ring.isReadOnly = false;
+
+    // The base class's method leaves the URL alone.
+    super.play(!this.player.prefersReducedMotion || Boolean(task));
+    this.reload();
   }
 
   close() {
     this.player.simulator.abandonLongRun();
-    [this.run, this.animation, this.loading] = [null, null, null];
+    this.run = null;
+    this.animation = null;
+    this.pendingRequest = null;
     byID("menu").hidePopover();
   }
 
+  // MARK: - The URL
+
   get link() {
-    return linkOfRun(this.head, this.linkedRun, this.time);
+    return linkOfRun(this.routeFields, this.linkedRun, this.time);
   }
 
   /** The opening of a challenge would give its fault away. */
   get linkedRun() {
-    return { ...this.run, actions: this.run.actions.slice(this.challenge.task ? this.opening.length : 0) };
+    const { setup, actions } = required(this.run);
+    return { setup, actions: actions.slice(this.challenge.task ? this.opening.length : 0) };
   }
 
   /** Browsers limit how often the address can change, so this waits. It does nothing if the reader has moved on. */
   updateURL() {
     clearTimeout(this.urlTimer);
-    const [run, address] = [this.run, location.hash];
+    const { run } = this;
+    const { hash } = location;
     this.urlTimer = setTimeout(() => {
-      if (this.run === run && location.hash === address) history.replaceState(null, "", this.link);
-    }, 150);
+      if (this.run === run && location.hash === hash) history.replaceState(null, "", this.link);
+    }, urlUpdateDelay);
+  }
+
+  /** Replays the same actions at the same times, with the challenge's Raft rule toggled. */
+  switchRule() {
+    const wasRuleOff = Boolean(required(this.run).setup.without);
+    const fields = challengeFields(required(this.challenge.task), wasRuleOff);
+    location.hash = linkOfRun(fields, this.linkedRun, this.begin);
+  }
+
+  /**
+   * Navigates to another part of the site.
+   * @param {URLField[]} fields
+   */
+  go(...fields) {
+    location.hash = link(...fields);
+  }
+
+  // MARK: - User input
+
+  /** The actions up to the time on screen. */
+  get pastActions() {
+    return required(this.run).actions.filter(([time]) => time <= this.time);
   }
 
   get nextWrite() {
-    return `put x ${
-      this.run.actions.filter(([time, line]) => time <= this.time && line.startsWith("put ")).length + 1
-    }`;
+    const puts = this.pastActions.filter(([, command]) => command.startsWith("put "));
+    return `put x ${puts.length + 1}`;
   }
 
-  play(isPlaying, updatesURL = true) {
+  /**
+   * @override
+   * @param {boolean} isPlaying
+   */
+  play(isPlaying) {
     super.play(isPlaying);
-    if (updatesURL) this.updateURL();
+    this.updateURL();
   }
 
   restart() {
-    [this.run, this.time, this.furthest] = [{ ...this.run, actions: this.opening }, this.begin, this.begin];
+    this.run = { ...required(this.run), actions: this.opening };
+    this.time = this.begin;
+    this.furthestTime = this.begin;
     this.player.simulator.abandonLongRun();
-    this.loading = null;
+    this.pendingRequest = null;
     this.challenge.restart();
-    this.play(this.isPlaying);
-    this.load(true);
+    this.updateURL();
+    this.reload();
   }
 
-  act(line) {
+  /**
+   * Runs a command at the time on screen, and discards any later actions.
+   * @override
+   * @param {string} command
+   */
+  act(command) {
     this.time = Math.ceil(this.time);
-    const past = this.run.actions.filter(([time]) => time <= this.time);
-    if (past.length >= limits.actions) {
-      return this.prompt.warn(`A run is limited to ${limits.actions} actions. Rewind or start again.`);
+    const { pastActions } = this;
+    if (pastActions.length >= limits.actions) {
+      this.prompt.showNotice(`A run is limited to ${limits.actions} actions. Rewind or start again.`);
+      return;
     }
-    [this.run, this.furthest] = [{ ...this.run, actions: [...past, [this.time, line]] }, this.time];
+
+    this.run = { ...required(this.run), actions: [...pastActions, [this.time, command]] };
+    this.furthestTime = this.time;
     this.captionPacer.interrupt();
     this.updateURL();
-    this.load(true);
+    this.reload();
   }
 
-  complete(line) {
-    return this.player.simulator.askAt(this.run, this.time, 0, `complete ${line}`);
+  /**
+   * @override
+   * @param {string} prefix
+   */
+  complete(prefix) {
+    return this.player.simulator.askAt(required(this.run), this.time, 0, `complete ${prefix}`);
   }
 
-  offers(command) {
-    return command !== "remove" || this.run.setup.style !== "manual";
+  /**
+   * @override
+   * @param {string} commandName
+   */
+  offers(commandName) {
+    return commandName !== "remove" || required(this.run).setup.style !== "manual";
   }
 
   seek(time) {
     this.time = Math.max(this.begin, time);
     this.play(false);
-    if (this.time < this.animation.present - memory || this.time > this.animation.end - reserve) this.load(true);
+    const isTooEarly = this.time < this.loadedTime - retainedHistory;
+    if (isTooEarly || this.time > required(this.animation).end - prefetchMargin) this.reload();
+  }
+
+  // MARK: - Loading animations
+
+  /** Stops drawing the current animation, and requests a new one. */
+  reload() {
+    this.isStale = true;
+    this.isRequestOutdated = true;
+    this.player.state = "loading";
+    this.requestAnimation();
   }
 
   /**
-   * With `isUrgent`, the animation that is shown is no longer true. While one animation is made, only the newest wish is kept.
+   * Requests the animation for the current run and time. Only one request is in progress at once, so dragging the
+   * timeline doesn't build up a queue. If the response is outdated when it arrives, we ask again.
    */
-  async load(isUrgent) {
-    if (isUrgent) [this.isStale, this.isWanted, this.player.state] = [true, true, "loading"];
-    if (this.loading) return;
-    const [loading, present] = [this.loading = {}, this.time];
-    this.isWanted = false;
+  async requestAnimation() {
+    if (this.pendingRequest) return;
+    const request = Symbol();
+    const { time } = this;
+    this.pendingRequest = request;
+    this.isRequestOutdated = false;
     try {
-      const animation = await this.player.simulator.animation(this.run, present);
-      if (this.loading !== loading) return;
-      this.loading = null;
-      if (this.isWanted) return this.load(true);
-      [this.animation, this.isStale, this.shown, this.player.state] = [
-        Object.assign(animation, { present }),
-        false,
-        null,
-        "ready",
-      ];
-      [this.player.onFrame, byID("problem").hidden] = [(seconds) => this.frame(seconds), true];
-      // After going back in time, the timeline still shows what has happened since.
-      if (this.longest?.run !== this.run || animation.end > this.longest.end) {
-        const intervals = intervalsOf(animation.replay[0].recordings[0]).filter(({ kind }) => kind !== "omitted");
-        this.longest = {
-          run: this.run,
-          end: animation.end,
-          intervals: intervals.map((item) => ({ ...item, end: Math.min(item.end, animation.end) })),
-        };
-      }
-      this.captionPacer.use(animation, this.begin);
-      this.frame(0);
+      const animation = await this.player.simulator.animation(required(this.run), time);
+      if (this.pendingRequest !== request) return;
+      this.pendingRequest = null;
+      if (this.isRequestOutdated) this.reload();
+      else this.useAnimation(animation, time);
     } catch (error) {
-      if (this.loading !== loading) return;
-      [this.animation, this.loading] = [null, null];
+      if (this.pendingRequest !== request) return;
+      this.animation = null;
+      this.pendingRequest = null;
       this.player.fail(error, this.link);
     }
   }
 
+  /**
+   * Switches to an animation that has just arrived, and draws it.
+   * @param {MachineAnimation} animation
+   * @param {number} loadedTime
+   */
+  useAnimation(animation, loadedTime) {
+    this.animation = animation;
+    this.loadedTime = loadedTime;
+    this.isStale = false;
+    this.shown = null;
+    this.player.state = "ready";
+    this.player.onFrame = (seconds) => this.frame(seconds);
+    byID("problem").hidden = true;
+
+    if (this.longestTimeline.run !== this.run || animation.end > this.longestTimeline.end) {
+      this.longestTimeline = { run: this.run, end: animation.end, intervals: timelineOf(animation) };
+    }
+    this.captionPacer.load(animation, this.begin);
+    this.frame(0);
+  }
+
+  // MARK: - Playback
+
   frame(seconds) {
     const { animation } = this;
     if (!animation || this.isStale) return;
-    if (this.isPlaying) {
-      const watched = seconds * byID("speed").value;
-      // In a challenge, the reader follows the task instead.
-      const read = this.challenge.task ? Infinity : this.captionPacer.limit(this.time, watched);
-      this.time = Math.min(
-        animation.advance(this.time, watched),
-        read,
-        animation.end - 2 * animation.latency,
-        limits.time,
-      );
-      if (this.time > animation.end - reserve) this.load(false);
-    }
+    if (this.isPlaying) this.advance(animation, seconds * this.speed);
     if (this.shown === this.time) return;
-    [this.shown, this.furthest] = [this.time, Math.max(this.furthest, this.time)];
-    this.scene = animation.scene(this.time);
-    if (this.challenge.task) this.challenge.grade(animation, this.time);
-    const visible = this.challenge.isRepair ? this.challenge.visiblePart(this.scene, animation.sandbox) : this.scene;
-    // The lanes would give away the fault that a repair challenge asks you to find.
-    this.draw(visible, visible.isConcealed ? noIntervals : this.longest.intervals, this.begin, this.furthest);
-    const opening = this.begin > 0
-      ? "n1 is the leader. Click a member, a link or a message."
-      : "The members have started and are waiting for a leader.";
-    if (!this.challenge.isRepair) this.captionPacer.draw(this.scene, opening);
-    const rows = animation.sandbox.lines.slice(this.opening.length).filter((line) => !line.isAutomatic)
-      .flatMap(({ time, text, outputs }) => [{ time, text: `› ${text}`, isTyped: true }, ...outputs]);
-    this.prompt.draw(
-      rows.filter((row) => row.time <= this.time && row.text).sort((one, other) => one.time - other.time),
-    );
-    this.challenge.draw();
+
+    this.shown = this.time;
+    this.furthestTime = Math.max(this.furthestTime, this.time);
+    this.drawMoment(animation);
   }
 
-  /** The same actions at the same times, with or without the rule of the challenge. */
-  switchRule() {
-    const head = [...this.head.slice(0, 2), ...(this.run.setup.without ? [["rule", "on"]] : [])];
-    location.hash = linkOfRun(head, this.linkedRun, this.begin);
+  /**
+   * @param {MachineAnimation} animation
+   * @param {number} seconds
+   */
+  advance(animation, seconds) {
+    // Playback waits for the user to read each caption, except in a challenge, where they're following the task.
+    const captionLimit = this.challenge.task ? Infinity : this.captionPacer.advance(this.time, seconds);
+
+    // Stay a round trip away from the animation's end, where it's unknown what becomes of the messages in flight.
+    const animationLimit = animation.end - 2 * animation.latency;
+    this.time = Math.min(animation.advance(this.time, seconds), captionLimit, animationLimit, limits.time);
+    if (this.time > animation.end - prefetchMargin) this.requestAnimation();
   }
 
-  go(...fields) {
-    location.hash = link(...fields);
+  /** @param {MachineAnimation} animation */
+  drawMoment(animation) {
+    const { challenge, time } = this;
+    const scene = animation.scene(time);
+    this.scene = scene;
+    if (challenge.task) challenge.grade(animation, time);
+
+    // A repair challenge asks the user to find a fault, so the ring, timeline and captions must not give it away.
+    const visibleScene = challenge.isRepair ? challenge.visiblePart(scene, animation.sandbox) : scene;
+    const intervals = visibleScene.isConcealed ? noIntervals : this.longestTimeline.intervals;
+    this.draw(visibleScene, intervals, this.begin, this.furthestTime);
+    if (!challenge.isRepair) {
+      const introduction = this.begin > 0
+        ? "n1 is the leader. Click a member, a link or a message."
+        : "The members have started and are waiting for a leader.";
+      this.captionPacer.draw(scene, introduction);
+    }
+
+    this.prompt.draw(promptRows(animation.sandbox.lines.slice(this.opening.length), time));
+    challenge.draw();
   }
+}
+
+/**
+ * Returns whether a link's actions begin with the standard election, and leave it undisturbed until it's over.
+ * @param {Action[]} actions
+ * @param {{ actions: Action[], start: number }} election
+ */
+function startsWithElection([first, second], election) {
+  const [secondTime] = second ?? [Infinity];
+  return String(first) === String(election.actions[0]) && secondTime >= election.start;
+}
+
+/**
+ * Returns the URL fields that select a challenge.
+ * @param {SeededChallenge} task
+ * @param {boolean} restoresRule Whether to turn on the Raft rule that the challenge normally turns off.
+ */
+function challengeFields({ name, seed }, restoresRule) {
+  /** @type {URLField[]} */
+  const fields = [["challenge", name], ["seed", seed]];
+  if (restoresRule) fields.push(["rule", "on"]);
+  return fields;
+}
+
+/**
+ * @param {Setup} setup
+ * @returns {DisplayOptions}
+ */
+function displayOptionsFor({ style }) {
+  if (style === "operated") return { ...operatorDisplay, showsRevisions: true };
+  const hasManualTimeouts = style === "manual" || style === "stepwise";
+  return { hides: hasManualTimeouts ? ["timers"] : [], showsRevisions: false };
+}
+
+/**
+ * Returns an animation's timeline. It doesn't mark where messages were omitted, since rewinding simulates them again.
+ * @param {MachineAnimation} animation
+ */
+function timelineOf({ replay: [contents], end }) {
+  const intervals = intervalsOf(contents.recordings[0]).filter(({ kind }) => kind !== "omitted");
+  return intervals.map((interval) => ({ ...interval, end: Math.min(interval.end, end) }));
+}
+
+/**
+ * Returns the user's commands and their output up to `now`, in chronological order.
+ * @param {CommandLine[]} lines
+ * @param {number} now
+ */
+function promptRows(lines, now) {
+  const typedLines = lines.filter((line) => !line.isAutomatic);
+  const rows = typedLines.flatMap((
+    { time, text, outputs },
+  ) => [{ time, text: `› ${text}`, isTyped: true }, ...outputs]);
+  return rows.filter((row) => row.time <= now && row.text).sort((left, right) => left.time - right.time);
 }

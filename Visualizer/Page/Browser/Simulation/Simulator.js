@@ -13,21 +13,43 @@
 // READ NEXT  Player.js
 
 import { ChapterFacts } from "ChapterFacts.js";
+import { required } from "Elements.js";
 import { MachineAnimation } from "MachineAnimation.js";
 import { WasmTrap } from "Player.js";
+import { serve } from "SimulatorWorker.js";
+
+/** @import { WorkerRequest, WorkerResponse } from "SimulatorWorker.js" */
+/** @import { SandboxData } from "Types/SandboxData.js" */
+/** @import { Run } from "Types/Story.js" */
+
+/** How far an animation extends past the requested time by default, in milliseconds. */
+const defaultLookahead = 4000;
+/** Beyond this many simulated milliseconds, we'd rather restart the worker than wait for a run that nobody needs. */
+const longRunTime = 600_000;
 
 export class Simulator {
+  /** The WebAssembly module, gzipped and in Base64. */
+  base64;
+  scriptURL = URL.createObjectURL(new Blob([`(${serve})()`], { type: "text/javascript" }));
+  /** @type {Worker} */
+  worker;
   waiting = [];
+  /**
+   * The size of the module's memory after the latest run. A test checks that it doesn't keep growing.
+   * @type {number | undefined}
+   */
+  bytes;
 
   constructor(base64) {
-    [this.base64, this.script] = [base64, URL.createObjectURL(new Blob([`(${serve})()`], { type: "text/javascript" }))];
-    this.startWorker();
+    this.base64 = base64;
+    this.worker = this.startWorker();
   }
 
   startWorker() {
-    this.worker = new Worker(this.script);
-    this.worker.onmessage = ({ data }) => this.waiting.shift().resolve(data);
-    this.worker.postMessage({ base64: this.base64 });
+    const worker = new Worker(this.scriptURL);
+    worker.onmessage = ({ data }) => required(this.waiting.shift()).resolve(data);
+    worker.postMessage({ base64: this.base64 });
+    return worker;
   }
 
   /**
@@ -39,123 +61,56 @@ export class Simulator {
     this.worker.onmessage = null;
     this.worker.terminate();
     this.waiting = [];
-    this.startWorker();
+    this.worker = this.startWorker();
   }
 
-  async send(message) {
-    this.worker.postMessage(message);
-    const { reply, mistake, trap, stack, bytes } = await new Promise((resolve) =>
-      this.waiting.push({ resolve, isLong: message.present > 600_000 })
-    );
-    if (trap) throw new WasmTrap(trap, { cause: stack });
-    if (mistake) throw new Error(mistake);
-    this.bytes = bytes;
-    return reply;
+  /**
+   * Sends a request to the worker, and returns the module's reply. Throws if the module crashes or rejects the setup.
+   * @param {WorkerRequest} request
+   */
+  async send(request) {
+    this.worker.postMessage(request);
+    const isLong = "present" in request && request.present > longRunTime;
+    /** @type {WorkerResponse} */
+    const response = await new Promise((resolve) => this.waiting.push({ resolve, isLong }));
+
+    if ("trap" in response) throw new WasmTrap(response.trap, { cause: response.stack });
+    if ("setupError" in response) throw new Error(response.setupError);
+    this.bytes = response.bytes;
+    return response.reply;
   }
 
-  /** One request of Entrance.swift, to a new instance. */
-  ask(request) {
-    return this.send({ request });
+  /**
+   * Sends a query to a fresh instance of the module. Tests use this to compare it with the native build.
+   * @param {string} query
+   */
+  ask(query) {
+    return this.send({ query });
   }
 
-  /** Runs until `ahead` milliseconds after `time`, and then asks Entrance.swift a question. */
-  askAt({ setup, actions }, time, ahead, question) {
-    const words = `${setup.members} ${setup.seed} ${setup.style} ${setup.without ?? ""}`;
-    return this.send({ setup: words, actions, present: Math.floor(time), end: Math.floor(time) + ahead, question });
+  /**
+   * Simulates a run until `lookahead` milliseconds after `time`, and then sends a query to the module.
+   * @param {Run} run
+   * @param {number} time
+   * @param {number} lookahead
+   * @param {string} query
+   */
+  askAt({ setup, actions }, time, lookahead, query) {
+    const setupArguments = `${setup.members} ${setup.seed} ${setup.style} ${setup.without ?? ""}`;
+    const present = Math.floor(time);
+    return this.send({ setup: setupArguments, actions, present, end: present + lookahead, query });
   }
 
-  async animation(run, time, ahead = 4000) {
-    const data = JSON.parse(await this.askAt(run, time, ahead, "animation"));
-    return Object.assign(new MachineAnimation(new ChapterFacts(data.replay[1]), data), { replay: data.replay });
+  /**
+   * Returns a run's animation around `time`. It extends into the future, because we can only draw a message in flight
+   * if we know when it will arrive.
+   * @param {Run} run
+   * @param {number} time
+   */
+  async animation(run, time, lookahead = defaultLookahead) {
+    /** @type {SandboxData} */
+    const data = JSON.parse(await this.askAt(run, time, lookahead, "animation"));
+    const [, chapter] = data.replay;
+    return new MachineAnimation(new ChapterFacts(chapter), data);
   }
-}
-
-/** The program of the worker. It becomes text, so it must not use anything outside itself. */
-function serve() {
-  let [compiled, exports, current, copy] = [null, null, null, new Uint8Array()];
-  let [input, position, output, length] = [null, 0, new Uint8Array(1 << 20), 0];
-  const written = () => new TextDecoder().decode(output.subarray(0, length));
-  const page = {
-    read: () => input[position++] ?? -1,
-    write: (byte) => {
-      if (length === output.length) output = grown(output, 2 * length);
-      output[length++] = byte;
-    },
-  };
-
-  function grown(bytes, size) {
-    const larger = new Uint8Array(size);
-    larger.set(bytes);
-    return larger;
-  }
-
-  function ask(request) {
-    [input, position, length] = [new TextEncoder().encode(request), 0, 0];
-    exports.reply();
-    return written();
-  }
-
-  async function restart() {
-    [current, { exports }] = [null, await WebAssembly.instantiate(await compiled, { page })];
-  }
-
-  function perform(actions, until) {
-    for (const [time, line] of actions) {
-      ask(`run ${time}`);
-      ask(`do ${line}`);
-    }
-    ask(`run ${until}`);
-  }
-
-  /** Whether the program can reach the wanted present without going back. */
-  function leadsTo(setup, past, present) {
-    if (current?.setup !== setup || current.time > present) return false;
-    const isNew = ([time], number) => number < current.past.length || time >= current.time;
-    return JSON.stringify(past.slice(0, current.past.length)) === JSON.stringify(current.past) && past.every(isNew);
-  }
-
-  async function animation({ setup, actions, present, end, question }) {
-    const past = actions.filter(([time]) => time <= present);
-    if (!leadsTo(setup, past, present)) {
-      await restart();
-      const mistake = ask(`start ${setup}`);
-      if (mistake) return { mistake };
-    }
-    perform(past.slice(current?.past.length ?? 0), present);
-    current = { setup, past, time: present };
-    const used = exports.usedBytes();
-    if (copy.length < used) copy = new Uint8Array(used + (8 << 20));
-    copy.set(new Uint8Array(exports.memory.buffer, 0, used));
-    perform(actions.slice(past.length).filter(([time]) => time <= end), end);
-    const reply = ask(question);
-    new Uint8Array(exports.memory.buffer).set(copy.subarray(0, used));
-    return { reply, bytes: exports.memory.buffer.byteLength };
-  }
-
-  async function handle(message) {
-    try {
-      if (message.request) await restart();
-      postMessage(message.request ? { reply: ask(message.request) } : await animation(message));
-    } catch (error) {
-      current = null;
-      postMessage({ trap: `${written().slice(0, 300)} ${error.message}`.trim(), stack: error.stack });
-    }
-  }
-
-  /** The first picture waits for this, so the program is compiled while it is unpacked. */
-  async function compile(base64) {
-    const text = atob(base64);
-    const bytes = new Uint8Array(text.length);
-    for (let place = 0; place < bytes.length; place++) bytes[place] = text.charCodeAt(place);
-    const stream = new Response(bytes).body.pipeThrough(new DecompressionStream("gzip"));
-    return await WebAssembly.compileStreaming(
-      new Response(stream, { headers: { "content-type": "application/wasm" } }),
-    );
-  }
-
-  let queue = Promise.resolve();
-  onmessage = ({ data }) => {
-    if (data.base64) compiled = compile(data.base64);
-    else queue = queue.then(() => handle(data));
-  };
 }

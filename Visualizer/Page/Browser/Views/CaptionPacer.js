@@ -10,45 +10,90 @@ import { countBefore } from "ChapterFacts.js";
 import { byID } from "Elements.js";
 import { showCaption } from "Ring.js";
 
-const [secondsToNotice, secondsPerWord] = [1, 0.2];
+/** @import { ClusterAnimation } from "ClusterAnimation.js" */
+/** @import { BriefStep, HeadlineFact } from "Types/ReplayData.js" */
+/** @import { Caption, Scene } from "Types/Scene.js" */
+
+/** The reading time allows a moment to notice the new caption, and then assumes 300 words per minute. */
+const secondsToNotice = 1;
+const secondsPerWord = 0.2;
+const microsecondsPerMillisecond = 1000;
 
 export class CaptionPacer {
-  /** For how many more seconds the sentence stays. */
-  unread = 0;
+  /**
+   * The captions in order, with their times in simulated milliseconds.
+   * @type {{ time: number, caption: Caption }[]}
+   */
+  schedule = [];
+  /** The reading time that remains for the caption on screen. It's zero or negative once that's over. */
+  secondsLeft = 0;
 
-  /** Sentences from before `begin` are not told. */
-  use(animation, begin) {
-    const leads = ({ from, member }) => animation.chapter.at(from, "roles", member)[0].role === "leader";
-    const isEcho = (step) =>
-      ["leader-known", "entries-appended"].includes(step.event) ||
-      step.grantsVote ||
-      (step.event === "commit-advanced" && !leads(step));
-    this.steps = animation.headlines.filter((step) => step.time / 1000 >= begin && !isEcho(step));
+  /**
+   * Takes the captions from a new animation, skipping those before `startTime`.
+   * @param {ClusterAnimation} animation
+   * @param {number} startTime
+   */
+  load(animation, startTime) {
+    this.schedule = [];
+    for (const headline of animation.headlines) {
+      const time = headline.time / microsecondsPerMillisecond;
+      if (time >= startTime && !isRedundant(headline, animation)) this.schedule.push({ time, caption: headline });
+    }
   }
 
-  countShown(time) {
-    return countBefore(this.steps, (step) => step.time / 1000 > time);
+  /**
+   * Returns the index of the first caption after `time`.
+   * @param {number} time
+   */
+  nextIndex(time) {
+    return countBefore(this.schedule, (scheduled) => scheduled.time > time);
   }
 
-  /** The latest time that the animation may reach from `time` in these seconds. */
-  limit(time, seconds) {
-    const [next, share] = [this.steps[this.countShown(time)], seconds / this.unread];
-    this.unread -= seconds;
-    return next && this.unread > 0 ? time + share * (next.time / 1000 - time) : Infinity;
+  /**
+   * Uses up `seconds` of reading time, and returns how far playback may move on from `time`, or Infinity for no limit.
+   * @param {number} time
+   * @param {number} seconds
+   */
+  advance(time, seconds) {
+    const next = this.schedule[this.nextIndex(time)];
+    const fractionUsed = seconds / this.secondsLeft;
+    this.secondsLeft -= seconds;
+    if (!next || this.secondsLeft <= 0) return Infinity;
+
+    // Cover the same fraction of the way to the next caption, so playback slows evenly instead of stopping there.
+    return time + fractionUsed * (next.time - time);
   }
 
   /** The reader has acted, and wants to see the result. */
   interrupt() {
-    this.unread = 0;
+    this.secondsLeft = 0;
   }
 
-  /** While a disk is open, the sentence is about its last change. */
-  draw({ time, disk }, opening) {
+  /**
+   * Shows a scene's caption, and restarts the reading time if it's new. While a disk is open, the caption describes
+   * the disk's latest change.
+   * @param {Scene} scene
+   * @param {string} introduction What to show before the first caption.
+   */
+  draw({ time, disk }, introduction) {
+    const caption = disk
+      ? { words: disk.change.words, opening: "", reason: disk.change.why ?? "" }
+      : this.schedule[this.nextIndex(time) - 1]?.caption;
     const node = byID("told");
-    const change = disk && { words: disk.change.words, opening: "", reason: disk.change.why || "" };
-    const hasChanged = showCaption(node, change ?? this.steps[this.countShown(time) - 1], opening);
-    if (hasChanged) {
-      this.unread = secondsToNotice + secondsPerWord * node.textContent.trim().split(" ").length;
-    }
+    const hasChanged = showCaption(node, caption, introduction);
+    if (!hasChanged) return;
+
+    const wordCount = node.textContent.trim().split(" ").length;
+    this.secondsLeft = secondsToNotice + secondsPerWord * wordCount;
   }
+}
+
+/**
+ * Returns whether an event only echoes another one, as when a follower commits what its leader has already committed.
+ * @param {BriefStep & HeadlineFact} headline
+ * @param {ClusterAnimation} animation
+ */
+function isRedundant({ event, grantsVote, from: step, member }, { chapter }) {
+  if (event === "leader-known" || event === "entries-appended" || grantsVote) return true;
+  return event === "commit-advanced" && chapter.at(step, "roles", member)[0].role !== "leader";
 }

@@ -9,19 +9,46 @@
 //
 // READ NEXT  Sandbox.js
 
-import { byID, set } from "Elements.js";
+import { asInstance, byID, required, set } from "Elements.js";
 import { Menu } from "Menu.js";
-import { Prompt } from "Prompt.js";
 import { formatSeconds, Timeline } from "Timeline.js";
 
+/** @import { Player, ReplayableAnimation } from "Player.js" */
+/** @import { TimelineItem } from "Types/ReplayData.js" */
+/** @import { Scene, Selection } from "Types/Scene.js" */
+
 export class ClusterView {
-  /** The arrow keys move the time by `step` milliseconds. */
-  constructor(player, step, PromptClass = Prompt) {
+  player;
+  /** @type {Menu} */
+  menu = new Menu(this);
+  timeline;
+  speedSelector = asInstance(byID("speed"), HTMLSelectElement);
+
+  /**
+   * The animation on screen. The controls do nothing while it's null.
+   * @type {Animation | null}
+   */
+  animation = null;
+  /**
+   * The cluster's state as it was last drawn, or null before the first frame.
+   * @type {Scene | null}
+   */
+  scene = null;
+  /** The time on screen, in milliseconds since the cluster started. */
+  time = 0;
+  isPlaying = false;
+
+  /**
+   * @param {Player} player
+   * @param {number} arrowKeyStep How far an arrow key moves the timeline, in milliseconds.
+   */
+  constructor(player, arrowKeyStep) {
     this.player = player;
-    this.prompt = new PromptClass(this);
-    this.menu = new Menu(this);
-    this.timeline = new Timeline((time, episode) => this.animation && this.seek(time, episode), step);
-    const actions = {
+    this.timeline = new Timeline((time, episode) => {
+      if (this.animation) this.seek(time, episode);
+    }, arrowKeyStep);
+
+    const buttonActions = {
       play: () => this.play(!this.isPlaying),
       details: () => this.showDetails(),
       write: () => this.act(this.nextWrite),
@@ -29,14 +56,23 @@ export class ClusterView {
       heal: () => this.act("heal"),
       add: () => this.act("add"),
     };
-    for (const [id, action] of Object.entries(actions)) {
-      byID(id).addEventListener("click", () => this.animation && action());
+    for (const [id, action] of Object.entries(buttonActions)) {
+      byID(id).addEventListener("click", () => {
+        if (this.animation) action();
+      });
     }
+
     addEventListener("keydown", (event) => {
-      if (event.key !== " " || !this.animation || !event.target.matches("body, #disk, #timeline *")) return;
+      if (event.key !== " " || !this.animation) return;
+      if (!asInstance(event.target, Element).matches("body, #disk, #timeline *")) return;
       event.preventDefault();
       this.play(!this.isPlaying);
     });
+  }
+
+  /** The playback speed that the user has selected, where 1 is normal. */
+  get speed() {
+    return Number(this.speedSelector.value);
   }
 
   play(isPlaying) {
@@ -45,22 +81,79 @@ export class ClusterView {
   }
 
   showDetails() {
-    this.player.showDetails(this.animation, this.time);
+    this.player.showDetails(required(this.animation), this.time);
   }
 
-  /** A click on the stage. */
-  choose(what, node) {
+  /**
+   * Handles a click in the ring or the disk view.
+   * @param {Selection} selection
+   * @param {Element} node The element that was clicked.
+   */
+  choose(selection, node) {
     if (!this.animation) return;
-    if (what.command) this.act(what.command);
-    else if (what.time) this.seek(what.time);
-    else if (what.link) this.act(`${this.player.ring.isCut(...what.link) ? "heal" : "cut"} ${what.link.join(" ")}`);
-    else this.menu.open(what, node);
+    const { command, time, link } = selection;
+    if (command) {
+      this.act(command);
+    } else if (time) {
+      this.seek(time);
+    } else if (link) {
+      const verb = this.player.ring.isCut(...link) ? "heal" : "cut";
+      this.act(`${verb} ${link.join(" ")}`);
+    } else {
+      this.menu.open(selection, node);
+    }
   }
 
   /** Draws the stage, the clock and the timeline. */
   draw(scene, intervals, start, end) {
-    this.player.ring.draw(this.player.prefersReducedMotion && this.isPlaying ? { ...scene, packets: [] } : scene);
+    const hidesPackets = this.player.prefersReducedMotion && this.isPlaying;
+    this.player.ring.draw(hidesPackets ? { ...scene, packets: [] } : scene);
     this.timeline.draw({ intervals, start, end, isGrowing: true, isPlaying: this.isPlaying }, this.time);
     set(byID("clock"), {}, formatSeconds(this.time));
+  }
+
+  // MARK: - What a subclass provides
+
+  /**
+   * The command that the Write button runs.
+   * @returns {string}
+   */
+  get nextWrite() {
+    throw new Error("a subclass must override nextWrite");
+  }
+
+  /**
+   * Runs a command.
+   * @param {string} _command
+   */
+  act(_command) {
+    throw new Error("a subclass must override act");
+  }
+
+  /**
+   * Returns the completions for the last word of a partly typed command, one per line.
+   * @param {string} _prefix
+   * @returns {Promise<string>}
+   */
+  complete(_prefix) {
+    throw new Error("a subclass must override complete");
+  }
+
+  /**
+   * Returns whether menus should list a command, such as "kill".
+   * @param {string} _commandName
+   * @returns {boolean}
+   */
+  offers(_commandName) {
+    throw new Error("a subclass must override offers");
+  }
+
+  /**
+   * Moves playback to another time.
+   * @param {number} _time
+   * @param {TimelineItem} [_episode] The numbered event on the timeline that the user clicked, if any.
+   */
+  seek(_time, _episode) {
+    throw new Error("a subclass must override seek");
   }
 }

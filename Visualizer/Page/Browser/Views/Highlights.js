@@ -5,28 +5,27 @@
 //
 // READ NEXT  Question.js
 
-import { element, fill, svgElement } from "Elements.js";
+import { element, fill, required, svgElement } from "Elements.js";
 import { RingWithTable } from "LogTable.js";
 
-export const highlightPattern = /\[([^\]|]+)\|([^\]]+)\]/;
 
-/** Text in which `this` is a command, *this* is a new word, and [this|n1] points. */
-export function renderCaption(text) {
-  const match = highlightPattern.exec(text);
-  if (!match) return styled(text);
-  const rest = text.slice(match.index + match[0].length);
-  return [styled(text.slice(0, match.index)), element("mark", {}, styled(match[1])), renderCaption(rest)];
-}
+/** Captures the phrase and the targets of a highlight. */
+const highlightPattern = /\[([^\]|]+)\|([^\]]+)\]/;
+/** Captures a target's members, part and name. Each can be empty. */
+const targetPattern = /^((?:n\d\b ?)*)(\S*) ?(.*)$/;
+/** How many characters of an unknown part to quote in the error message. */
+const maxQuotedLength = 40;
 
-function styled(text) {
-  return text.replace(/(term|revision|entry|`) (?=\d)/g, "$1\u00a0").split(/(`[^`]+`|\*[^*]+\*)/).map((
-    part,
-    place,
-  ) => (place % 2 ? element(part[0] === "`" ? "code" : "b", {}, part.slice(1, -1)) : part));
-}
+/** How far a highlight extends beyond its element, in SVG units. A circle's padding also grows with its width. */
+const padding = { normal: 6, wide: 10, aboveText: 1.5, circle: 9, circleWidthDivisor: 11 };
+const cornerRadius = { text: 6, shape: 5, underline: 2 };
+const underlineThickness = 3.5;
 
-/** The selector of each part, in which `$` stands for the name. */
-const parts = {
+/**
+ * The CSS selector for each part that a target can refer to. `$` stands for the name.
+ * @type {Record<string, string>}
+ */
+const partSelectors = {
   member: ".badge .body",
   role: ".status",
   term: ".status .term",
@@ -55,95 +54,167 @@ const parts = {
   complaint: ".disk-said b",
 };
 
+/**
+ * Renders a caption's markup: backticks around code, asterisks around a new term, and brackets around a highlight.
+ * @param {string} text
+ * @returns {Children}
+ */
+export function renderCaption(text) {
+  const match = highlightPattern.exec(text);
+  if (!match) return renderStyles(text);
+
+  const [markup, phrase] = match;
+  const before = text.slice(0, match.index);
+  const after = text.slice(match.index + markup.length);
+  return [renderStyles(before), element("mark", {}, renderStyles(phrase)), renderCaption(after)];
+}
+
+/**
+ * Renders code and bold text.
+ * @param {string} text
+ */
+function renderStyles(text) {
+  // A no-break space keeps a phrase like "term 2" on one line.
+  const spacedText = text.replace(/(term|revision|entry|`) (?=\d)/g, "$1\u00a0");
+
+  // Splitting on a capture group leaves plain text at the even indexes, and styled text at the odd ones.
+  return spacedText.split(/(`[^`]+`|\*[^*]+\*)/).map((span, index) => {
+    if (index % 2 === 0) return span;
+    return element(span.startsWith("`") ? "code" : "b", {}, span.slice(1, -1));
+  });
+}
+
 export function selectorOf(target) {
-  const [, members, part, name] = /^((?:n\d\b ?)*)(\S*) ?(.*)$/.exec(target.trim());
-  if (part && !Object.hasOwn(parts, part)) {
-    throw new Error(`a caption cannot point at “${part.slice(0, 40)}”, only at ${Object.keys(parts).join(", ")}`);
+  const [, members, part, name] = required(targetPattern.exec(target.trim()));
+  if (part && !Object.hasOwn(partSelectors, part)) {
+    const knownParts = Object.keys(partSelectors).join(", ");
+    throw new Error(`a caption cannot point at “${part.slice(0, maxQuotedLength)}”, only at ${knownParts}`);
   }
-  const selector = parts[part || "member"].replaceAll("$", () => `"${CSS.escape(name)}"`);
-  const owners = members.match(/n\d/g)?.map((member) => `[data-name="${member}"]`);
-  return owners ? `:is(${owners.join()}) :is(${selector})` : selector;
+
+  const selector = partSelectors[part || "member"].replaceAll("$", () => `"${CSS.escape(name)}"`);
+  const memberSelectors = members.match(/n\d/g)?.map((member) => `[data-name="${member}"]`);
+  return memberSelectors ? `:is(${memberSelectors.join()}) :is(${selector})` : selector;
 }
 
 export function targetsOf(caption) {
-  return [...caption.matchAll(new RegExp(highlightPattern, "g"))].flatMap((match) => match[2].split(","));
+  const matches = [...caption.matchAll(new RegExp(highlightPattern, "g"))];
+  return matches.flatMap(([_markup, _phrase, targets]) => targets.split(","));
 }
 
 /** The roles, keys and entries that are new in a scene, as targets. */
 export function changesBetween(before, after) {
-  const pairs = ({ keys }) => keys.map(({ key, value }) => `${key}=${value}`).join();
-  return after.members.flatMap((member) => {
-    const old = before.members.find(({ name }) => name === member.name);
-    const isNew = ({ index, term }) => !old?.entries.some((entry) => entry.index === index && entry.term === term);
-    const changed = member.entries.filter(isNew).map(({ index }) => `entry ${index}`);
-    if (old?.role !== member.role) changed.push("role");
-    if (old && pairs(old) !== pairs(member)) changed.push("keys");
-    return changed.map((part) => `${member.name} ${part}`);
-  });
+  const targets = [];
+  for (const member of after.members) {
+    const previous = before.members.find(({ name }) => name === member.name);
+    for (const { index, term } of member.entries) {
+      const existed = previous?.entries.some((entry) => entry.index === index && entry.term === term);
+      if (!existed) targets.push(`${member.name} entry ${index}`);
+    }
+    if (previous?.role !== member.role) targets.push(`${member.name} role`);
+    if (previous && serializeKeys(previous) !== serializeKeys(member)) targets.push(`${member.name} keys`);
+  }
+  return targets;
+}
+
+/** @param {SceneMember} member */
+function serializeKeys({ keys }) {
+  return keys.map(({ key, value }) => `${key}=${value}`).join();
 }
 
 /** A scene can have `targets` and `changes`. */
 export class RingWithHighlights extends RingWithTable {
+  /** The elements in which we look for targets. */
+  searchRoots;
+  /** Holds the highlights and underlines, behind everything else in the SVG. */
+  markLayer = svgElement("g", { class: "marks" });
+  /** @type {Element[]} */
+  highlightedNodes = [];
+  /** Whether the previous scene may have left marks that need to be cleared. */
+  hasMarks = false;
+
   constructor(root) {
     super(root);
-    this.roots = [root, root.nextElementSibling];
-    this.marks = svgElement("g", { class: "marks" });
-    this.svg.prepend(this.marks);
-    // An entry may still be sliding to its place.
-    this.svg.addEventListener("transitionend", ({ propertyName }) => propertyName === "translate" && this.point());
+    this.searchRoots = [root, this.quorumBar];
+    this.svg.prepend(this.markLayer);
+
+    // A log entry may still be sliding into position when we measure it, so measure again once it has arrived.
+    this.svg.addEventListener("transitionend", ({ propertyName }) => {
+      if (propertyName === "translate") this.drawMarks(required(this.scene));
+    });
   }
 
   draw(scene) {
     super.draw(scene);
-    if (scene.targets || this.isPointing) this.point();
+    if (scene.targets || this.hasMarks) this.drawMarks(scene);
   }
 
   find(target) {
-    return this.roots.flatMap((root) => [...root.querySelectorAll(selectorOf(target))])
-      .filter((node) => node.getBoundingClientRect().width > 0);
+    const nodes = this.searchRoots.flatMap((root) => [...root.querySelectorAll(selectorOf(target))]);
+    return nodes.filter((node) => node.getBoundingClientRect().width > 0);
   }
 
-  /** An element of an SVG has no background, so it gets a shape behind it. */
-  point() {
-    const { targets = [], changes = [] } = this.scene;
-    this.isPointing = Boolean(this.scene.targets);
-    this.pointed?.forEach((node) => node.classList.remove("is-pointed"));
-    this.pointed = targets.flatMap((target) => this.find(target));
-    this.pointed.forEach((node) => node.classList.add("is-pointed"));
-    const changed = changes.flatMap((target) => this.find(target))
-      .filter((node) => !node.closest(".is-pointed") && !node.querySelector(".is-pointed"));
-    const drawn = this.pointed.filter((node) => node instanceof SVGElement);
-    fill(this.marks, drawn.map((node) => this.highlight(node)), changed.map((node) => this.underline(node)));
+  /** @param {Scene} scene */
+  drawMarks(scene) {
+    const { targets = [], changes = [] } = scene;
+    this.hasMarks = Boolean(scene.targets);
+
+    // A class is enough to highlight an HTML element. SVG elements have no background, so they need a shape as well.
+    for (const node of this.highlightedNodes) node.classList.remove("is-pointed");
+    this.highlightedNodes = targets.flatMap((target) => this.find(target));
+    for (const node of this.highlightedNodes) node.classList.add("is-pointed");
+    const svgNodes = this.highlightedNodes.filter((node) => node instanceof SVGElement);
+    const highlights = svgNodes.map((node) => this.createHighlight(node));
+
+    // Underline the changes that don't already overlap a highlight.
+    const underlines = changes.flatMap((target) => this.find(target))
+      .filter((node) => !node.closest(".is-pointed") && !node.querySelector(".is-pointed"))
+      .map((node) => this.createUnderline(node));
+    fill(this.markLayer, highlights, underlines);
   }
 
   boxOf(node) {
     const { x, y, width, height } = node.getBoundingClientRect();
-    const matrix = this.svg.getScreenCTM().inverse();
-    const corner = new DOMPoint(x, y).matrixTransform(matrix);
-    return { x: corner.x, y: corner.y, width: width * matrix.a, height: height * matrix.d };
+    const screenToSVG = required(this.svg.getScreenCTM()).inverse();
+    const { a: scaleX, d: scaleY } = screenToSVG;
+    const corner = new DOMPoint(x, y).matrixTransform(screenToSVG);
+    return { x: corner.x, y: corner.y, width: width * scaleX, height: height * scaleY };
   }
 
-  highlight(node) {
+  /** @param {Element} node */
+  createHighlight(node) {
     const { x, y, width, height } = this.boxOf(node);
-    const isRound = node.matches("circle, .break");
-    const isText = node.matches("text, tspan");
-    let side = !isText && node.closest(".packet, .log-table") ? 10 : 6;
-    if (isRound) side = 9 + width / 11;
-    const top = isText ? 1.5 : side;
-    let rx = isText ? 6 : Number(node.getAttribute("rx") ?? 5) + side;
-    if (isRound) rx = width / 2 + side;
-    return svgElement("rect", { x: x - side, y: y - top, width: width + 2 * side, height: height + 2 * top, rx });
-  }
-
-  underline(node) {
-    const { x, y, width, height } = this.boxOf(node);
+    const { paddingX, paddingY, radius } = highlightShape(node, width);
     return svgElement("rect", {
-      class: "is-change",
-      x,
-      y: y + height,
-      width,
-      height: 3.5,
-      rx: 2,
+      x: x - paddingX,
+      y: y - paddingY,
+      width: width + 2 * paddingX,
+      height: height + 2 * paddingY,
+      rx: radius,
     });
   }
+
+  /** @param {Element} node */
+  createUnderline(node) {
+    const { x, y, width, height } = this.boxOf(node);
+    const box = { x, y: y + height, width, height: underlineThickness };
+    return svgElement("rect", { class: "is-change", ...box, rx: cornerRadius.underline });
+  }
+}
+
+/**
+ * Chooses a padding and a corner radius that make a highlight follow its element's outline.
+ * @param {Element} node
+ * @param {number} width
+ */
+function highlightShape(node, width) {
+  if (node.matches("text, tspan")) {
+    return { paddingX: padding.normal, paddingY: padding.aboveText, radius: cornerRadius.text };
+  }
+  if (node.matches("circle, .break")) {
+    const margin = padding.circle + width / padding.circleWidthDivisor;
+    return { paddingX: margin, paddingY: margin, radius: width / 2 + margin };
+  }
+  const margin = node.closest(".packet, .log-table") ? padding.wide : padding.normal;
+  const innerRadius = Number(node.getAttribute("rx") ?? cornerRadius.shape);
+  return { paddingX: margin, paddingY: margin, radius: innerRadius + margin };
 }

@@ -3,82 +3,155 @@
 //
 // READ NEXT  Inspector.js
 
-import { byID, element, fill } from "Elements.js";
+import { byID, element, fill, required } from "Elements.js";
 import { leaderInspector, messageInspector } from "Inspector.js";
 
+/** @import { ClusterView } from "ClusterView.js" */
+/** @import { Scene, Selection } from "Types/Scene.js" */
+
+/** @typedef {{ label: string, command: string }} MenuItem */
+
+/** The latencies that the menu's faults add, in milliseconds. */
+const networkDelay = 200;
+const diskDelay = 500;
+
+/** The menu's distance from the clicked element and from the window's edges, in pixels. */
+const anchorGap = 8;
+const windowMargin = 4;
+const bottomMargin = 8;
+
 export class Menu {
+  view;
+
   constructor(view) {
     this.view = view;
-    byID("menu").addEventListener("keydown", (event) => {
-      const items = [...byID("menu").querySelectorAll("button")];
-      const direction = { ArrowUp: -1, ArrowDown: 1 }[event.key];
-      if (!direction) return;
-      event.preventDefault();
-      items.at((items.indexOf(document.activeElement) + direction) % items.length)?.focus();
-    });
+    byID("menu").addEventListener("keydown", moveFocus);
   }
 
-  /** Pairs of words and a command. */
-  items(name) {
-    const { scene, nextWrite, player } = this.view;
-    const { role, diskFault, delay } = scene.members.find((member) => member.name === name);
-    const others = scene.members.map((member) => member.name).filter((other) => other !== name);
-    const isIsolated = others.length > 0 && others.every((other) => player.ring.isCut(name, other));
-    const runs = role !== "down" && role !== "paused";
-    return [
-      role === "down" ? ["Start", `start ${name}`] : ["Crash", `kill ${name}`],
-      role !== "down" && (runs ? ["Pause", `pause ${name}`] : ["Resume", `resume ${name}`]),
-      runs && role !== "leader" && ["Make it time out", `timeout ${name}`],
-      others.length > 0 && !isIsolated && ["Cut all its links", `isolate ${name}`],
-      delay
-        ? ["Remove its delay", `delay ${name} 0`]
-        : runs && others.length > 0 && ["Delay its messages", `delay ${name} 200`],
-      diskFault ? ["Heal all its faults", `heal ${name}`] : runs && ["Slow its disk down", `slow-disk ${name} 500`],
-      runs && diskFault !== "hungDisk" && ["Hang its disk", `hang-disk ${name}`],
-      runs && ["Write here", `${nextWrite} --endpoints=${name}`],
-      runs && ["Read here", `get x --endpoints=${name}`],
-      ["Open its disk", `disk ${name}`],
-      others.length > 0 && ["Remove from the cluster", `remove ${name}`],
-    ].filter(Boolean);
+  /**
+   * Opens the menu for a member or a message.
+   * @param {Selection} selection
+   * @param {Element} anchor The element that was clicked.
+   */
+  open(selection, anchor) {
+    const { member, packet } = selection;
+    const scene = required(this.view.scene);
+    const items = member ? this.memberItems(member, scene) : [];
+    if (packet && !packet.isLost) {
+      items.push({ label: "Drop this message", command: `drop ${packet.from} ${packet.to} ${packet.end}` });
+    }
+
+    const buttons = [];
+    for (const { label, command } of items) {
+      const [commandName] = command.split(" ");
+      if (!this.view.offers(commandName)) continue;
+      const onclick = () => {
+        byID("menu").hidePopover();
+        this.view.act(command);
+      };
+      buttons.push(element("button", { role: "menuitem", "data-command": commandName, onclick }, label));
+    }
+    showMenu(selection, anchor, scene, buttons);
   }
 
-  open(what, node) {
-    const { member, packet } = what;
-    const items = member ? this.items(member) : [];
-    if (packet && !packet.isLost) items.push(["Drop this message", `drop ${packet.from} ${packet.to} ${packet.end}`]);
-    const choose = (command) => () => {
-      byID("menu").hidePopover();
-      this.view.act(command);
+  /**
+   * Returns the items that make sense for a member in its current state.
+   * @param {string} name
+   * @param {Scene} scene
+   */
+  memberItems(name, { members }) {
+    const { role, diskFault, delay } = required(members.find((member) => member.name === name));
+    const peers = members.filter((member) => member.name !== name);
+    const hasWorkingLink = peers.some((peer) => !this.view.player.ring.isCut(name, peer.name));
+    const isRunning = role !== "down" && role !== "paused";
+    /** @type {MenuItem[]} */
+    const items = [];
+    /** @type {(label: string, command: string) => void} */
+    const add = (label, command) => {
+      items.push({ label, command });
     };
-    showMenu(
-      what,
-      node,
-      this.view.scene,
-      items.filter(([, command]) => this.view.offers(command.split(" ")[0])).map(([words, command]) =>
-        element("button", { role: "menuitem", "data-command": command.split(" ")[0], onclick: choose(command) }, words)
-      ),
-    );
+
+    // The process.
+    if (role === "down") add("Start", `start ${name}`);
+    else add("Crash", `kill ${name}`);
+    if (isRunning) add("Pause", `pause ${name}`);
+    if (role === "paused") add("Resume", `resume ${name}`);
+    if (isRunning && role !== "leader") add("Make it time out", `timeout ${name}`);
+
+    // Network faults.
+    if (hasWorkingLink) add("Cut all its links", `isolate ${name}`);
+    if (delay) add("Remove its delay", `delay ${name} 0`);
+    else if (isRunning && peers.length > 0) add("Delay its messages", `delay ${name} ${networkDelay}`);
+
+    // Disk faults.
+    if (diskFault) add("Heal all its faults", `heal ${name}`);
+    else if (isRunning) add("Slow its disk down", `slow-disk ${name} ${diskDelay}`);
+    if (isRunning && diskFault !== "hungDisk") add("Hang its disk", `hang-disk ${name}`);
+
+    // Requests and administration.
+    if (isRunning) {
+      add("Write here", `${this.view.nextWrite} --endpoints=${name}`);
+      add("Read here", `get x --endpoints=${name}`);
+    }
+    add("Open its disk", `disk ${name}`);
+    if (peers.length > 0) add("Remove from the cluster", `remove ${name}`);
+    return items;
   }
 }
 
-/** Shows the inside of a message or a leader beside its node, with these buttons. */
-export function showMenu({ member, packet }, node, scene, buttons = []) {
-  const menu = byID("menu");
-  const leads = scene.members.some(({ name, role }) => name === member && role === "leader");
-  const inspector = packet ? messageInspector(packet) : leads && leaderInspector(scene, member);
+/**
+ * Shows the pop-up with the selection's inspector, if it has one, and `buttons`. Does nothing if it would be empty.
+ * @param {Selection} selection
+ * @param {Element} anchor The element that was clicked.
+ * @param {Scene} scene
+ * @param {HTMLButtonElement[]} buttons
+ */
+export function showMenu(selection, anchor, scene, buttons = []) {
+  const inspector = inspectorFor(selection, scene);
   if (!inspector && buttons.length === 0) return;
+
+  const menu = byID("menu");
   fill(menu, inspector, buttons.length > 0 && element("div", { role: "menu" }, buttons));
-  menu.ariaLabel = member ?? "Message";
+  menu.ariaLabel = selection.member ?? "Message";
   menu.showPopover();
-  const { left, right, top } = node.getBoundingClientRect();
-  // The menu opens towards the middle, where it covers no log.
-  const x = Math.max(
-    4,
-    Math.min(right < innerWidth / 2 ? right + 8 : left - 8 - menu.offsetWidth, innerWidth - menu.offsetWidth - 4),
-  );
-  Object.assign(menu.style, {
-    left: `${x}px`,
-    top: `${Math.max(4, Math.min(top, innerHeight - menu.offsetHeight - 8))}px`,
-  });
+  positionBeside(menu, anchor);
   (buttons[0] ?? menu).focus();
+}
+
+/**
+ * @param {Selection} selection
+ * @param {Scene} scene
+ */
+function inspectorFor({ member, packet }, scene) {
+  if (packet) return messageInspector(packet);
+  const leader = scene.members.find(({ name, role }) => name === member && role === "leader");
+  return leader ? leaderInspector(scene, leader.name) : null;
+}
+
+/**
+ * Positions the menu inside the window. It opens toward the middle of the ring, where it won't cover a member's log.
+ * @param {HTMLElement} menu
+ * @param {Element} anchor
+ */
+function positionBeside(menu, anchor) {
+  const { left, right, top } = anchor.getBoundingClientRect();
+  const preferredLeft = right < innerWidth / 2 ? right + anchorGap : left - anchorGap - menu.offsetWidth;
+  const maxLeft = innerWidth - menu.offsetWidth - windowMargin;
+  const maxTop = innerHeight - menu.offsetHeight - bottomMargin;
+  menu.style.left = `${Math.max(windowMargin, Math.min(preferredLeft, maxLeft))}px`;
+  menu.style.top = `${Math.max(windowMargin, Math.min(top, maxTop))}px`;
+}
+
+/**
+ * Lets the up and down arrows move through the items, wrapping around at both ends.
+ * @param {KeyboardEvent} event
+ */
+function moveFocus(event) {
+  if (event.key !== "ArrowUp" && event.key !== "ArrowDown") return;
+  event.preventDefault();
+
+  const direction = event.key === "ArrowUp" ? -1 : 1;
+  const buttons = [...byID("menu").querySelectorAll("button")];
+  const focusedIndex = buttons.findIndex((button) => button === document.activeElement);
+  buttons.at((focusedIndex + direction) % buttons.length)?.focus();
 }

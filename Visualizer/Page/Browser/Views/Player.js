@@ -3,62 +3,70 @@
 //
 // READ NEXT  StoryPlayer.js
 
-import { byID, element, fill } from "Elements.js";
+import { asInstance, byID, element, fill, required } from "Elements.js";
+
+/** @import { ClusterAnimation } from "ClusterAnimation.js" */
+/** @import { Ring } from "Ring.js" */
+/** @import { Simulator } from "Simulator.js" */
+/** @import { ReplayData } from "Types/ReplayData.js" */
+/** @import { Viewer } from "Viewer.js" */
+
+/** @typedef {ClusterAnimation & { replay: ReplayData }} ReplayableAnimation */
+
+/** The most that one frame can advance playback, so it doesn't jump after a stall or a stay in a background tab. */
+const maxFrameSeconds = 0.1;
 
 /** The members have stopped at a check of their own, or at a bug. */
 export class WasmTrap extends Error {}
 
 export class Player {
+  ring;
+  #simulator;
+  detailsDialog = asInstance(byID("replay"), HTMLDialogElement);
+
   /** Receives the seconds since the last frame, or 0 while the reader looks into a message or a menu. */
   onFrame = null;
+  /** The previous frame's timestamp, in milliseconds. */
+  lastFrameTime = 0;
   /** A page with several embedded stories plays only those that can be seen. */
   isVisible = true;
+  /**
+   * The button or link that the user activated last, until they click something else.
+   * @type {Element | null}
+   */
+  lastActivated = null;
 
   constructor(ring, simulator) {
-    [this.ring, this.simulator] = [ring, simulator];
-    const root = document.documentElement;
-    byID("theme").addEventListener("click", () => {
-      const isDark = root.dataset.theme
-        ? root.dataset.theme === "dark"
-        : matchMedia("(prefers-color-scheme: dark)").matches;
-      root.dataset.theme = isDark ? "light" : "dark";
+    this.ring = ring;
+    this.#simulator = simulator;
+
+    const visibilityObserver = new IntersectionObserver((entries) => {
+      this.isVisible = entries[entries.length - 1].isIntersecting;
     });
-    new IntersectionObserver((entries) => {
-      this.isVisible = entries.at(-1).isIntersecting;
-    }).observe(document.body);
-    let before = 0;
-    const frame = (now) => {
-      requestAnimationFrame(frame);
-      const isHeld = this.ring.isHeld || byID("menu").matches(":popover-open");
-      if (this.isVisible && !byID("replay").open) this.onFrame?.(isHeld ? 0 : Math.min(0.1, (now - before) / 1000));
-      this.keepFocus();
-      before = now;
-    };
-    requestAnimationFrame(frame);
+    visibilityObserver.observe(document.body);
+    requestAnimationFrame((now) => this.frame(now));
+
+    byID("theme").addEventListener("click", toggleTheme);
     addEventListener("click", ({ target }) => {
-      this.pressed = target.closest("main :is(button, a)");
-    }, true);
+      this.lastActivated = asInstance(target, Element).closest("main :is(button, a)");
+    }, { capture: true });
     addEventListener("pointerdown", () => {
-      this.pressed = null;
+      this.lastActivated = null;
     });
-    byID("replay").addEventListener("close", () => byID("replay").querySelector("iframe").remove());
+    this.detailsDialog.addEventListener("close", () => this.detailsDialog.querySelector("iframe")?.remove());
   }
 
-  /**
-   * A button that disappears after a click hands the focus to the nearest one. One that is only disabled gets it back
-   * later.
-   */
-  keepFocus() {
-    const { pressed } = this;
-    const isUsable = (node) => !node.disabled && node.checkVisibility();
-    if (
-      !pressed || !document.hasFocus() || (document.activeElement !== document.body && isUsable(document.activeElement))
-    ) return;
-    const others = pressed.checkVisibility() ? pressed.parentElement.querySelectorAll(".strong") : [
-      ...(pressed.parentElement?.querySelectorAll("button") ?? []),
-      ...document.querySelectorAll("main :is(.strong, a)"),
-    ];
-    [pressed, ...others].find(isUsable)?.focus({ preventScroll: true });
+  /** The simulator that stories and the sandbox share. The live page has none, and must not ask for it. */
+  get simulator() {
+    return required(this.#simulator);
+  }
+
+  get isMenuOpen() {
+    return byID("menu").matches(":popover-open");
+  }
+
+  get areDetailsOpen() {
+    return this.detailsDialog.open;
   }
 
   get prefersReducedMotion() {
@@ -69,42 +77,105 @@ export class Player {
     document.body.dataset.state = state;
   }
 
-  /** Shows what has gone wrong. `link` repeats it. */
-  fail(error, link, [href, words] = ["#stories", "Browse the stories."]) {
-    [this.onFrame, this.state, byID("problem").hidden] = [null, "failed", false];
+  /** @param {number} now */
+  frame(now) {
+    requestAnimationFrame((next) => this.frame(next));
+    if (this.isVisible && !this.areDetailsOpen) {
+      const seconds = Math.min(maxFrameSeconds, (now - this.lastFrameTime) / 1000);
+      this.onFrame?.(this.ring.isHeld || this.isMenuOpen ? 0 : seconds);
+    }
+    this.restoreLostFocus();
+    this.lastFrameTime = now;
+  }
+
+  /** Keeps a keyboard user from losing the focus when the button they activated is hidden or disabled. */
+  restoreLostFocus() {
+    const button = this.lastActivated;
+    if (!button || !document.hasFocus()) return;
+    const focused = document.activeElement;
+    if (focused && focused !== document.body && isUsable(focused)) return;
+
+    // A disabled button only passes the focus to a primary button beside it, and otherwise gets it back once it's
+    // enabled. If the button has disappeared, any neighbor will do, or else any primary button or link on the page.
+    const isShown = button.checkVisibility();
+    const neighbors = button.parentElement?.querySelectorAll(isShown ? ".strong" : "button") ?? [];
+    const fallbacks = isShown ? [] : document.querySelectorAll("main :is(.strong, a)");
+    const replacement = [button, ...neighbors, ...fallbacks].find(isUsable);
+    if (replacement instanceof HTMLElement) replacement.focus({ preventScroll: true });
+  }
+
+  /**
+   * Stops playback and shows an error.
+   * @param {unknown} error
+   * @param {string | null} reproductionURL Offered for a bug report if the module crashed.
+   * @param {[href: string, label: string]} suggestion The link that's offered after any other error.
+   */
+  fail(error, reproductionURL, [href, label] = ["#stories", "Browse the stories."]) {
+    const banner = byID("problem");
+    this.onFrame = null;
+    this.state = "failed";
+    banner.hidden = false;
+
+    const { message } = asInstance(error, Error);
     if (error instanceof WasmTrap) {
       fill(
-        byID("problem"),
-        `The WebAssembly module crashed: ${error.message}. Unless a rule is switched off, this is a bug. `,
-        element("a", { href: link, id: "repeat" }, "This link reproduces it"),
+        banner,
+        `The WebAssembly module crashed: ${message}. Unless a rule is switched off, this is a bug. `,
+        element("a", { href: reproductionURL ?? location.hash, id: "repeat" }, "This link reproduces it"),
         ", so please include it in a bug report.",
       );
     } else {
-      fill(
-        byID("problem"),
-        `${error.message[0].toUpperCase()}${error.message.slice(1)}. `,
-        element("a", { href }, words),
-      );
+      fill(banner, `${message[0].toUpperCase()}${message.slice(1)}. `, element("a", { href }, label));
     }
   }
 
   /** Opens the replay of an animation, with the same page as `visualizer replay`. It has the same modules as this one. */
   showDetails(animation, time) {
-    const frame = decodeURIComponent(byID("replay-page").textContent);
-    const script = (type, text) => `<script type="${type}">${text}</${"script"}>\n`;
-    const data = animation.replay.map((part) =>
-      script("application/json", JSON.stringify(part).replaceAll("<", "\\u003c"))
-    );
-    const modules = script("importmap", document.querySelector('[type="importmap"]').textContent);
-    const srcdoc = [frame, modules, script("module", 'import "Start.js";'), ...data].join("");
-    const now = animation.stepAt(time);
-    const onload = ({ target: { contentWindow: { viewer }, contentDocument } }) => {
-      // The way back to the ring is the button of the dialog.
-      contentDocument.getElementById("view").style.display = "none";
-      viewer.change({ view: "details", theme: document.documentElement.dataset.theme ?? "" });
-      viewer.go(animation.chapter.steps.findLast((step) => step.from <= now && step.isMajor)?.from ?? now);
-    };
-    byID("replay").append(element("iframe", { srcdoc, onload, title: "The replay of this run" }));
-    byID("replay").showModal();
+    const currentStep = animation.stepAt(time);
+    const majorStep = animation.chapter.steps.findLast((step) => step.from <= currentStep && step.isMajor);
+
+    const iframe = element("iframe", { srcdoc: replayHTML(animation.replay), title: "The replay of this run" });
+    iframe.addEventListener("load", () => {
+      const replayWindow = /** @type {Window & { viewer: Viewer }} */ (iframe.contentWindow);
+
+      // The dialog has its own button for returning to the ring, so hide the replay's.
+      required(replayWindow.document.getElementById("view")).style.display = "none";
+      replayWindow.viewer.change({ view: "details", theme: document.documentElement.dataset.theme ?? "" });
+      replayWindow.viewer.go(majorStep?.from ?? currentStep);
+    });
+    this.detailsDialog.append(iframe);
+    this.detailsDialog.showModal();
   }
+}
+
+function toggleTheme() {
+  const { dataset } = document.documentElement;
+  const isDark = dataset.theme ? dataset.theme === "dark" : matchMedia("(prefers-color-scheme: dark)").matches;
+  dataset.theme = isDark ? "light" : "dark";
+}
+
+/** @param {Element} control */
+function isUsable(control) {
+  return !control.matches(":disabled") && control.checkVisibility();
+}
+
+/**
+ * Assembles the same page that `visualizer replay` writes. Our own page carries its markup and all of its modules.
+ * @param {ReplayData} replay
+ */
+function replayHTML(replay) {
+  const markup = decodeURIComponent(byID("replay-page").textContent);
+  const importMap = required(document.querySelector('[type="importmap"]')).textContent;
+
+  // Escaping "<" keeps a key or a value from closing its script element.
+  const data = replay.map((part) => scriptTag("application/json", JSON.stringify(part).replaceAll("<", "\\u003c")));
+  return [markup, scriptTag("importmap", importMap), scriptTag("module", 'import "Start.js";'), ...data].join("");
+}
+
+/**
+ * @param {string} type
+ * @param {string} content
+ */
+function scriptTag(type, content) {
+  return `<script type="${type}">${content}<\/script>\n`;
 }

@@ -4,77 +4,100 @@
 // READ NEXT  LogTable.js
 
 import { RingWithDisk } from "DiskView.js";
-import { element, fill } from "Elements.js";
+import { asInstance, element, fill } from "Elements.js";
 import { shortID } from "MachineAnimation.js";
 
+/** @import { MemberHealth } from "Types/SandboxData.js" */
+/** @import { ClusterHealth, Scene, Store } from "Types/Scene.js" */
+
+/** The recovery flags that the stories are about. They're shown in bold. */
+const notableFlags = /token|bump|mark|force/;
+/** The flags that every restore has. Narrow screens leave them out. */
+const routineFlags = /^--(name|initial-cluster)=/;
+
+/** How much of a snapshot file's content to preview. */
+const maxPreviewKeys = 3;
+const maxPreviewLength = 24;
+
 export class RingWithQuorumBar extends RingWithDisk {
+  quorumBar;
+  /** The bar's data as JSON, so we only redraw when it changes. */
+  drawnQuorumBar = "";
+
+  /** @param {HTMLElement} root The ring's container. The bar is drawn in the element that follows it. */
+  constructor(root) {
+    super(root);
+    this.quorumBar = asInstance(root.nextElementSibling, HTMLElement);
+  }
+
   draw(scene) {
-    drawQuorumBar(this.svg.parentElement.nextElementSibling, scene);
+    this.drawQuorumBar(scene);
     super.draw(scene);
+  }
+
+  /** @param {Scene} scene */
+  drawQuorumBar({ clusters, files, recoveryCommand, isConcealed }) {
+    const state = JSON.stringify([clusters, files, recoveryCommand, isConcealed]);
+    if (state === this.drawnQuorumBar) return;
+    this.drawnQuorumBar = state;
+    this.quorumBar.hidden = !clusters;
+    if (!clusters) return;
+
+    let health;
+    if (isConcealed) {
+      health = element("p", {}, element("small", {}, "To see the members, ask for their status."));
+    } else if (clusters.length === 0) {
+      health = element("p", { class: "tally is-stuck" }, element("b", {}, "No cluster is up"));
+    } else {
+      health = clusters.map(clusterCard);
+    }
+    fill(this.quorumBar, recoveryCommand && commandCard(recoveryCommand), health, files?.map(snapshotCard));
   }
 }
 
-function drawQuorumBar(node, { clusters, files, recoveryCommand, isConcealed }) {
-  const state = JSON.stringify([clusters, files, recoveryCommand, isConcealed]);
-  if (node.state === state) return;
-  [node.state, node.hidden] = [state, !clusters];
-  if (!clusters) return;
-  fill(
-    node,
-    recoveryCommand && element("p", { class: "tool" }, recoveryCommand.split(" ").map(word)),
-    isConcealed
-      ? element("p", {}, element("small", {}, "To see the members, ask for their status."))
-      : clusters.map(clusterHealth),
-    !isConcealed && clusters.length === 0 &&
-      element("p", { class: "tally is-stuck" }, element("b", {}, "No cluster is up")),
-    files.map(file),
-  );
+/** @param {string} command */
+function commandCard(command) {
+  const words = command.split(" ").map((word) => {
+    const tag = notableFlags.test(word) ? "b" : "span";
+    return [element(tag, { class: routineFlags.test(word) ? "is-usual" : "" }, word), " "];
+  });
+  return element("p", { class: "tool" }, words);
 }
 
-/** The flags that a story is about are bold. A narrow screen leaves out those that every restore has. */
-function word(text) {
-  return [
-    element(/token|bump|mark|force/.test(text) ? "b" : "span", {
-      class: /^--(name|initial-cluster)=/.test(text) ? "is-usual" : "",
-    }, text),
-    " ",
-  ];
-}
-
-function clusterHealth({ cluster, members, voters, working, needed, hasMajority }) {
-  const memberBadge = ({ name, isLearner, works }) =>
-    element("i", {
-      class: `${isLearner ? "is-learner" : ""} ${works ? "" : "is-absent"}`,
-      role: "img",
-      "aria-label": `${isLearner ? "learner" : "voter"} ${name}${works ? "" : " isn't working"}`,
-    }, name);
+/**
+ * Draws a cluster's members and its quorum. Learners come last, since they don't vote.
+ * @param {ClusterHealth} health
+ */
+function clusterCard({ cluster, members, voters, working, needed, hasMajority }) {
+  const voterBadges = members.filter(({ isLearner }) => !isLearner).map(memberBadge);
+  const learnerBadges = members.filter(({ isLearner }) => isLearner).map(memberBadge);
+  const count = `${working} of ${voters} ${working === 1 ? "works" : "work"}`;
   return element(
     "p",
     { class: `tally ${hasMajority ? "" : "is-stuck"}` },
     element("small", {}, "cluster ", element("code", {}, shortID(cluster))),
-    element(
-      "span",
-      { class: "seats" },
-      members.filter(({ isLearner }) => !isLearner).map(memberBadge),
-      members.filter(({ isLearner }) => isLearner).map(memberBadge),
-    ),
-    element(
-      "span",
-      {},
-      element("b", {}, `${working} of ${voters} ${working === 1 ? "works" : "work"}`),
-      `, ${needed} needed`,
-    ),
+    element("span", { class: "seats" }, voterBadges, learnerBadges),
+    element("span", {}, element("b", {}, count), `, ${needed} needed`),
   );
 }
 
-function file({ name, revision, keys }) {
-  const content = keys.slice(0, 3).map(({ key, value }) => `${key}=${value}`).join(" ").slice(0, 24) +
-    (keys.length > 3 ? " …" : "");
+/** @param {MemberHealth} member */
+function memberBadge({ name, isLearner, works }) {
+  const classes = `${isLearner ? "is-learner" : ""} ${works ? "" : "is-absent"}`;
+  const description = `${isLearner ? "learner" : "voter"} ${name}${works ? "" : " isn't working"}`;
+  return element("i", { class: classes, role: "img", "aria-label": description }, name);
+}
+
+/** @param {Store} file */
+function snapshotCard({ name, revision, keys }) {
+  const pairs = keys.slice(0, maxPreviewKeys).map(({ key, value }) => `${key}=${value}`);
+  let preview = pairs.join(" ").slice(0, maxPreviewLength);
+  if (keys.length > maxPreviewKeys) preview += " …";
   return element(
     "p",
     { class: "file" },
     element("b", {}, name),
-    element("code", {}, content),
+    element("code", {}, preview),
     element("small", {}, `revision ${revision}`),
   );
 }

@@ -2,66 +2,135 @@
 //
 // READ NEXT  DiskView.js
 
-export const formatList = (words) => new Intl.ListFormat("en-GB").format(words);
+import { formatKiB, metaPageCount } from "DiskParts.js";
 
-const piecesOf = ({ records, pages }) => [...records, ...pages];
-const isRecord = (piece) => !("page" in piece);
-const isMeta = ({ type }) => type === "meta";
-const isNode = (piece) => piece.page > 1 && piece.type !== "unused";
 
-function pageNames(pages) {
-  if (pages.length > 4) return `${pages.length} pages`;
-  return `${pages.length > 1 ? "pages" : "page"} ${formatList(pages.map(({ page }) => `${page}`))}`;
-}
 
-/** A sync mark comes with most appends, and is named only if it is alone. */
-function recordNames(all) {
-  const records = all.filter(({ isSyncMark }) => !isSyncMark);
-  if (records.length === 0) return "a sync mark";
-  if (records.length > 3) return `${records.length} records`;
-  const name = ({ type, kind, title }) => (type === "entry" ? kind : `a ${kind} record`) + (title && ` (${title})`);
-  return formatList(records.map(name));
+/** @typedef {{ records: DiskRecord[], treePages: DiskPage[], metaPages: DiskPage[] }} PiecesByKind */
+
+/** Beyond these limits, a caption gives a count instead of a list. */
+const maxListedPages = 4;
+const maxListedRecords = 3;
+
+/**
+ * Formats a list as "a, b and c".
+ * @param {string[]} items
+ */
+export function formatList(items) {
+  return new Intl.ListFormat("en-GB").format(items);
 }
 
 /** `before` is missing if the disk has just been opened. */
 export function changeBetween(before, disk, isDown) {
   if (!before) return { words: `This is ${disk.member}'s disk`, why: "Write a key, and follow each change" };
-  const old = new Map(piecesOf(before).map((piece) => [piece.id, piece]));
-  const written = piecesOf(disk).filter(({ id }) => !old.has(id));
   if (isDown) return { words: `${disk.member} is down`, why: "This is what it will find on its disk when it starts" };
-  const synced = piecesOf(disk).filter(({ id, isSynced }) => isSynced && old.get(id)?.isSynced === false);
-  const events = [...syncs(synced), ...writes(written)];
-  if (disk.repair && !before.repair) events.unshift(["drops a torn write from its WAL", "It was never acknowledged"]);
-  const size = disk.pages.at(-1)?.end;
-  if (size !== before.pages.at(-1)?.end) events.push([`resizes its database to ${size / 1024} KiB`]);
-  if (events.length === 0) events.push(["opens its files"]);
+
+  const oldPieces = new Map([...before.records, ...before.pages].map((piece) => [piece.id, piece]));
+  const synced = selectPieces(disk, ({ id, isSynced }) => isSynced && oldPieces.get(id)?.isSynced === false);
+  const written = selectPieces(disk, ({ id }) => !oldPieces.has(id));
+
+  /** @type {Change[]} */
+  const changes = [];
+  if (disk.repair && !before.repair) {
+    changes.push({ action: "drops a torn write from its WAL", why: "It was never acknowledged" });
+  }
+  changes.push(...describeFsyncs(synced), ...describeWrites(written));
+  if (databaseBytes(disk) !== databaseBytes(before)) {
+    changes.push({ action: `resizes its database to ${formatKiB(databaseBytes(disk))}` });
+  }
+  if (changes.length === 0) changes.push({ action: "opens its files" });
+
   return {
-    words: `${disk.member} ${formatList(events.map(([action]) => action))}`,
-    why: events.findLast(([, why]) => why)?.[1],
+    words: `${disk.member} ${formatList(changes.map(({ action }) => action))}`,
+    why: changes.findLast(({ why }) => why)?.why,
   };
 }
 
-function syncs(pieces) {
-  const nodes = pieces.filter(isNode);
-  const metas = pieces.filter(isMeta);
-  return [
-    pieces.some(isRecord) && ["fsyncs its WAL", "The blue records will now survive a power failure"],
-    nodes.length > 0 && [`fsyncs ${pageNames(nodes)}`, "The new tree is on disk, but no meta page points to it"],
-    metas.length > 0 &&
-    [`fsyncs meta ${pageNames(metas)}`, "The transaction is complete, so a restart will find the new tree"],
-  ].filter(Boolean);
+/** @param {Disk} disk */
+function databaseBytes({ pages }) {
+  return pages.at(-1)?.end ?? 0;
 }
 
-function writes(pieces) {
-  const records = pieces.filter(({ kind }) => kind);
-  const nodes = pieces.filter(isNode);
-  const metas = pieces.filter(isMeta);
-  const risk = records.some(({ isSyncMark, isSynced }) => !isSyncMark && !isSynced) &&
-    "Until the fsync, a power failure can undo this";
-  return [
-    records.length > 0 && [`appends ${recordNames(records)} to the WAL`, risk],
-    nodes.length > 0 &&
-    [`writes ${pageNames(nodes)} of its database`, "It uses free pages, so the old tree stays intact"],
-    metas.length > 0 && [`writes meta ${pageNames(metas)}`, "This one write switches to the new tree"],
-  ].filter(Boolean);
+/**
+ * @param {Disk} disk
+ * @param {(piece: Piece) => boolean} isIncluded
+ * @returns {PiecesByKind}
+ */
+function selectPieces(disk, isIncluded) {
+  const pages = disk.pages.filter(isIncluded);
+  return {
+    records: disk.records.filter(isIncluded),
+    treePages: pages.filter(({ page, type }) => page >= metaPageCount && type !== "unused"),
+    metaPages: pages.filter(({ type }) => type === "meta"),
+  };
+}
+
+/** @param {PiecesByKind} synced */
+function describeFsyncs({ records, treePages, metaPages }) {
+  /** @type {Change[]} */
+  const changes = [];
+  if (records.length > 0) {
+    changes.push({ action: "fsyncs its WAL", why: "The blue records will now survive a power failure" });
+  }
+  if (treePages.length > 0) {
+    changes.push({
+      action: `fsyncs ${listPages(treePages)}`,
+      why: "The new tree is on disk, but no meta page points to it",
+    });
+  }
+  if (metaPages.length > 0) {
+    changes.push({
+      action: `fsyncs meta ${listPages(metaPages)}`,
+      why: "The transaction is complete, so a restart will find the new tree",
+    });
+  }
+  return changes;
+}
+
+/** @param {PiecesByKind} written */
+function describeWrites({ records, treePages, metaPages }) {
+  /** @type {Change[]} */
+  const changes = [];
+  const validRecords = records.filter(({ kind }) => kind);
+  if (validRecords.length > 0) {
+    const isAtRisk = validRecords.some(({ isSyncMark, isSynced }) => !isSyncMark && !isSynced);
+    changes.push({
+      action: `appends ${listRecords(validRecords)} to the WAL`,
+      why: isAtRisk ? "Until the fsync, a power failure can undo this" : undefined,
+    });
+  }
+  if (treePages.length > 0) {
+    changes.push({
+      action: `writes ${listPages(treePages)} of its database`,
+      why: "It uses free pages, so the old tree stays intact",
+    });
+  }
+  if (metaPages.length > 0) {
+    changes.push({ action: `writes meta ${listPages(metaPages)}`, why: "This one write switches to the new tree" });
+  }
+  return changes;
+}
+
+/** @param {DiskPage[]} pages */
+function listPages(pages) {
+  if (pages.length > maxListedPages) return `${pages.length} pages`;
+  const numbers = formatList(pages.map(({ page }) => `${page}`));
+  return pages.length > 1 ? `pages ${numbers}` : `page ${numbers}`;
+}
+
+/**
+ * Names the records in an append. Most appends include a sync mark, the WAL's own note about an earlier fsync, so we
+ * only mention that if there's nothing else.
+ * @param {DiskRecord[]} appended
+ */
+function listRecords(appended) {
+  const records = appended.filter(({ isSyncMark }) => !isSyncMark);
+  if (records.length === 0) return "a sync mark";
+  if (records.length > maxListedRecords) return `${records.length} records`;
+
+  const names = records.map(({ type, kind, title }) => {
+    const name = type === "entry" ? `${kind}` : `a ${kind} record`;
+    return title ? `${name} (${title})` : name;
+  });
+  return formatList(names);
 }

@@ -11,238 +11,417 @@
 //
 // READ NEXT  DiskParts.js
 
-import { bytesPart, memoryPart, valuesPart } from "DiskBytes.js";
-import { databasePart, indexPart, logPart, nameOf, sectorBytes } from "DiskParts.js";
-import { element, fill } from "Elements.js";
+import { bytesPanel } from "DiskBytes.js";
+import { databasePanel, indexPanel, memoryPanel, valuesPanel } from "DiskDatabase.js";
+import { nameOf, sectorBytes } from "DiskParts.js";
+import { walPanel } from "DiskWAL.js";
+import { asInstance, element, fill, required } from "Elements.js";
 import { Ring } from "Ring.js";
 import { outcome, summary } from "RingClient.js";
 import { truncate } from "Symbols.js";
 
+/** @import { PieceAttributes } from "DiskParts.js" */
+/** @import { StoredWrite } from "Types/SandboxData.js" */
+/** @import { Call, Disk, DiskPart, DisplayOptions, Piece, Scene, SceneDisk, Selection } from "Types/Scene.js" */
+
+/** @type {DiskPart[]} */
+const defaultParts = ["log", "database", "copies", "index"];
+
+/** How many characters of the client's request and its result fit in the header. */
+const maxRequestLength = 24;
+const maxResultLength = 22;
+/** How many sectors the WAL panel shows, depending on what else needs the space. */
+const walRows = { alone: 4, shared: 2, withDeepTree: 1 };
+/** When we scroll to the open group of fields, this many collapsed ones stay visible above it. */
+const contextGroups = 2;
+
 export class RingWithDisk extends Ring {
+  diskView;
+
   constructor(root) {
     super(root);
-    this.disk = new DiskView(this, root);
+    this.diskView = new DiskView(this, root);
     this.svg.addEventListener("click", ({ target }) => {
-      if (target.closest(".disk") && !this.isReadOnly) {
-        this.choose({ command: `disk ${target.closest(".member").dataset.name}` });
-      }
+      const diskIcon = asInstance(target, Element).closest(".disk");
+      if (!diskIcon || this.isReadOnly) return;
+      const member = required(diskIcon.closest(".member")).getAttribute("data-name");
+      this.choose?.({ command: `disk ${member}` }, diskIcon);
     });
   }
 
   draw(scene) {
     super.draw(scene);
     this.svg.style.display = scene.disk ? "none" : "";
-    this.disk.draw(scene);
+    this.diskView.draw(scene);
   }
 }
 
 class DiskView {
-  /** The piece that the reader has opened, by its file and its first byte; null if the reader has closed it. */
-  opened = undefined;
-  /** The byte that the reader has chosen in it. */
-  byte = null;
-  /** The pieces that were drawn last. Any other one lights up. */
-  known = null;
+  ring;
+  header = element("div", { class: "disk-head" });
+  body = element("div", { class: "disk-body" });
+  container = element("section", { id: "disk", hidden: "", tabindex: -1 }, this.header, this.body);
+
+  /**
+   * The location of the piece whose bytes are shown (`locationOf`), or null for none.
+   * @type {string | null}
+   */
+  openLocation = null;
+  /** Whether a piece has been opened yet. If so, the story's `opens` option no longer applies. */
+  hasOpenedPiece = false;
+  /**
+   * The file offset of the byte that the user has selected in the open piece, or null for none.
+   * @type {number | null}
+   */
+  selectedOffset = null;
+
+  /** @type {Scene | null} */
+  drawnScene = null;
+  /** @type {DisplayOptions | null} */
+  drawnDisplay = null;
+  /** The data in the header and the body as JSON, so we only redraw them when it changes. */
+  drawnHeader = "";
+  drawnBody = "";
+  /**
+   * The IDs of the pieces on screen, so that new ones can flash. Null while no disk is open.
+   * @type {Set<number> | null}
+   */
+  drawnPieceIDs = null;
 
   constructor(ring, root) {
-    [this.head, this.body] = [element("div", { class: "disk-head" }), element("div", { class: "disk-body" })];
-    this.node = element("section", { id: "disk", hidden: "", tabindex: -1 }, this.head, this.body);
     this.ring = ring;
-    root.append(this.node);
+    root.append(this.container);
   }
 
   /** In the sandbox, the focus moves into the disk, stays there while its buttons change, and returns to the member. */
   draw(scene) {
-    const before = this.scene?.disk?.member;
-    const focused = document.activeElement;
-    const isInside = this.node.contains(focused);
-    this.drawParts(scene);
+    const previousMember = this.drawnScene?.disk?.member;
+    const hadFocus = this.hasFocus;
+    const wasTyping = document.activeElement instanceof HTMLInputElement;
+    this.update(scene);
     if (this.ring.isReadOnly) return;
-    const hasOpened = !before && !focused.matches("input");
-    if (scene.disk && (isInside || hasOpened) && !this.node.contains(document.activeElement)) {
-      this.node.focus({ preventScroll: true });
+
+    // In the sandbox, the keyboard focus moves into the view when it opens, stays there when its buttons are replaced,
+    // and returns to the member when it closes.
+    if (scene.disk) {
+      const wantsFocus = hadFocus || (!previousMember && !wasTyping);
+      if (wantsFocus && !this.hasFocus) this.container.focus({ preventScroll: true });
+    } else if (hadFocus) {
+      const badge = this.ring.svg.querySelector(`[data-name="${previousMember}"] .badge`);
+      if (badge instanceof SVGElement) badge.focus();
     }
-    if (!scene.disk && isInside) this.ring.svg.querySelector(`[data-name="${before}"] .badge`)?.focus();
   }
 
-  drawParts(scene) {
-    const { disk } = (this.scene = scene);
-    const { display, isReadOnly } = this.ring;
-    this.node.hidden = !disk;
-    if (!disk || display !== this.display) {
-      [this.opened, this.byte, this.state, this.display] = [undefined, null, null, display];
+  get hasFocus() {
+    return this.container.contains(document.activeElement);
+  }
+
+  /** @param {Scene} scene */
+  update(scene) {
+    const { disk } = scene;
+    const { display } = this.ring;
+    this.drawnScene = scene;
+    this.container.hidden = !disk;
+
+    // Forget the selection when the disk closes, or when a story moves to another step, which has its own options.
+    if (!disk || display !== this.drawnDisplay) {
+      this.openLocation = null;
+      this.hasOpenedPiece = false;
+      this.selectedOffset = null;
+      this.drawnBody = "";
+      this.drawnDisplay = display;
     }
-    if (!disk) return void (this.known = null);
-    // The piece that a story opens may be written only during its step.
-    if (this.opened === undefined) {
-      this.open([...disk.records, ...disk.pages].findLast((piece) => nameOf(piece) === display.opens));
+    if (!disk) {
+      this.drawnPieceIDs = null;
+      return;
     }
-    this.drawHead(scene, !isReadOnly);
-    const member = scene.members.find(({ name, role }) => name === disk.member && role !== "down");
-    const memory = display.parts?.includes("memory") && member ? member.keys : null;
+
+    // The piece that a story wants to open may only be written partway through the step, so keep looking for it.
+    if (!this.hasOpenedPiece) {
+      const requested = piecesOf(disk).findLast((piece) => nameOf(piece) === display.opens);
+      if (requested) this.setOpenLocation(locationOf(requested));
+    }
+    this.updateHeader(scene, disk);
+    this.updateBody(scene, disk);
+  }
+
+  // MARK: - The selection
+
+  /** @param {string | null} location */
+  setOpenLocation(location) {
+    this.openLocation = location;
+    this.hasOpenedPiece = true;
+    this.selectedOffset = null;
+  }
+
+  /**
+   * Shows or hides a piece's bytes.
+   * @param {Piece} piece
+   */
+  togglePiece(piece) {
+    const location = locationOf(piece);
+    this.setOpenLocation(location === this.openLocation ? null : location);
+    this.ring.draw(required(this.drawnScene));
+    this.scrollToBytes();
+  }
+
+  /** @param {number} fileOffset */
+  selectByte(fileOffset) {
+    this.selectedOffset = fileOffset;
+    this.ring.draw(required(this.drawnScene));
+  }
+
+  /** Scrolls to the open group of fields, or else the first field. On a phone, they start out below the screen. */
+  scrollToBytes() {
+    const list = this.body.querySelector(".fields");
+    if (!list?.firstChild) return;
+
+    const first = asInstance(list.firstChild, HTMLElement);
+    const target = asInstance(list.querySelector("[open]") ?? first, HTMLElement);
+    const collapsedHeight = target.previousSibling instanceof HTMLElement ? target.previousSibling.offsetHeight : 0;
+    list.scrollTop = target.offsetTop - first.offsetTop - contextGroups * collapsedHeight;
+    target.scrollIntoView({ block: "nearest" });
+  }
+
+  // MARK: - The header
+
+  /**
+   * @param {Scene} scene
+   * @param {SceneDisk} disk
+   */
+  updateHeader({ members, calls }, disk) {
+    const { isReadOnly } = this.ring;
+    const role = members.find(({ name }) => name === disk.member)?.role ?? "down";
+    const call = calls.findLast(({ time }) => time >= disk.since);
+    const state = JSON.stringify([disk.member, role, call, isReadOnly, disk.before, disk.next]);
+    if (state === this.drawnHeader) return;
+    this.drawnHeader = state;
+
+    const status = role === "down" || role === "paused" ? `is ${role}` : "is up";
+    this.container.ariaLabel = `${disk.member}'s disk`;
+    fill(
+      this.header,
+      element("b", { class: `is-${role}` }, `${disk.member} `, element("span", {}, status)),
+      element("span", { class: "disk-call" }, call && callSummary(call)),
+      !isReadOnly && this.headerButtons(disk, role === "down"),
+    );
+  }
+
+  /**
+   * @param {SceneDisk} disk
+   * @param {boolean} isDown
+   */
+  headerButtons({ member, before, next }, isDown) {
+    const powerButton = isDown
+      ? this.button("Start", "power", { command: `start ${member}` })
+      : this.button("Cut the power", "power", { command: `power-cut ${member}` });
+    return element(
+      "span",
+      { class: "chips" },
+      this.button("‹ Earlier", "earlier", before ? { time: before } : null),
+      this.button("Next change ›", "later", next ? { time: next } : null),
+      powerButton,
+      this.button("Wipe", "wipe", { command: `wipe ${member}` }),
+      this.button("Close", "close", { command: "disk close" }),
+    );
+  }
+
+  /**
+   * @param {string} label
+   * @param {string} name Identifies the button across redraws, so it keeps the focus.
+   * @param {Selection | null} selection The command to run or the time to go to. Null disables the button.
+   */
+  button(label, name, selection) {
+    const button = element("button", { "data-name": name }, label);
+    if (selection) button.addEventListener("click", () => this.ring.choose?.(selection, button));
+    else button.disabled = true;
+    return button;
+  }
+
+  // MARK: - The panels
+
+  /**
+   * @param {Scene} scene
+   * @param {Disk} disk
+   */
+  updateBody({ members }, disk) {
+    const { display } = this.ring;
+    const parts = display.parts ?? defaultParts;
+    const runningMember = members.find(({ name, role }) => name === disk.member && role !== "down");
+    const keysInMemory = parts.includes("memory") && runningMember ? runningMember.keys : null;
     const state = JSON.stringify([
-      memory,
+      keysInMemory,
       disk.member,
       disk.records.map(({ id }) => id),
       disk.pages.map(({ id, role }) => id + role),
       disk.unsynced,
       disk.failure,
       disk.repair,
-      this.opened,
-      this.byte,
+      this.openLocation,
+      this.selectedOffset,
       display,
     ]);
-    if (state === this.state) return;
-    this.state = state;
-    const places = [".fields", ".keys"].map((list) => [list, this.body.querySelector(list)?.scrollTop ?? 0]);
-    this.drawBody(disk, display.parts ?? ["log", "database", "copies", "index"], memory);
-    for (const [list, top] of places) this.body.querySelector(list)?.scrollTo({ top });
-    // The log shows its end, unless an earlier record is open or damaged.
-    const [sectors, record] = [".sectors", '.record:is([aria-pressed="true"], .is-damaged)'].map((selector) =>
-      this.body.querySelector(selector)
-    );
-    if (record) {
-      sectors.scrollTop = Math.min(
-        0,
-        record.closest(".sector").getBoundingClientRect().top - sectors.getBoundingClientRect().top,
-      );
-    }
+    if (state === this.drawnBody) return;
+    this.drawnBody = state;
+
+    // Redrawing replaces the scrollable lists, so carry their positions over.
+    const fieldsTop = this.body.querySelector(".fields")?.scrollTop ?? 0;
+    const keysTop = this.body.querySelector(".keys")?.scrollTop ?? 0;
+    this.drawPanels(disk, parts, keysInMemory);
+    this.body.querySelector(".fields")?.scrollTo({ top: fieldsTop });
+    this.body.querySelector(".keys")?.scrollTo({ top: keysTop });
+    this.scrollToNotableRecord();
   }
 
-  open(piece) {
-    [this.opened, this.byte] = [piece && placeOf(piece), null];
+  /** Scrolls the WAL back to a record that's open or corrupt. It scrolls from the bottom, so offsets are negative. */
+  scrollToNotableRecord() {
+    const record = this.body.querySelector('.record:is([aria-pressed="true"], .is-damaged)');
+    if (!record) return;
+    const row = required(record.closest(".sector"));
+    const list = required(record.closest(".sectors"));
+    list.scrollTop = Math.min(0, row.getBoundingClientRect().top - list.getBoundingClientRect().top);
   }
 
-  /** The click on a piece. On a phone, its bytes are below the first screen. */
-  toggle(piece) {
-    this.open(placeOf(piece) === this.opened ? null : piece);
-    this.ring.draw(this.scene);
-    const fields = this.body.querySelector(".fields");
-    const first = fields?.querySelector("[open]") ?? fields?.firstChild;
-    if (!first) return;
-    fields.scrollTop = first.offsetTop - fields.firstChild.offsetTop - 2 * (first.previousSibling?.offsetHeight ?? 0);
-    first.scrollIntoView({ block: "nearest" });
-  }
+  /**
+   * @param {Disk} disk
+   * @param {DiskPart[]} parts
+   * @param {StoredWrite[] | null} keysInMemory
+   */
+  drawPanels(disk, parts, keysInMemory) {
+    const pieces = piecesOf(disk);
+    const openPiece = pieces.find((piece) => locationOf(piece) === this.openLocation);
+    const previousIDs = this.drawnPieceIDs;
+    this.drawnPieceIDs = new Set(pieces.map(({ id }) => id));
 
-  button(words, name, wish) {
-    return element("button", {
-      "data-name": name,
-      ...(wish ? { onclick: () => this.ring.choose(wish) } : { disabled: "" }),
-    }, words);
-  }
-
-  drawHead({ disk, members, calls }, canAct) {
-    const name = disk.member;
-    const role = members.find((member) => member.name === name)?.role ?? "down";
-    const call = calls.findLast(({ time }) => time >= disk.since);
-    const output = call?.outputs.at(-1);
-    const state = JSON.stringify([name, role, call, canAct, disk.before, disk.next]);
-    if (this.head.state === state) return;
-    this.head.state = state;
-    this.node.ariaLabel = `${name}'s disk`;
-    fill(
-      this.head,
-      element(
-        "b",
-        { class: `is-${role}` },
-        `${name} `,
-        element("span", {}, ["down", "paused"].includes(role) ? `is ${role}` : "is up"),
-      ),
-      element(
-        "span",
-        { class: "disk-call" },
-        call &&
-          [
-            `${truncate(call.text, 24)} → `,
-            element(
-              "b",
-              { class: outcome(output) },
-              output ? truncate(summary(output), 22) : "waiting…",
-            ),
-          ],
-      ),
-      canAct &&
-        element(
-          "span",
-          { class: "chips" },
-          this.button("‹ Earlier", "earlier", disk.before && { time: disk.before }),
-          this.button("Next change ›", "later", disk.next && { time: disk.next }),
-          role === "down"
-            ? this.button("Start", "power", { command: `start ${name}` })
-            : this.button("Cut the power", "power", { command: `power-cut ${name}` }),
-          this.button("Wipe", "wipe", { command: `wipe ${name}` }),
-          this.button("Close", "close", { command: "disk close" }),
-        ),
-    );
-  }
-
-  drawBody(disk, parts, memory) {
-    const all = [...disk.records, ...disk.pages];
-    const opened = all.find((piece) => placeOf(piece) === this.opened);
-    const known = this.known ?? new Set(all.map(({ id }) => id));
-    this.known = new Set(all.map(({ id }) => id));
-    /** The attributes that all pictures of a piece share. */
-    const marks = (piece, classes) => ({
-      class: `piece is-${piece.type} is-${piece.shade ?? "written"} ${piece.isSynced ? "" : "is-unsynced"} ${
-        known.has(piece.id) ? "" : "is-lit"
-      } ${classes}`,
-      "data-name": `${classes} ${nameOf(piece)} ${piece.start}`,
-      "aria-pressed": piece.id === opened?.id,
-      "aria-label": [nameOf(piece), piece.role, piece.isSynced ? "" : "not synced"].filter(Boolean).join(", "),
-      "data-role": piece.role ?? "",
-      "data-type": piece.type,
-      title: nameOf(piece),
-      onclick: () => this.toggle(piece),
-    });
-    const said = disk.failure || disk.repair || disk.problem;
-    const speaker = said === disk.problem ? "etcdutl db check" : disk.member;
-    // The log gets the rows that the other parts leave.
-    let sectors = opened || disk.failure ? 2 : 4;
-    if (parts.includes("database")) sectors = disk.pages.some(({ type }) => type === "branch") ? 1 : 2;
-    const pick = (byte) => (event) => {
-      event.stopPropagation();
-      this.byte = byte;
-      this.ring.draw(this.scene);
+    /** @type {PieceAttributes} */
+    const attributesOf = (piece, classes) => {
+      const isNew = previousIDs !== null && !previousIDs.has(piece.id);
+      return this.pieceAttributes(piece, classes, { isNew, isOpen: piece.id === openPiece?.id });
     };
-    this.body.className = `disk-body ${parts.map((part) => `has-${part}`).join(" ")} ${
-      opened ? `opens-${opened.type}` : ""
-    }`;
+
+    const partClasses = parts.map((part) => `has-${part}`).join(" ");
+    this.body.className = `disk-body ${partClasses} ${openPiece ? `opens-${openPiece.type}` : ""}`;
     fill(
       this.body,
-      parts.includes("memory") && memoryPart(memory),
-      parts.includes("log") && logPart(disk, marks, sectors),
-      parts.includes("database") && databasePart(disk, marks, parts),
-      parts.includes("values") && !opened && valuesPart(disk),
-      opened
-        ? bytesPart(opened, disk, this.byte, pick, !this.ring.isReadOnly && this.damageButtons(disk, opened))
-        : parts.includes("index") && indexPart(disk),
-      said &&
-        element(
-          "p",
-          { class: `disk-said ${said === disk.repair ? "" : "is-error"}`, role: "status", tabindex: 0 },
-          element("b", {}, `${speaker} says: `),
-          said.split("`").map((words, place) => (place % 2 ? element("u", {}, words) : words)),
-        ),
+      parts.includes("memory") && memoryPanel(keysInMemory),
+      parts.includes("log") && walPanel(disk, attributesOf, visibleWALRows(disk, parts, Boolean(openPiece))),
+      parts.includes("database") && databasePanel(disk, attributesOf, parts),
+      parts.includes("values") && !openPiece && valuesPanel(disk),
+      parts.includes("index") && !openPiece && indexPanel(disk),
+      openPiece && this.openPiecePanel(openPiece, disk),
+      statusMessage(disk),
     );
   }
 
-  damageButtons({ member }, piece) {
-    const [file, byte] = [
-      placeOf(piece).split(" ")[0],
-      this.byte ?? piece.start + Math.max(0, piece.hex.length / 2 - 1),
-    ];
-    const sector = Math.floor(byte / sectorBytes);
+  /**
+   * Returns the attributes that a piece's buttons have in every panel.
+   * @param {Piece} piece
+   * @param {string} classes
+   * @param {{ isNew: boolean, isOpen: boolean }} state
+   */
+  pieceAttributes(piece, classes, { isNew, isOpen }) {
+    const name = nameOf(piece);
+    const role = "page" in piece ? piece.role : "";
+    const shade = "page" in piece ? piece.shade : "written";
+    const stateClasses = `${piece.isSynced ? "" : "is-unsynced"} ${isNew ? "is-lit" : ""}`;
+    return {
+      class: `piece is-${piece.type} is-${shade} ${stateClasses} ${classes}`,
+      "data-name": `${classes} ${name} ${piece.start}`,
+      "aria-pressed": isOpen,
+      "aria-label": [name, role, piece.isSynced ? "" : "not synced"].filter(Boolean).join(", "),
+      "data-role": role,
+      "data-type": piece.type,
+      title: name,
+      onclick: () => this.togglePiece(piece),
+    };
+  }
+
+  /**
+   * @param {Piece} piece
+   * @param {Disk} disk
+   */
+  openPiecePanel(piece, disk) {
+    const selection = { fileOffset: this.selectedOffset, select: this.selectByte.bind(this) };
+    return bytesPanel(piece, disk, selection, !this.ring.isReadOnly && this.corruptionButtons(piece, disk.member));
+  }
+
+  /**
+   * Creates the buttons that corrupt a piece at the selected byte, or by default at its last byte that isn't zero.
+   * @param {Piece} piece
+   * @param {string} member
+   */
+  corruptionButtons(piece, member) {
+    const lastNonzeroOffset = piece.start + Math.max(0, piece.hex.length / 2 - 1);
+    const offset = this.selectedOffset ?? lastNonzeroOffset;
+    const sector = Math.floor(offset / sectorBytes);
+    const file = fileOf(piece);
     return element(
       "span",
       { class: "chips" },
       !piece.isSynced &&
-        this.button(`Cut the power at byte ${byte}`, "tear", { command: `power-cut ${member} ${file} ${byte}` }),
-      this.button(`Flip a bit in byte ${byte}`, "flip", { command: `flip ${member} ${file} ${byte}` }),
+        this.button(`Cut the power at byte ${offset}`, "tear", { command: `power-cut ${member} ${file} ${offset}` }),
+      this.button(`Flip a bit in byte ${offset}`, "flip", { command: `flip ${member} ${file} ${offset}` }),
       this.button(`Zero sector ${sector}`, "zero", { command: `zero ${member} ${file} ${sector}` }),
     );
   }
 }
 
-function placeOf(piece) {
-  return `${"page" in piece ? "db" : "log"} ${piece.start}`;
+/** @param {Disk} disk */
+function piecesOf({ records, pages }) {
+  return [...records, ...pages];
+}
+
+/**
+ * Returns the name that commands use for a piece's file.
+ * @param {Piece} piece
+ */
+function fileOf(piece) {
+  return "page" in piece ? "db" : "log";
+}
+
+/**
+ * Identifies a piece by its file and offset. Unlike its ID, this stays the same when its bytes change.
+ * @param {Piece} piece
+ */
+function locationOf(piece) {
+  return `${fileOf(piece)} ${piece.start}`;
+}
+
+/**
+ * @param {Disk} disk
+ * @param {DiskPart[]} parts
+ * @param {boolean} showsBytes
+ */
+function visibleWALRows({ pages, failure }, parts, showsBytes) {
+  if (parts.includes("database")) {
+    return pages.some(({ type }) => type === "branch") ? walRows.withDeepTree : walRows.shared;
+  }
+  return showsBytes || failure ? walRows.shared : walRows.alone;
+}
+
+/**
+ * Shows a client's request and its result, as in "put x 1 → OK".
+ * @param {Call} call
+ */
+function callSummary({ text, outputs }) {
+  const output = outputs.at(-1);
+  const result = output ? truncate(summary(output), maxResultLength) : "waiting…";
+  return [`${truncate(text, maxRequestLength)} → `, element("b", { class: outcome(output) }, result)];
+}
+
+/**
+ * Shows why the member couldn't start, how it repaired its WAL, or what's wrong with its database. Null if all is well.
+ * @param {Disk} disk
+ */
+function statusMessage({ member, failure, repair, problem }) {
+  const message = failure || repair || problem;
+  if (!message) return null;
+
+  const source = message === problem ? "etcdutl db check" : member;
+  const isError = message !== repair;
+
+  // Splitting at backticks leaves the quoted commands at the odd indexes.
+  const spans = message.split("`").map((span, index) => (index % 2 === 1 ? element("u", {}, span) : span));
+  const attributes = { class: `disk-said ${isError ? "is-error" : ""}`, role: "status", tabindex: 0 };
+  return element("p", attributes, element("b", {}, `${source} says: `), spans);
 }
