@@ -1,12 +1,16 @@
-// Live.js: the page of `playground --page`. It has the sandbox's stage and controls, but its members are real processes.
+// Live.js: the page that `playground --page` serves. It looks like the sandbox, but its members are real processes.
 //
 // We can't slow a real cluster down or look into its future, so the page has two modes:
 //
-//     following    It polls LivePage.swift for the newest events and plays them at real speed, slightly behind.
-//     rewound      After a click on the timeline, it fetches the events around that moment and plays them in slow motion.
+//     following   It polls LivePage.swift for the newest events, and plays them at real speed, slightly behind.
+//     rewound     After a click on the timeline, it fetches the events around that time and plays them in slow motion.
 //
-// The cluster keeps running either way, and a command always acts on the present. Captions come from the timeline's
-// milestones, because single events go by far too quickly to read.
+// The cluster keeps running either way, and a command always acts on the present. The timeline numbers its episodes,
+// such as an election or a request, and the Diagram button draws the one at the cursor.
+//
+// Times are in milliseconds, unless a name says otherwise.
+//
+// READ NEXT  LiveAnimation.js
 
 import { ClusterView } from "ClusterView.js";
 import { DiagramDialog } from "DiagramDialog.js";
@@ -45,8 +49,10 @@ const maxCommandWait = 1500;
 const commandFailedStatus = 409;
 const simulatorOnlyCommands = ["timeout", "disk", "drop"];
 
+/** The secret from the page's URL, which authorizes our requests. */
 const token = encodeURIComponent(new URLSearchParams(location.search).get("token") ?? "");
 
+/** @extends {ClusterView<LiveAnimation>} */
 class Live extends ClusterView {
   /** @type {OverlayPrompt} */
   prompt = new OverlayPrompt(this);
@@ -90,6 +96,7 @@ class Live extends ClusterView {
    */
   commandQueue = Promise.resolve();
 
+  /** @param {Player} player */
   constructor(player) {
     super(player, arrowKeyStep);
     player.ring.choose = (selection, node) => this.choose(selection, node);
@@ -104,6 +111,7 @@ class Live extends ClusterView {
 
   // MARK: - Fetching events
 
+  /** Fetches the newest events and output, and schedules the next poll. */
   async poll() {
     const startedAt = performance.now();
     const banner = byID("problem");
@@ -160,6 +168,10 @@ class Live extends ClusterView {
     this.isFetchingPast = false;
   }
 
+  /**
+   * Opens the replay at the time on screen, or at the latest episode if we're following the cluster.
+   * @override
+   */
   showDetails() {
     const time = this.isFollowing && this.episode ? this.episode.start : this.time;
     this.animationAt(time, "&details=1").then(
@@ -170,17 +182,27 @@ class Live extends ClusterView {
 
   // MARK: - Playback
 
+  /** Returns to the present, and keeps up with it. */
   follow() {
     this.isFollowing = true;
     this.clickedEpisode = undefined;
     this.play(true);
   }
 
+  /**
+   * @override
+   * @param {boolean} isPlaying
+   */
   play(isPlaying) {
     if (!isPlaying) this.isFollowing = false;
     super.play(isPlaying);
   }
 
+  /**
+   * @override
+   * @param {number} time
+   * @param {TimelineItem} [episode]
+   */
   seek(time, episode) {
     const { now } = required(this.present);
     this.time = Math.min(time, now);
@@ -189,6 +211,10 @@ class Live extends ClusterView {
     if (time >= now && !episode) this.follow();
   }
 
+  /**
+   * Advances playback and redraws.
+   * @param {number} seconds The time since the previous frame.
+   */
   frame(seconds) {
     const { present, past } = this;
     if (!present) return;
@@ -236,6 +262,7 @@ class Live extends ClusterView {
 
   // MARK: - Commands
 
+  /** @override */
   get nextWrite() {
     return `put x ${this.writeCount + 1}`;
   }
@@ -275,7 +302,12 @@ class Live extends ClusterView {
     return this.post("complete", prefix);
   }
 
-  /** The reply, or nothing if the command failed. */
+  /**
+   * Sends a command line to the playground, and returns the response. On failure, it shows the error at the prompt and
+   * returns an empty string.
+   * @param {"command" | "complete" | "diagram"} path
+   * @param {string} body
+   */
   async post(path, body) {
     try {
       const response = await request(path, { body });
@@ -326,6 +358,7 @@ function sleep(milliseconds) {
   return new Promise((resolve) => setTimeout(resolve, milliseconds));
 }
 
+// The markup is shared with the simulated cluster (Cluster.html), so adapt it before starting.
 document.body.classList.add("is-real");
 document.title = "Playground: a real etcd cluster";
 byID("kicker").textContent = "Real cluster";

@@ -1,4 +1,11 @@
-// DiskAnimation.js: an animation whose scenes also have the open disk, from the frames of DiskAnimation.swift.
+// DiskAnimation.js: adds the contents of a member's disk to an animation's scenes.
+//
+// After a command such as `disk n1`, the simulator records a frame whenever that member's files change. A frame lists
+// the pieces of those files: the records of the write-ahead log (WAL) and the pages of the database. It only has their
+// IDs, because most pieces stay the same from frame to frame.
+//
+// This file turns a frame into something that DiskView.js can draw. It looks up the pieces, works out each page's role
+// in the database's tree, and compares the result with earlier frames to find what changed.
 //
 // READ NEXT  DiskChanges.js
 
@@ -60,6 +67,11 @@ export class DiskAnimation extends ClusterAnimation {
     return disk?.member ? /** @type {DiskData} */ (disk) : null;
   }
 
+  /**
+   * @override
+   * @param {number} time
+   * @returns {Scene}
+   */
   scene(time) {
     const scene = super.scene(time);
     const frameIndex = this.frameIndexAt(time);
@@ -71,6 +83,12 @@ export class DiskAnimation extends ClusterAnimation {
     return { ...scene, disk };
   }
 
+  /**
+   * Returns the time after `seconds` of playback, slowing down when the disk is about to change.
+   * @override
+   * @param {number} time
+   * @param {number} seconds
+   */
   advance(time, seconds, speedup = 1) {
     const normalTime = super.advance(time, seconds, speedup);
     const nextFrame = this.sandbox.frames[this.frameIndexAt(time) + 1];

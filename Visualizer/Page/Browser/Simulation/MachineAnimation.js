@@ -1,16 +1,21 @@
-// MachineAnimation.js: an animation in which an operator adds, removes and restores members.
+// MachineAnimation.js: adds the operator's view of a cluster to an animation's scenes.
 //
-// The trace knows members by their IDs, and a machine gets a new ID with each replacement. This animation calls each member
-// by the name of its machine. Once there are inventories (Inventory.swift), a scene has the members that they list, and also:
+// A trace identifies members by ID, but an operator thinks in machines. When n1 is replaced or restored from a backup,
+// it's still n1, although its member has a new ID. A machine whose member hasn't started isn't in the trace at all.
 //
-//     clusters    for each cluster: its ID, its voters and learners, and which of them work
-//     files      the saved snapshots
-//     tool       the command that an operator has just typed on a machine, if any
+// So once operator commands are in use, the simulator also sends inventories, which list the machines, the clusters
+// they form and the saved snapshot files. From then on, the latest inventory decides which members are in a scene, and
+// the trace fills in their Raft state.
 //
 // READ NEXT  QuorumBar.js
 
 import { DiskAnimation } from "DiskAnimation.js";
 
+/** @import { ChapterFacts } from "ChapterFacts.js" */
+/** @import { MemberFacts } from "ClusterAnimation.js" */
+/** @import { EntryFact } from "Types/ReplayData.js" */
+/** @import { ClusterHealthData, SandboxData, StoreData, StoredWrite } from "Types/SandboxData.js" */
+/** @import { ClusterHealth, Inventory, Machine, Scene, SceneMember } from "Types/Scene.js" */
 
 /** Operators often have to wait for several seconds, so idle time plays this much faster for them. */
 const operatorSpeedup = 3;
@@ -31,6 +36,10 @@ export class MachineAnimation extends DiskAnimation {
   /** @type {Inventory[]} */
   inventories;
 
+  /**
+   * @param {ChapterFacts} chapter
+   * @param {SandboxData} sandbox
+   */
   constructor(chapter, sandbox) {
     super(chapter, sandbox.columns.map(({ name }) => name), sandbox);
     this.inventories = sandbox.inventories.map(({ time, machines, clusters, files }) => ({
@@ -58,7 +67,12 @@ export class MachineAnimation extends DiskAnimation {
     return { ...super.member(name, facts, step), id };
   }
 
-  /** After a restore, or a start with a wiped disk, a term and an index no longer name one entry. */
+  /**
+   * Returns a log entry's label. Labels are looked up by term and index, which are no longer unique after a restore or
+   * a start with a wiped disk. In that case, requests get a generic label rather than one that may be wrong.
+   * @override
+   * @param {EntryFact} entry
+   */
   label(entry) {
     return this.sandbox.reusesIndexes && entry.type === "request" ? "entry" : super.label(entry);
   }
@@ -72,6 +86,11 @@ export class MachineAnimation extends DiskAnimation {
     return super.advance(time, seconds, speedup);
   }
 
+  /**
+   * @override
+   * @param {number} time
+   * @returns {Scene}
+   */
   scene(time) {
     const scene = super.scene(time);
     const inventory = this.inventories.findLast((candidate) => candidate.time <= time);
@@ -122,7 +141,11 @@ export function shortID(id) {
   return id.slice(0, 4);
 }
 
-/** The scene for an operator who has not yet asked the members how they are. */
+/**
+ * Hides the members' state and their Raft messages. A repair challenge shows this until the user asks for their status.
+ * @param {Scene} scene
+ * @returns {Scene}
+ */
 export function concealMembers(scene) {
   return {
     ...scene,

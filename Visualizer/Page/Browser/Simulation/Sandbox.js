@@ -1,7 +1,13 @@
-// Sandbox.js: a cluster that runs by itself, and that the reader can break.
+// Sandbox.js: plays a simulated cluster that the user can send commands to, break and rewind. Challenges use it too.
 //
-// An action happens at the moment that is shown. If the reader has dragged the time back, it replaces all later ones.
-// The picture waits until the animation with that action has arrived, so it never shows a future that will not happen.
+// The sandbox's state is a run (a cluster's setup and a list of timestamped commands, called actions) and the time on
+// screen. Both are kept in the URL, so a link reproduces what the user saw. The simulator turns them into an animation
+// that extends a few seconds ahead, and we request the next one in the background before that runs out.
+//
+// A new action happens at the time on screen. If the user has rewound, it replaces all later actions. Either way, the
+// animation now describes a future that won't happen, so playback waits until its replacement arrives.
+//
+// All times are simulated milliseconds, unless noted otherwise.
 //
 // READ NEXT  CaptionPacer.js
 
@@ -33,8 +39,13 @@ const arrowKeyStep = 10;
 const urlUpdateDelay = 150;
 /** With this seed, n2 and n3 have such different timeouts that the first crash leads to an uncontested election. */
 const defaultSeed = 13;
+/**
+ * An empty timeline. It's a constant because the timeline redoes its layout whenever it gets a different array.
+ * @type {TimelineItem[]}
+ */
 const noIntervals = [];
 
+/** @extends {ClusterView<MachineAnimation>} */
 export class Sandbox extends ClusterView {
   /** @type {Prompt} */
   prompt = new Prompt(this);
@@ -87,10 +98,11 @@ export class Sandbox extends ClusterView {
   /** @type {ReturnType<typeof setTimeout> | undefined} */
   urlTimer;
 
+  /** @param {Player} player */
   constructor(player) {
     super(player, arrowKeyStep);
 
-    // This also works after a trap, when there is no animation.
+    // Unlike the other buttons, this one has to work without an animation, so the user can recover from a crash.
     byID("again").addEventListener("click", () => this.restart());
     addEventListener("keydown", (event) => {
       if (event.key !== "Escape" || player.areDetailsOpen || player.isMenuOpen) return;
@@ -145,17 +157,18 @@ export class Sandbox extends ClusterView {
 
   // MARK: - The URL
 
+  /** The URL fragment that reproduces this run at the time on screen. */
   get link() {
     return linkOfRun(this.routeFields, this.linkedRun, this.time);
   }
 
-  /** The opening of a challenge would give its fault away. */
+  /** The run as it appears in links. A challenge's opening actions are left out, since they'd reveal its fault. */
   get linkedRun() {
     const { setup, actions } = required(this.run);
     return { setup, actions: actions.slice(this.challenge.task ? this.opening.length : 0) };
   }
 
-  /** Browsers limit how often the address can change, so this waits. It does nothing if the reader has moved on. */
+  /** Updates the URL after a short delay, unless the user has navigated elsewhere by then. */
   updateURL() {
     clearTimeout(this.urlTimer);
     const { run } = this;
@@ -187,6 +200,7 @@ export class Sandbox extends ClusterView {
     return required(this.run).actions.filter(([time]) => time <= this.time);
   }
 
+  /** @override */
   get nextWrite() {
     const puts = this.pastActions.filter(([, command]) => command.startsWith("put "));
     return `put x ${puts.length + 1}`;
@@ -201,6 +215,7 @@ export class Sandbox extends ClusterView {
     this.updateURL();
   }
 
+  /** Discards the user's actions, and returns to the moment they arrived. */
   restart() {
     this.run = { ...required(this.run), actions: this.opening };
     this.time = this.begin;
@@ -218,6 +233,7 @@ export class Sandbox extends ClusterView {
    * @param {string} command
    */
   act(command) {
+    // The simulator counts in whole milliseconds.
     this.time = Math.ceil(this.time);
     const { pastActions } = this;
     if (pastActions.length >= limits.actions) {
@@ -248,6 +264,10 @@ export class Sandbox extends ClusterView {
     return commandName !== "remove" || required(this.run).setup.style !== "manual";
   }
 
+  /**
+   * @override
+   * @param {number} time
+   */
   seek(time) {
     this.time = Math.max(this.begin, time);
     this.play(false);
@@ -312,6 +332,10 @@ export class Sandbox extends ClusterView {
 
   // MARK: - Playback
 
+  /**
+   * Advances playback, and redraws if the time has changed.
+   * @param {number} seconds The real time since the previous frame.
+   */
   frame(seconds) {
     const { animation } = this;
     if (!animation || this.isStale) return;

@@ -1,16 +1,12 @@
-// Simulator.js: the compiled members, on a thread of their own.
+// Simulator.js: the page's interface to the simulated cluster.
 //
-// A RUN is a setup and a list of actions, each a line of the prompt with its time. The page asks for the animation of a run
-// at some time. That animation reaches a few seconds into the future, because a message can only be drawn if its end is
-// known:
+// The members are real server code, compiled to WebAssembly. They run in a web worker (SimulatorWorker.js), so a long
+// simulation doesn't freeze the page. This class starts that worker and wraps its messages in promises.
 //
-//     0 ------------------- present ------------ end of the animation
-//                           copy the memory      make the animation, and put the copy back
+// Callers don't have to track the simulation's state. They pass a whole run, which is a cluster's setup and a list of
+// timestamped commands, and the time they want to see. The simulation is deterministic, so that's enough.
 //
-// The whole state of a WebAssembly program is its memory, so the future leaves no trace, and the next action can change
-// it. To go back in time, the run is repeated from its beginning.
-//
-// READ NEXT  Player.js
+// READ NEXT  SimulatorWorker.js
 
 import { ChapterFacts } from "ChapterFacts.js";
 import { required } from "Elements.js";
@@ -33,6 +29,10 @@ export class Simulator {
   scriptURL = URL.createObjectURL(new Blob([`(${serve})()`], { type: "text/javascript" }));
   /** @type {Worker} */
   worker;
+  /**
+   * The requests in progress, oldest first. The worker responds in the same order.
+   * @type {{ resolve: (response: WorkerResponse) => void, isLong: boolean }[]}
+   */
   waiting = [];
   /**
    * The size of the module's memory after the latest run. A test checks that it doesn't keep growing.
@@ -40,6 +40,7 @@ export class Simulator {
    */
   bytes;
 
+  /** @param {string} base64 */
   constructor(base64) {
     this.base64 = base64;
     this.worker = this.startWorker();
@@ -53,8 +54,8 @@ export class Simulator {
   }
 
   /**
-   * Repeating a run of hours takes many seconds, and a reader who has left it should not wait. No open request gets a
-   * reply.
+   * Replaces the worker if it's busy with a long run. Simulating hours takes many seconds, and a user who has moved on
+   * shouldn't have to wait for that. The promises of all requests in progress then never settle.
    */
   abandonLongRun() {
     if (!this.waiting.some(({ isLong }) => isLong)) return;

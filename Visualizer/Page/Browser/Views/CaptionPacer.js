@@ -1,8 +1,8 @@
-// CaptionPacer.js: the sentence below the sandbox, at a pace at which it can be read.
+// CaptionPacer.js: shows the sandbox's captions, and slows playback so there's time to read them.
 //
-// A sentence must be true of the picture, so it cannot wait in a queue. The picture waits instead: the animation slows down
-// until the next sentence is due no earlier than the end of the reading time. Events that only echo another one get no
-// sentence.
+// Events often follow each other faster than anyone can read. We can't queue their captions, because a caption has to
+// describe what's on screen. Instead, we estimate each caption's reading time, and slow the animation so that it
+// reaches the next caption no sooner than that. To keep things moving, redundant events get no caption.
 //
 // READ NEXT  Prompt.js
 
@@ -64,7 +64,7 @@ export class CaptionPacer {
     return time + fractionUsed * (next.time - time);
   }
 
-  /** The reader has acted, and wants to see the result. */
+  /** Ends the reading time, because the user has entered a command and wants to see the result. */
   interrupt() {
     this.secondsLeft = 0;
   }

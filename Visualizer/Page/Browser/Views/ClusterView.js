@@ -1,11 +1,8 @@
 // ClusterView.js: the controls around a running cluster, whether it's simulated (Sandbox.js) or real (Live.js).
 //
-// Every button, menu item and click on a link turns into a line for the prompt. So a subclass has little to provide:
-//
-//     animation, scene, time    what is on the stage
-//     act(line)            runs a command            complete(line)     the choices for Tab
-//     seek(time)           moves through time        offers(command)    whether menus should list a command
-//     nextWrite            the Write button's command
+// Both pages show the members in a ring, with a timeline, menus and a row of buttons. This base class connects them.
+// Whatever the user does to the cluster becomes a command that they could also have typed: clicking the link between
+// two members runs `cut n1 n2`, for example. So a subclass mostly has to run commands and move through time.
 //
 // READ NEXT  Sandbox.js
 
@@ -17,6 +14,7 @@ import { formatSeconds, Timeline } from "Timeline.js";
 /** @import { TimelineItem } from "Types/ReplayData.js" */
 /** @import { Scene, Selection } from "Types/Scene.js" */
 
+/** @template {ReplayableAnimation} [Animation=ReplayableAnimation] */
 export class ClusterView {
   player;
   /** @type {Menu} */
@@ -62,6 +60,7 @@ export class ClusterView {
       });
     }
 
+    // Space toggles playback, unless the focus is on a control that needs it, such as the prompt.
     addEventListener("keydown", (event) => {
       if (event.key !== " " || !this.animation) return;
       if (!asInstance(event.target, Element).matches("body, #disk, #timeline *")) return;
@@ -75,6 +74,10 @@ export class ClusterView {
     return Number(this.speedSelector.value);
   }
 
+  /**
+   * Starts or pauses playback.
+   * @param {boolean} isPlaying
+   */
   play(isPlaying) {
     this.isPlaying = isPlaying;
     byID("play").textContent = isPlaying ? "Pause" : "Play";
@@ -104,7 +107,13 @@ export class ClusterView {
     }
   }
 
-  /** Draws the stage, the clock and the timeline. */
+  /**
+   * Draws the ring, the clock, and the timeline from `start` to `end`.
+   * @param {Scene} scene
+   * @param {TimelineItem[]} intervals
+   * @param {number} start
+   * @param {number} end
+   */
   draw(scene, intervals, start, end) {
     const hidesPackets = this.player.prefersReducedMotion && this.isPlaying;
     this.player.ring.draw(hidesPackets ? { ...scene, packets: [] } : scene);

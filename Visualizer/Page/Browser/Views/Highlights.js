@@ -1,13 +1,20 @@
-// Highlights.js: highlights what a caption speaks of, and underlines what its step has changed.
+// Highlights.js: highlights what a story's caption refers to, and underlines what its step has changed.
 //
-// A caption points with brackets: "It gives [two answers|reply, n1 n3 keys]". The words and their TARGETS get the
-// same colour. A target has members, a part, or both, and some parts take a name: "n1 n2 entry x=1".
+// A caption links a phrase to the drawing with brackets. The phrase and its targets then get the same color:
+//
+//     It gives [two answers|reply, n1 n3 keys].
+//               phrase      targets, separated by commas
+//
+// A target lists members, a part of the drawing, or both. Some parts also take a name, as in "n1 n2 entry x=1". We
+// translate each target to a CSS selector, so the code that draws those parts doesn't have to know about highlights.
 //
 // READ NEXT  Question.js
 
 import { element, fill, required, svgElement } from "Elements.js";
 import { RingWithTable } from "LogTable.js";
 
+/** @import { Children } from "Elements.js" */
+/** @import { Scene, SceneMember } from "Types/Scene.js" */
 
 /** Captures the phrase and the targets of a highlight. */
 const highlightPattern = /\[([^\]|]+)\|([^\]]+)\]/;
@@ -84,6 +91,10 @@ function renderStyles(text) {
   });
 }
 
+/**
+ * Translates a target to a CSS selector. Throws if it refers to an unknown part.
+ * @param {string} target
+ */
 export function selectorOf(target) {
   const [, members, part, name] = required(targetPattern.exec(target.trim()));
   if (part && !Object.hasOwn(partSelectors, part)) {
@@ -96,12 +107,20 @@ export function selectorOf(target) {
   return memberSelectors ? `:is(${memberSelectors.join()}) :is(${selector})` : selector;
 }
 
+/**
+ * Returns the targets of all the highlights in a caption.
+ * @param {string} caption
+ */
 export function targetsOf(caption) {
   const matches = [...caption.matchAll(new RegExp(highlightPattern, "g"))];
   return matches.flatMap(([_markup, _phrase, targets]) => targets.split(","));
 }
 
-/** The roles, keys and entries that are new in a scene, as targets. */
+/**
+ * Returns targets for the log entries, roles and keys that are new in `after`.
+ * @param {Scene} before
+ * @param {Scene} after
+ */
 export function changesBetween(before, after) {
   const targets = [];
   for (const member of after.members) {
@@ -121,7 +140,7 @@ function serializeKeys({ keys }) {
   return keys.map(({ key, value }) => `${key}=${value}`).join();
 }
 
-/** A scene can have `targets` and `changes`. */
+/** A ring that highlights its scene's `targets`, and underlines its `changes`. */
 export class RingWithHighlights extends RingWithTable {
   /** The elements in which we look for targets. */
   searchRoots;
@@ -132,6 +151,7 @@ export class RingWithHighlights extends RingWithTable {
   /** Whether the previous scene may have left marks that need to be cleared. */
   hasMarks = false;
 
+  /** @param {HTMLElement} root */
   constructor(root) {
     super(root);
     this.searchRoots = [root, this.quorumBar];
@@ -143,11 +163,19 @@ export class RingWithHighlights extends RingWithTable {
     });
   }
 
+  /**
+   * @override
+   * @param {Scene} scene
+   */
   draw(scene) {
     super.draw(scene);
     if (scene.targets || this.hasMarks) this.drawMarks(scene);
   }
 
+  /**
+   * Returns the visible elements that a target refers to.
+   * @param {string} target
+   */
   find(target) {
     const nodes = this.searchRoots.flatMap((root) => [...root.querySelectorAll(selectorOf(target))]);
     return nodes.filter((node) => node.getBoundingClientRect().width > 0);
@@ -172,6 +200,10 @@ export class RingWithHighlights extends RingWithTable {
     fill(this.markLayer, highlights, underlines);
   }
 
+  /**
+   * Returns an element's bounding box in the SVG's coordinates.
+   * @param {Element} node
+   */
   boxOf(node) {
     const { x, y, width, height } = node.getBoundingClientRect();
     const screenToSVG = required(this.svg.getScreenCTM()).inverse();

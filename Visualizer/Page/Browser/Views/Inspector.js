@@ -1,11 +1,14 @@
-// Inspector.js: what is in a message, and what a leader knows about its followers, with the names of the Raft paper.
+// Inspector.js: small tables that show a Raft message's fields, or what a leader knows about its followers' logs.
 //
-// The paper has three requests. etcd has more types of messages, and their fields get the nearest of the paper's names.
+// An inspector appears when the user clicks a message or a leader, and beside the ring in some stories. It uses the
+// names from the Raft paper, so that students can compare the two. The paper only has three requests (AppendEntries,
+// RequestVote and InstallSnapshot). etcd has more, and we give their fields the closest names from the paper.
 //
 // READ NEXT  Challenge.js
 
 import { element, required } from "Elements.js";
 
+/** @import { Packet, Scene } from "Types/Scene.js" */
 
 /** @typedef {NonNullable<Packet["message"]>} Message */
 /** @typedef {{ name: string, value: string | number | boolean, meaning: string }} MessageField */
@@ -136,7 +139,11 @@ function snapshotFields({ snapshotIndex, snapshotTerm }) {
   return fields;
 }
 
-/** What a leader knows about the log of each follower. */
+/**
+ * Returns what a leader knows about each follower's log, in the order of the scene's members.
+ * @param {Scene} scene
+ * @param {string} leader
+ */
 export function progressOf({ members, progress }, leader) {
   const followers = [];
   for (const { name } of members) {
@@ -147,6 +154,12 @@ export function progressOf({ members, progress }, leader) {
   return followers;
 }
 
+/**
+ * Creates the inspector for a leader, with a column for each follower. Returns null if it isn't tracking any.
+ * @param {Scene} scene
+ * @param {string} leader
+ * @param {string} caption The fields that it mentions in backticks are emphasized.
+ */
 export function leaderInspector(scene, leader, caption = "") {
   const followers = progressOf(scene, leader);
   if (followers.length === 0) return null;

@@ -1,6 +1,14 @@
-// LogTable.js: all logs in one table beside a small ring, lined up by index as in the figures of the Raft paper.
+// LogTable.js: shows all the members' Raft logs in one table, aligned by index as in the Raft paper's figures.
 //
-// A story asks for it with `indexes` in its look, which names three columns. `matches` adds the leader's `matchIndex`.
+// The ring normally draws each log next to its member, which makes them hard to compare. A story can ask for this table
+// instead, by listing three log `indexes` in its display options. The ring then shrinks to make room. If `matches`
+// names a leader, an extra column shows how much of each follower's log that leader knows to match its own.
+//
+//                     index 4    index 5    index 6    matchIndex
+//     n1  leader      x=1        x=2
+//     n2  follower    x=1                              4
+//
+// All coordinates are in SVG units.
 //
 // READ NEXT  OperationsClaims.js
 
@@ -9,6 +17,9 @@ import { progressOf } from "Inspector.js";
 import { RingWithQuorumBar } from "QuorumBar.js";
 import { icons, termColorClass } from "Symbols.js";
 
+/** @import { Child } from "Elements.js" */
+/** @import { Layout } from "RingLayout.js" */
+/** @import { Scene, SceneEntry, SceneMember } from "Types/Scene.js" */
 
 const tableWidth = 580;
 const header = { height: 40, baseline: 26 };
@@ -42,6 +53,12 @@ export class RingWithTable extends RingWithQuorumBar {
     return this.space.width > sideBySideAspectRatio * this.space.height ? sideBySide : stacked;
   }
 
+  /**
+   * Makes room for the table by placing the members on a small ellipse, clockwise from the top.
+   * @override
+   * @param {Scene} scene
+   * @returns {Layout}
+   */
   layoutOf(scene) {
     if (!this.display.indexes) return super.layoutOf(scene);
 
@@ -53,6 +70,10 @@ export class RingWithTable extends RingWithQuorumBar {
     return { ...this.arrangement, places, radius: 32, cardWidth: 200, cellWidth: 50 };
   }
 
+  /**
+   * @override
+   * @param {Scene} scene
+   */
   draw(scene) {
     super.draw(scene);
     if (this.display.indexes) {

@@ -1,5 +1,9 @@
-// Menu.js: what a click on a member or a message opens. Each item enters a command, and playback stops while the menu
-// is open, unless the page is following a real cluster.
+// Menu.js: the pop-up menu that opens when the user clicks a member or a message.
+//
+// Each item runs a command that could also be typed at the prompt, such as `kill n1`. For a message or a leader, the
+// menu also shows an inspector with its Raft state. Stories use the same pop-up with only the inspector.
+//
+// Playback stops while the menu is open (Player.js), unless the page is following a real cluster.
 //
 // READ NEXT  Inspector.js
 
@@ -23,6 +27,7 @@ const bottomMargin = 8;
 export class Menu {
   view;
 
+  /** @param {ClusterView} view */
   constructor(view) {
     this.view = view;
     byID("menu").addEventListener("keydown", moveFocus);

@@ -1,5 +1,8 @@
-// Player.js: what stories, the sandbox and the live page share: the ring, the animation loop, the details, and error
-// messages.
+// Player.js: the animation loop and the page-wide controls that stories, the sandbox and the live page share.
+//
+// A page has one player. It owns the ring, which is the drawing of the cluster, and whichever part of the page is
+// active sets `onFrame` to animate it. The player also handles the theme button, error messages, the keyboard focus,
+// and the Details dialog, which shows a replay of every event.
 //
 // READ NEXT  StoryPlayer.js
 
@@ -16,7 +19,7 @@ import { asInstance, byID, element, fill, required } from "Elements.js";
 /** The most that one frame can advance playback, so it doesn't jump after a stall or a stay in a background tab. */
 const maxFrameSeconds = 0.1;
 
-/** The members have stopped at a check of their own, or at a bug. */
+/** The WebAssembly module crashed, because a member failed one of its own safety checks or ran into a bug. */
 export class WasmTrap extends Error {}
 
 export class Player {
@@ -24,11 +27,14 @@ export class Player {
   #simulator;
   detailsDialog = asInstance(byID("replay"), HTMLDialogElement);
 
-  /** Receives the seconds since the last frame, or 0 while the reader looks into a message or a menu. */
+  /**
+   * Called with the seconds since the previous frame, or 0 while the user holds a message or has a menu open.
+   * @type {((seconds: number) => void) | null}
+   */
   onFrame = null;
   /** The previous frame's timestamp, in milliseconds. */
   lastFrameTime = 0;
-  /** A page with several embedded stories plays only those that can be seen. */
+  /** Whether the page is in view. The book embeds several stories in a page, and only the visible ones should play. */
   isVisible = true;
   /**
    * The button or link that the user activated last, until they click something else.
@@ -36,6 +42,10 @@ export class Player {
    */
   lastActivated = null;
 
+  /**
+   * @param {Ring} ring
+   * @param {Simulator} [simulator]
+   */
   constructor(ring, simulator) {
     this.ring = ring;
     this.#simulator = simulator;
@@ -73,6 +83,10 @@ export class Player {
     return matchMedia("(prefers-reduced-motion: reduce)").matches;
   }
 
+  /**
+   * Publishes the page's state to its style sheets and to tests.
+   * @param {"loading" | "moving" | "ready" | "failed"} state
+   */
   set state(state) {
     document.body.dataset.state = state;
   }
@@ -129,7 +143,11 @@ export class Player {
     }
   }
 
-  /** Opens the replay of an animation, with the same page as `visualizer replay`. It has the same modules as this one. */
+  /**
+   * Opens an animation's replay in a dialog, at the last major event up to `time`.
+   * @param {ReplayableAnimation} animation
+   * @param {number} time
+   */
   showDetails(animation, time) {
     const currentStep = animation.stepAt(time);
     const majorStep = animation.chapter.steps.findLast((step) => step.from <= currentStep && step.isMajor);

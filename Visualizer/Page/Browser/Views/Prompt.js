@@ -1,4 +1,8 @@
-// Prompt.js: the command line and its output. Swift parses, completes and executes the commands.
+// Prompt.js: the command line below a running cluster, and its output.
+//
+// This is only the terminal, with a command history and Tab completion like a shell's. It hands each line to its view
+// (ClusterView.js), which has the Swift code parse, complete or execute it. The view then calls `draw` with the entire
+// transcript, since rewinding can take output away again.
 //
 // READ NEXT  Menu.js
 
@@ -160,6 +164,7 @@ export function totalHeight(nodes) {
   return nodes.reduce((sum, node) => sum + node.offsetHeight, 0);
 }
 
+/** @param {Row} row */
 function classOf({ isTyped, isError, isTable, text }) {
   if (isTyped) return "is-typed";
   if (isError) return "is-error";

@@ -1,5 +1,12 @@
-// QuorumBar.js: the row below the ring in which an operator counts: who votes, whether that is a majority, and what has
-// been saved.
+// QuorumBar.js: the bar below the ring that shows whether a cluster has a quorum, and which backups exist.
+//
+// A cluster can only accept writes while a quorum, a majority of its voting members, is working. Adding or removing a
+// member can change how many that takes, so the bar does the counting:
+//
+//     cluster 3f2a  (n1) (n2) (n3)  2 of 3 work, 2 needed        backup.db  x=1 y=2  revision 3
+//
+// After a restore or a forced start, it also shows that command, and there may be several clusters. The bar is hidden
+// until operator commands are in use, because scenes don't have this data before then (MachineAnimation.js).
 //
 // READ NEXT  LogTable.js
 
@@ -30,6 +37,10 @@ export class RingWithQuorumBar extends RingWithDisk {
     this.quorumBar = asInstance(root.nextElementSibling, HTMLElement);
   }
 
+  /**
+   * @override
+   * @param {Scene} scene
+   */
   draw(scene) {
     this.drawQuorumBar(scene);
     super.draw(scene);

@@ -1,12 +1,19 @@
-// DiskBytes.js: the bytes of a record or a page, field by field, and the values that they contain.
+// DiskBytes.js: the disk view's annotated hex dump of one piece, which is a WAL record or a database page.
 //
-// A leaf has over a hundred fields, so they are grouped by bucket and by revision. The group that has changed is open.
+// The simulator has already split the piece into fields. We draw a tile for each, with its bytes, name and decoded
+// value, and the user can click a byte to select it for corruption.
+//
+// A leaf page can have over a hundred fields, so we fold them into groups: the page header, and one group for each
+// bucket (a named table in the database) or revision. Only one is open, usually the one that just changed.
 //
 // READ NEXT  DiskClaims.js
 
 import { isRevisionField, nameOf, panel, range } from "DiskParts.js";
 import { counted, element } from "Elements.js";
 
+/** @import { Child } from "Elements.js" */
+/** @import { Field, PieceData } from "Types/SandboxData.js" */
+/** @import { Disk, DiskPage, Piece } from "Types/Scene.js" */
 
 /**
  * The selected byte's offset in the file, or null for none, and the function that selects another.
@@ -138,6 +145,7 @@ function bitsAt(piece, offset) {
  * @param {DiskPage} page
  */
 export function fieldGroups({ fields }) {
+  /** @type {FieldGroup[]} */
   const groups = [];
   for (const field of fields) {
     const startsGroup = groups.length === 0 || field.role === "bucket" || isRevisionField(field);
@@ -225,6 +233,7 @@ function newestRevision(groups) {
   return revisions.sort(([left], [right]) => right.revision - left.revision).at(0);
 }
 
+/** @param {FieldGroup} group */
 function titleOf(group) {
   const [{ role, value, revision }] = group;
   switch (role) {

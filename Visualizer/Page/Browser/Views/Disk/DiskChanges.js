@@ -1,10 +1,22 @@
-// DiskChanges.js: the sentence that names the writes and syncs between two frames of a disk, and says what they mean.
+// DiskChanges.js: writes the caption that says what just happened on a member's disk, and why it matters.
+//
+// We work that out by comparing two states of the disk. Each consists of pieces: the records of the write-ahead log
+// (WAL) and the pages of the database. A piece gets a new ID whenever its bytes change, so a new ID means a write, and
+// a known piece that has become durable means an fsync. A caption lists all the changes and explains one of them:
+//
+//     n1 fsyncs pages 4 and 5 and writes meta page 1.
+//     This one write switches to the new tree.
 //
 // READ NEXT  DiskView.js
 
 import { formatKiB, metaPageCount } from "DiskParts.js";
 
+/** @import { Disk, DiskPage, DiskRecord, Piece, SceneDisk } from "Types/Scene.js" */
 
+/**
+ * Something the member did, phrased to follow its name, and why it matters.
+ * @typedef {{ action: string, why?: string }} Change
+ */
 
 /** @typedef {{ records: DiskRecord[], treePages: DiskPage[], metaPages: DiskPage[] }} PiecesByKind */
 
@@ -20,7 +32,13 @@ export function formatList(items) {
   return new Intl.ListFormat("en-GB").format(items);
 }
 
-/** `before` is missing if the disk has just been opened. */
+/**
+ * Returns the caption for a disk's latest change.
+ * @param {Disk | null} before Null if the user has just opened the disk.
+ * @param {Disk} disk
+ * @param {boolean} isDown Whether its member is down.
+ * @returns {SceneDisk["change"]}
+ */
 export function changeBetween(before, disk, isDown) {
   if (!before) return { words: `This is ${disk.member}'s disk`, why: "Write a key, and follow each change" };
   if (isDown) return { words: `${disk.member} is down`, why: "This is what it will find on its disk when it starts" };

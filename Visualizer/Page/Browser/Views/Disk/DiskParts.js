@@ -1,11 +1,15 @@
-// DiskParts.js: the parts of the open disk: the log, the database and the index.
+// DiskParts.js: the names, units and layout that the panels of the disk view share.
 //
-// Blue is on the disk for certain. Amber with a dashed edge is written but not synced, and amber with a solid edge is a
-// synced page to which no synced meta page leads yet. Grey is no longer needed, and red is corrupt.
+// The disk view (DiskView.js) draws a member's files as pieces. A piece is either a record in the write-ahead log (WAL)
+// or a page of the database. In every panel, its color shows its state:
 //
-// `marks` gives each picture of a piece its classes and its click (DiskView.js).
+//     blue                   It's safely on disk.
+//     amber, dashed border   It's written but not fsynced, so it could be lost.
+//     amber, solid border    The page is fsynced, but the commit that makes it part of the database isn't yet.
+//     gray                   It's no longer needed.
+//     red                    It's corrupt.
 //
-// READ NEXT  DiskBytes.js
+// READ NEXT  DiskWAL.js
 
 import { element } from "Elements.js";
 
@@ -13,6 +17,10 @@ import { element } from "Elements.js";
 /** @import { Field, PieceData } from "Types/SandboxData.js" */
 /** @import { Piece } from "Types/Scene.js" */
 
+/**
+ * Returns the attributes for a button that represents a piece, including its color and its click handler.
+ * @typedef {(piece: Piece, classes: string) => Attributes} PieceAttributes
+ */
 
 export const sectorBytes = 512;
 /** A database file starts with two meta pages, each of which points to the root of a tree. */
@@ -35,6 +43,10 @@ export function typeLabel(type) {
   }
 }
 
+/**
+ * Returns a piece's name, such as "page 3" or "put x". Stories also use these names to refer to pieces.
+ * @param {PieceData} piece
+ */
 export function nameOf(piece) {
   if ("page" in piece) return `page ${piece.page}`;
   const { type, kind, title = "" } = piece;

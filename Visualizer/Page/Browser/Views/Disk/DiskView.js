@@ -1,13 +1,17 @@
-// DiskView.js: the open disk of a member, which covers the ring.
+// DiskView.js: shows the files on one member's disk, in place of the ring of members.
 //
-//     the member, the client's last request, and in the sandbox the buttons
-//     the log            DiskParts.js
-//     the database       DiskParts.js         the index, or the bytes of one record or page
-//     what the member has said about its files
+// The files are drawn as pieces: the records of the write-ahead log (WAL) and the pages of the database. The user can
+// click a piece to see its bytes. In the sandbox, they can also corrupt it or cut the power, and see how the member
+// recovers. This file keeps track of the selection, and arranges the panels:
 //
-// A story chooses the `parts` in its `display`; "copies" are the pages that a commit has just written or replaced. It
-// `opens` a piece by its name, such as "put x" or "page 0". "lookup" leaves out the meta pages and numbers the
-// revisions. "memory" and "values" are the keys in memory and in the database.
+//     the member, the client's latest request, and the sandbox's buttons
+//     the WAL (DiskWAL.js)
+//     the database (DiskDatabase.js)        the index, or the open piece's bytes (DiskBytes.js)
+//     any error or repair that was reported for these files
+//
+// A story picks the panels with `parts` in its display options. Two parts only modify the database panel: "copies" adds
+// the pages that a commit has replaced, and "lookup" hides the meta pages and numbers the revisions. The option `opens`
+// names a piece to open, such as "put x" or "page 0".
 //
 // READ NEXT  DiskParts.js
 
@@ -35,9 +39,11 @@ const walRows = { alone: 4, shared: 2, withDeepTree: 1 };
 /** When we scroll to the open group of fields, this many collapsed ones stay visible above it. */
 const contextGroups = 2;
 
+/** A ring that gives way to the disk view whenever its scene has an open disk. */
 export class RingWithDisk extends Ring {
   diskView;
 
+  /** @param {HTMLElement} root */
   constructor(root) {
     super(root);
     this.diskView = new DiskView(this, root);
@@ -49,6 +55,10 @@ export class RingWithDisk extends Ring {
     });
   }
 
+  /**
+   * @override
+   * @param {Scene} scene
+   */
   draw(scene) {
     super.draw(scene);
     this.svg.style.display = scene.disk ? "none" : "";
@@ -88,12 +98,16 @@ class DiskView {
    */
   drawnPieceIDs = null;
 
+  /**
+   * @param {Ring} ring
+   * @param {HTMLElement} root
+   */
   constructor(ring, root) {
     this.ring = ring;
     root.append(this.container);
   }
 
-  /** In the sandbox, the focus moves into the disk, stays there while its buttons change, and returns to the member. */
+  /** @param {Scene} scene */
   draw(scene) {
     const previousMember = this.drawnScene?.disk?.member;
     const hadFocus = this.hasFocus;

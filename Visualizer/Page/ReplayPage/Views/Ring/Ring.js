@@ -31,7 +31,7 @@ const insetWidthInEms = 18;
 export class Ring {
   /**
    * Called when the user picks a member, link or packet. While it's null, they're images instead of buttons.
-   * @type {((selection: Selection, node?: Element) => void) | null}
+   * @type {((selection: Selection, node: Element) => void) | null}
    */
   choose = null;
   /** Whether only the leader and the messages can be picked. */
