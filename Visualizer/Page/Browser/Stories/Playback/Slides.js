@@ -5,7 +5,7 @@
 //
 // READ NEXT  Stories.js
 
-import { byID, element, fill, required } from "Elements.js";
+import { byID, element, fill } from "Elements.js";
 import { renderCaption, RingWithHighlights } from "Highlights.js";
 import { choicesOf } from "Question.js";
 import { citation } from "StoryPlayer.js";
@@ -22,7 +22,7 @@ import { StoryRunner } from "StoryRunner.js";
  * @param {Player} player
  */
 export async function showSlides(story, player) {
-  const runner = new StoryRunner(story, required(player.simulator));
+  const runner = new StoryRunner(story, player.simulator);
   const button = element("button", { class: "strong", disabled: "", onclick: () => print() }, "Print, or save as PDF");
   fill(byID("slides"), element("div", { class: "transport" }, button));
   document.body.dataset.story = story.name;

@@ -95,7 +95,7 @@ export class StoryPlayer {
       throw new Error(`this story has steps 1 to ${count}, so there's no step “${stepNumber.slice(0, 20)}”`);
     }
 
-    this.runner = new StoryRunner(story, required(this.player.simulator));
+    this.runner = new StoryRunner(story, this.player.simulator);
     this.player.ring.isReadOnly = true;
     this.progressDots = story.steps.map((_, index) => {
       const onclick = () => this.showStep(index, { animates: index === this.stepIndex + 1 });
