@@ -109,7 +109,7 @@ package final class Salvage {
     /// Recovers the latest state of the store or, if `limit` is given, the keys it had at that revision.
     package func run(until limit: Revision? = nil) throws -> SalvageResult {
         let unmatched = try checkSourcesShareHistory()
-        var newest = try replay(try bestImage(until: nil) ?? withoutDatabase(), crossingHoles: true)
+        var newest = try replay(try bestImage(until: nil) ?? fallbackImage(), crossingHoles: true)
         addLaterRows(to: &newest)
         highestRevision = databases.flatMap(\.images).reduce(newest.revision) { max($0, $1.revision) }
         highestRevision = max(highestRevision, newest.rows.last?.main ?? 0)
@@ -142,7 +142,7 @@ package final class Salvage {
     }
 
     /// The image to start from when there's no usable database and the WAL doesn't go back to an empty store.
-    private func withoutDatabase() throws(SalvageError) -> StoreImage {
+    private func fallbackImage() throws(SalvageError) -> StoreImage {
         guard !log.entries.isEmpty else { throw .nothingFound }
         var image = StoreImage.empty
         // If the first entries are missing, the replay reports them.

@@ -31,7 +31,7 @@ extension Salvage {
                 !log.memberLogs.contains(where: { $0.source == image.source && !$0.entries.isEmpty })
             else { continue }
             let (reason, isMatched) = image.isVerified ? compareWithLastPuts(image) : (nil, true)
-            if let reason = contradictionByLog(of: image) ?? reason ?? strangerInLog(for: image) {
+            if let reason = logConflict(of: image) ?? reason ?? membershipConflict(for: image) {
                 throw .differentHistories(image.source, other.source, because: reason)
             }
             // `checkDatabases` compares a backup with a log that is whole, and with a member's later database.
@@ -80,7 +80,7 @@ extension Salvage {
     }
 
     /// The owner of a log is a member in the backup, or joins after it.
-    private func strangerInLog(for backup: StoreImage) -> String? {
+    private func membershipConflict(for backup: StoreImage) -> String? {
         let first = backup.position.index.next
         let owners = log.memberLogs.compactMap { $0.owner?.nodeID }
         guard backup.isVerified, !backup[.members].isEmpty, !owners.isEmpty,
@@ -93,7 +93,7 @@ extension Salvage {
         return "the WAL belongs to a member that the backup's cluster does not have"
     }
 
-    private func contradictionByLog(of image: StoreImage) -> String? {
+    private func logConflict(of image: StoreImage) -> String? {
         let index = image.position.index
         let term = image.position.term
         let slot = log.entries(from: index, to: index).first { $0.integrity == .intact }
@@ -119,7 +119,7 @@ extension Salvage {
 
 extension StoreImage {
     fileprivate func checkSameHistory(as other: StoreImage) throws(SalvageError) {
-        guard let reason = contradiction(other) ?? other.isAheadAndBehind(self) ?? isAheadAndBehind(other) else {
+        guard let reason = contradiction(other) ?? other.orderConflict(self) ?? orderConflict(other) else {
             return
         }
         throw .differentHistories(source, other.source, because: reason)
@@ -133,12 +133,12 @@ extension StoreImage {
         {
             return "their clusters have no member in common"
         }
-        return partingRevision(from: other).map { "revision \($0) differs between them" }
+        return divergenceRevision(from: other).map { "revision \($0) differs between them" }
     }
 
     /// Nil if damage can explain the rows that differ. It can change any number of them, but rarely their lengths, and
     /// the rows after them agree again.
-    private func partingRevision(from other: StoreImage) -> Int64? {
+    private func divergenceRevision(from other: StoreImage) -> Int64? {
         var first: Int64?
         var otherLengths = 0
         // Rises with each row that differs, and falls with each one that agrees.
@@ -159,7 +159,7 @@ extension StoreImage {
     }
 
     /// A restore begins a new log, whose indexes cannot be compared with the old ones.
-    private func isAheadAndBehind(_ other: StoreImage) -> String? {
+    private func orderConflict(_ other: StoreImage) -> String? {
         guard isVerified, position.index >= other.position.index, revision < other.revision,
             other.isVerified || (source != other.source && source != StoreImage.empty.source && other.gaps.isEmpty)
         else { return nil }

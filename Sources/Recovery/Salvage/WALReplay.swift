@@ -96,12 +96,12 @@ private struct Replay: ~Copyable {
             image.warnings.recordUncommitted(slot.index, at: revision)
         }
         if kind.changesData {
-            let error = image.warnings.isEmpty ? try apply(slot.entry) : try applyInDoubt(slot)
+            let error = image.warnings.isEmpty ? try apply(slot.entry) : try applyToUncertainImage(slot)
             if let error, let effects = EntryEffects(slot.entry), try isDisputed(slot.entry, effects, error) {
                 return effects
             }
         } else if slot.integrity == .intact {
-            readAboutCluster(slot.entry, slot.isCommitted)
+            trackMembership(slot.entry, slot.isCommitted)
         }
         move(to: slot)
         return nil
@@ -117,7 +117,7 @@ private struct Replay: ~Copyable {
 
     /// Leaves a disputed entry rejected.
     mutating func pass(_ effects: EntryEffects, in slot: SalvagedEntry) throws {
-        _ = try spreadDoubts(effects, isUnchecked: true)
+        _ = try propagateUncertainty(effects, isUnchecked: true)
         if effects.kind.changesUsers { image.warnings.hasLostUsers = true }
         move(to: slot)
     }
@@ -128,16 +128,16 @@ private struct Replay: ~Copyable {
     }
 
     /// Like `apply`, for an image with doubts.
-    private mutating func applyInDoubt(_ slot: SalvagedEntry) throws -> APIError? {
+    private mutating func applyToUncertainImage(_ slot: SalvagedEntry) throws -> APIError? {
         var entry = slot.entry
         guard let effects = EntryEffects(entry) else { return nil }
         if slot.integrity == .corrupt {
             for write in effects.writes where write.keys.isSingleKey { image.warnings.add(.lost, write.keys.key.view) }
             return nil
         }
-        let isDoubtful = try spreadDoubts(effects, isUnchecked: slot.integrity != .intact)
-        if hasLackedUser(effects) { return nil }
-        if effects.kind == .txn { leaveOutUnknownRevisions(in: &entry) }
+        let isDoubtful = try propagateUncertainty(effects, isUnchecked: slot.integrity != .intact)
+        if wasRejectedAsAnonymous(effects) { return nil }
+        if effects.kind == .txn { rewriteUnknownRevisionComparisons(in: &entry) }
         let error = try apply(entry)
         if error == nil, !isDoubtful, !effects.isConditional, effects.leases.isEmpty, !machine.auth.isEnabled {
             for write in effects.writes where write.isInSuccessBranch && write.keys.isSingleKey {
@@ -163,7 +163,7 @@ private struct Replay: ~Copyable {
     }
 
     /// Whether the cluster has rejected the entry because auth was on, which the image no longer knows.
-    private func hasLackedUser(_ effects: EntryEffects) -> Bool {
+    private func wasRejectedAsAnonymous(_ effects: EntryEffects) -> Bool {
         guard image.warnings.hasLostUsers, !effects.hasUser, let first = salvage.logSummary.firstWithAuth else {
             return false
         }
@@ -182,7 +182,7 @@ private struct Replay: ~Copyable {
         return nil
     }
 
-    private mutating func readAboutCluster(_ entry: Entry, _ isCommitted: Bool) {
+    private mutating func trackMembership(_ entry: Entry, _ isCommitted: Bool) {
         if announcements.readAnnouncement(entry) != nil { image.version = announcements.version ?? image.version }
         guard entry.type != .normal else { return }
         guard entry.type == .confChange, let change = try? ConfChange(decoding: entry.data) else {
@@ -204,20 +204,20 @@ private struct Replay: ~Copyable {
     // MARK: Doubts
 
     /// Returns whether the entry may have had another effect in the cluster.
-    private mutating func spreadDoubts(_ effects: EntryEffects, isUnchecked: Bool) throws -> Bool {
+    private mutating func propagateUncertainty(_ effects: EntryEffects, isUnchecked: Bool) throws -> Bool {
         if let lease = effects.leaseGrant?.id { revoked.remove(lease) }
         if let lease = effects.revokedLease { revoked.insert(lease) }
-        if image.warnings.hasLostLeases { try grantMissing(effects.leases) }
+        if image.warnings.hasLostLeases { try grantMissingLeases(effects.leases) }
         let mayBeRejected =
             (image.warnings.hasLostUsers && (salvage.logSummary.hasUsers || effects.hasUser || machine.auth.isEnabled))
             || (image.warnings.hasLostLeases && !effects.leases.isEmpty)
         let mayDiffer =
             effects.isConditional
-            && (image.warnings.renumberedAfter != nil || effects.comparedKeys.contains { isInDoubt($0) })
+            && (image.warnings.renumberedAfter != nil || effects.comparedKeys.contains { isUncertain($0) })
         let isDoubtful = isUnchecked || mayBeRejected || mayDiffer
         // A deletion makes a revision only if one of its keys exists.
         let mayCountWrong =
-            effects.revokedLease != nil || effects.writes.contains { $0.put == nil && isInDoubt($0.keys) }
+            effects.revokedLease != nil || effects.writes.contains { $0.put == nil && isUncertain($0.keys) }
         if (isDoubtful && effects.mayWrite) || mayCountWrong { image.warnings.markRenumbered(after: revision) }
         if isDoubtful, let lease = effects.revokedLease { doubtfulLeases.insert(lease) }
         for write in effects.writes where isDoubtful {
@@ -230,14 +230,14 @@ private struct Replay: ~Copyable {
         return isDoubtful
     }
 
-    private func isInDoubt(_ span: KeySpan) -> Bool {
+    private func isUncertain(_ span: KeySpan) -> Bool {
         guard span.isSingleKey, image.warnings.outdatedUpTo == 0 else { return true }
         return image.warnings.keys[span.key] != nil
             || (!image.warnings.losses.isEmpty && !existing.contains(span.key.view))
     }
 
     /// A client has used these leases, so their grants are probably among what is lost.
-    private mutating func grantMissing(_ leases: [LeaseID]) throws {
+    private mutating func grantMissingLeases(_ leases: [LeaseID]) throws {
         for lease in leases where !machine.leases.contains(lease) && !revoked.contains(lease) {
             let grant = LeaseGrantRequest(ttl: salvage.ttl(of: lease), id: lease)
             _ = try apply(Entry(data: InternalRaftRequest(command: .leaseGrant(grant)).encoded()))
@@ -245,14 +245,14 @@ private struct Replay: ~Copyable {
         }
     }
 
-    private mutating func leaveOutUnknownRevisions(in entry: inout Entry) {
+    private mutating func rewriteUnknownRevisionComparisons(in entry: inout Entry) {
         guard var request = try? InternalRaftRequest(decoding: entry.data), case .txn(var txn) = request.command else {
             return
         }
         txn.compare = txn.compare.compactMap { compare in
             guard compare.result == .equal, compare.target == .mod, case .modRevision(let number) = compare.targetUnion,
                 image.warnings.unknownRevisions.contains(where: { $0.contains(number.rawValue) }), number > .zero,
-                isInDoubt(KeySpan(key: compare.key, end: compare.rangeEnd))
+                isUncertain(KeySpan(key: compare.key, end: compare.rangeEnd))
             else { return compare }
             // Of two writers that have read the same revision, the second one has failed.
             guard number > expected[compare.key] ?? .zero else {

@@ -71,10 +71,10 @@ struct SalvagedDatabase {
             }
         }
         images.sort { $0.position.index > $1.position.index }
-        noteCorruption(in: source.label(of: name), pages, current)
+        recordCorruption(in: source.label(of: name), pages, current)
     }
 
-    private mutating func noteCorruption(in name: String, _ pages: PageIndex, _ current: StoreImage?) {
+    private mutating func recordCorruption(in name: String, _ pages: PageIndex, _ current: StoreImage?) {
         let metas = pages.loose.metas
         if pages.file.isEmpty { return corruption.append("\(name): the file is empty") }
         if metas.count < 2 {

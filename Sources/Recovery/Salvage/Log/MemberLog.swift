@@ -70,7 +70,7 @@ struct MemberLog {
             let end = try pieces.read(file.bytes) { try take($0, at: $1, in: name) }
             // The newest file ends in zeros. If it does not, it was cut, or the next one is missing.
             guard number == files.count - 1 else { continue }
-            if end == file.bytes.count { noteHole(at: end, in: name) }
+            if end == file.bytes.count { recordHole(at: end, in: name) }
             if let hole = interruption?.offset {
                 let isInside = hole > WALScanner.firstFrameBytes && end < file.bytes.count
                 if !isInside || !Frame.mayBeTorn(at: hole, in: file.bytes) { interruption = nil }
@@ -104,11 +104,11 @@ struct MemberLog {
         case .correction: corruption.append("\(file), byte \(offset): a flipped bit, which its checksum has corrected")
         case .hole:
             // The oldest file of a log continues from one that was deleted.
-            if offset > 0 || owner != nil || !entries.isEmpty { noteHole(at: offset, in: file) }
+            if offset > 0 || owner != nil || !entries.isEmpty { recordHole(at: offset, in: file) }
         case .record(let type, let data, .intact):
-            if try !take(type, data, isAtStart: offset == WALScanner.firstFrameBytes) { noteHole(at: offset, in: file) }
+            if try !take(type, data, isAtStart: offset == WALScanner.firstFrameBytes) { recordHole(at: offset, in: file) }
         case .record(let type, let data, let trust):
-            noteHole(at: offset, in: file)
+            recordHole(at: offset, in: file)
             guard type == .entry, let entry = try? Entry(decoding: data), Self.isPlausible(entry) else { return }
             let next = (entries.last?.index ?? .zero).next
             if entry.index == next || (entry.index > next && trust == .unchecked) {
@@ -132,7 +132,7 @@ struct MemberLog {
             else {
                 return false
             }
-            takeSnapshot(LogPosition(record))
+            addSnapshot(LogPosition(record))
         } else if let entry = try? Entry(decoding: data), entry.type == .normal || !entry.data.isEmpty {
             guard Self.isPlausible(entry) else { return false }
             take(entry, in: data)
@@ -155,7 +155,7 @@ struct MemberLog {
         if entry.index <= commit, entry.index <= last.index { return }
         if entry.index > (entries.last?.index ?? .zero).next { isAfterHole = true }
         resume(in: entry.term)
-        while let last = entries.last, last.index >= entry.index { removeLastSlot() }
+        while let last = entries.last, last.index >= entry.index { removeLastEntry() }
         let isKnown = ((try? Command(entry))?.kind ?? .unrecognized) != .unrecognized
         if isKnown { intact.append(entries.count) }
         entries.append(
@@ -165,23 +165,23 @@ struct MemberLog {
         commitAtLastEntry = commit
     }
 
-    private mutating func removeLastSlot() {
+    private mutating func removeLastEntry() {
         if entries.removeLast().integrity == .intact { intact.removeLast() }
     }
 
     /// A snapshot from the leader replaces a log that does not contain its last entry.
-    private mutating func takeSnapshot(_ snapshot: LogPosition) {
+    private mutating func addSnapshot(_ snapshot: LogPosition) {
         // A restore writes one entry of term 1 for each member, and a snapshot after them.
         if snapshot.term == 1 { mayBeRestored = true }
         let slotIndex = entries.partitionPoint { $0.index < snapshot.index }
         if slotIndex == entries.count || entries[slotIndex].position != snapshot {
-            while let last = entries.last, last.index > snapshot.index, last.term < snapshot.term { removeLastSlot() }
-            distrust(after: commitAtLastEntry, before: snapshot.term)
+            while let last = entries.last, last.index > snapshot.index, last.term < snapshot.term { removeLastEntry() }
+            markUnchecked(after: commitAtLastEntry, before: snapshot.term)
         }
         commit = max(commit, snapshot.index)
     }
 
-    private mutating func noteHole(at offset: Int, in file: String) {
+    private mutating func recordHole(at offset: Int, in file: String) {
         if !isAfterHole { corruption.append("\(file), byte \(offset): records are corrupt or missing") }
         if interruption == nil { interruption = (offset, last.index) }
         if entries.last?.term == 1 { mayBeRestored = true }
@@ -191,12 +191,12 @@ struct MemberLog {
 
     /// For each intact record with a term.
     private mutating func resume(in term: Term) {
-        if isAfterHole { distrust(after: commit, before: term) }
+        if isAfterHole { markUnchecked(after: commit, before: term) }
         isAfterHole = false
     }
 
     /// A leader never replaces entries of its own term, or those before them.
-    private mutating func distrust(after index: LogIndex, before term: Term) {
+    private mutating func markUnchecked(after index: LogIndex, before term: Term) {
         while let slotIndex = intact.last, entries[slotIndex].index > index, entries[slotIndex].term < term {
             entries[slotIndex].integrity = .unchecked
             intact.removeLast()
@@ -219,7 +219,7 @@ struct MemberLog {
     mutating func dropInterruptedWrite(keeping committed: LogIndex) -> [SalvagedEntry] {
         guard let interruption else { return [] }
         let dropped = entries.filter { $0.index > max(interruption.after, committed) }
-        for _ in dropped { removeLastSlot() }
+        for _ in dropped { removeLastEntry() }
         isTorn = false
         return dropped
     }

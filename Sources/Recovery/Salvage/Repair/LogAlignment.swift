@@ -42,7 +42,7 @@ struct LogSummary {
         var isAuthOff = false
         for slot in log.entries {
             guard let effects = EntryEffects(slot.entry) else { continue }
-            noteReads(of: effects)
+            recordValueReads(of: effects)
             guard slot.integrity == .intact else { continue }
             let index = effects.index
             for put in effects.puts where !put.keepsValueOrLease {
@@ -69,7 +69,7 @@ struct LogSummary {
 
     func showsAuth(at index: LogIndex) -> Bool { firstWithAuth.map { $0 <= index } ?? false }
 
-    private mutating func noteReads(of effects: EntryEffects) {
+    private mutating func recordValueReads(of effects: EntryEffects) {
         for put in effects.puts where put.keepsValueOrLease {
             partialPuts[ByteSlice(copying: put.key.view)] = effects.index
         }

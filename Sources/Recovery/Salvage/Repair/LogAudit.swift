@@ -37,13 +37,13 @@ extension Salvage {
             let last = min(after?.index ?? image.position.index, image.position.index)
             let isNamed = before != nil && log.isIntact(from: first, to: last) && !(isCut && last > end)
             if !isCut || last <= end { audit.windows.append((first, last, gap)) }
-            image.noteUnknown(gap, isNamed: isNamed)
+            image.recordWarnings(gap, isNamed: isNamed)
         }
         if checksEnd, !isCut, let lastAnchor {
             let writers = log.effects(from: lastAnchor.index.next, to: end).count(where: \.mayWrite)
             if Int64(writers) > image.revision - lastAnchor.revision { audit.unexplainedAfter = lastAnchor.index }
         }
-        if checksEnd, !isCut { doubtPosition(of: &image, after: lastAnchor?.revision ?? 0) }
+        if checksEnd, !isCut { checkForRowsPastPosition(of: &image, after: lastAnchor?.revision ?? 0) }
         end = min(end, image.position.index)
         audit.run(log, to: end)
         apply(audit, to: &image)
@@ -59,7 +59,7 @@ extension Salvage {
     }
 
     /// An old root can lead to a newer version of its last leaf. The entries of these rows would be applied twice.
-    private func doubtPosition(of image: inout StoreImage, after revision: Int64) {
+    private func checkForRowsPastPosition(of image: inout StoreImage, after revision: Int64) {
         let first = max(revision, image.completeAfter)
         let early = image.rows.first {
             $0.main > first && logSummary.entries(thatPut: $0)?.lowerBound ?? .zero > image.position.index
@@ -91,7 +91,7 @@ extension Salvage {
 }
 
 extension StoreImage {
-    fileprivate mutating func noteUnknown(_ gap: Gap, isNamed: Bool) {
+    fileprivate mutating func recordWarnings(_ gap: Gap, isNamed: Bool) {
         let first = gap.lowerBound.main.rawValue
         let last = gap.upperBound.main.rawValue
         warnings.unknownRevisions.append(first...last)
@@ -156,7 +156,7 @@ private struct LogAudit {
     mutating func run(_ log: SalvagedLog, to end: LogIndex) {
         var next: LogIndex?
         for effects in log.effects(from: .zero, to: end) {
-            if effects.index != next { passHole() }
+            if effects.index != next { crossHole() }
             next = effects.index.next
             for write in effects.writes {
                 for key in keys(in: write.keys) {
@@ -168,10 +168,10 @@ private struct LogAudit {
                 take(nil, of: key, by: effects, isSureIfAllowed: !inDoubt.contains(key))
             }
         }
-        if next != end.next { passHole() }
+        if next != end.next { crossHole() }
     }
 
-    private mutating func passHole() { guesses = guesses.filter { !$0.value.needsWholeLog } }
+    private mutating func crossHole() { guesses = guesses.filter { !$0.value.needsWholeLog } }
 
     private mutating func take(_ put: PutRequest?, of key: ByteSlice, by effects: EntryEffects, isSureIfAllowed: Bool) {
         let key = ByteSlice(copying: key.view)
@@ -186,11 +186,11 @@ private struct LogAudit {
             inDoubt.remove(key)
             guesses[key] = nil
         } else if agrees(row, with: put) {
-            noteFound(write, in: row)
+            recordPresent(write, in: row)
         } else if write.gap != nil || isSure(write) {
-            noteMissing(write)
+            recordMissing(write)
         } else {
-            noteFailed(write)
+            recordFailed(write)
         }
     }
 
@@ -204,7 +204,7 @@ private struct LogAudit {
     }
 
     /// The image agrees with the write.
-    private mutating func noteFound(_ write: Write, in row: Row?) {
+    private mutating func recordPresent(_ write: Write, in row: Row?) {
         guesses[write.key] = nil
         // An earlier write in a gap counts if this one has failed. A later row shows that it has not.
         let hasOwnRow = row != nil && write.gap == nil && !write.isAfterRow
@@ -215,7 +215,7 @@ private struct LogAudit {
     }
 
     /// The image has probably lost the write, so we take it from the log.
-    private mutating func noteMissing(_ write: Write) {
+    private mutating func recordMissing(_ write: Write) {
         if write.gap != nil { inDoubt.insert(write.key) }
         guard write.put?.keepsValueOrLease != true else { return }
         let revision = max(alignment.revision(before: write.index) + 1, write.gap?.lowerBound.main.rawValue ?? 0)
@@ -224,7 +224,7 @@ private struct LogAudit {
     }
 
     /// The write has probably failed, so the image stays as it is.
-    private mutating func noteFailed(_ write: Write) {
+    private mutating func recordFailed(_ write: Write) {
         let isUnexplained = write.index > unexplainedAfter ?? write.index
         if (write.isSureIfAllowed && isCorrupt) || isUnexplained {
             inDoubt.insert(write.key)

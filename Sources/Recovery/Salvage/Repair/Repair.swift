@@ -37,7 +37,7 @@ extension Salvage {
         image.findBrokenVersionChains()
 
         var contradicted: Anchor?
-        if let anchor = wayBack(in: image, alignment, until: limit) {
+        if let anchor = rewindAnchor(in: image, alignment, until: limit) {
             let again = try replay(rewind(image, to: anchor, alignment), until: limit)
             let differs = image.rows.contains { row in
                 anchor.revision...max(anchor.revision, again.revision) ~= row.main && !row.isSuspect
@@ -46,7 +46,7 @@ extension Salvage {
             let isPast = again.position.index >= image.position.index
             let isFurther = again.revision > image.revision || again.revision == limit
             if !differs, isFurther || (isPast && again.revision == image.revision) {
-                return again.doubtingVersions(thatDifferIn: image, from: anchor.revision)
+                return again.flaggingVersions(thatDifferIn: image, from: anchor.revision)
             }
             if differs || isPast { contradicted = anchor }
         }
@@ -61,7 +61,7 @@ extension Salvage {
     }
 
     /// The last anchor before as many gaps as possible, from which the log can be applied again.
-    private func wayBack(in image: StoreImage, _ alignment: LogAlignment, until limit: Int64?) -> Anchor? {
+    private func rewindAnchor(in image: StoreImage, _ alignment: LogAlignment, until limit: Int64?) -> Anchor? {
         let end = min(image.position.index, log.lastIndex)
         // Users and roles have no history, so the way cannot lead through a change of them.
         let first = logSummary.authOrAlarmChanges.last { $0 <= end } ?? .zero
@@ -119,7 +119,7 @@ extension Salvage {
 
 extension StoreImage {
     /// The replay derives a version from the key's previous row. If that row is borrowed, a deletion may be missing.
-    fileprivate func doubtingVersions(thatDifferIn original: StoreImage, from first: Int64) -> StoreImage {
+    fileprivate func flaggingVersions(thatDifferIn original: StoreImage, from first: Int64) -> StoreImage {
         var image = self
         for row in original.rows where row.main >= first && !row.isSuspect {
             if let own = rowIndex(of: row.revision), !rows[own].isSame(as: row) {

@@ -73,7 +73,7 @@ package struct FoundingMember {
             database = try files.openUnusedDatabase()
             backend = try database.backend()
         } catch { throw RestoreError(description: error.description) }
-        try Self.keepVersion(in: &backend)
+        try Self.preserveClusterVersion(in: &backend)
         var restored = RestoredData(members: members, revision: revision, isRaised: bump > 0)
         do throws(BoltError) { restored.keepsIdentity = try adopt(&backend) } catch {
             throw RestoreError(description: error.description)
@@ -89,7 +89,7 @@ package struct FoundingMember {
     }
 
     /// The new cluster gets the version of the old one.
-    private static func keepVersion(in backend: inout Backend) throws(RestoreError) {
+    private static func preserveClusterVersion(in backend: inout Backend) throws(RestoreError) {
         let newest = ClusterVersion.supported.upperBound
         let version: ClusterVersion?
         do throws(BoltError) {
