@@ -14,30 +14,44 @@ internal import MVCC
 extension Salvage {
     /// Gives each key with a wrong value its newest intact version, or removes it. Returns the wrong rows.
     func replaceCorruptValues(in image: inout StoreImage) -> [Row] {
-        let wrong = image.newestRows().filter(isProvenWrong)
-        guard !wrong.isEmpty else { return [] }
-        let wrongByKey = Dictionary(uniqueKeysWithValues: wrong.map { ($0.key, $0) })
-        var replacements: [ByteView: Row] = [:]
-        let sources = [image.rows] + databases.flatMap { $0.images.map(\.rows) + $0.orphanLeaves }
-        for row in sources.joined() {
-            // A version from before a deletion belongs to another object with the same name.
-            guard let bad = wrongByKey[row.key], row.keyValue.createRevision == bad.keyValue.createRevision,
-                row.revision <= bad.revision, row.revision > replacements[row.key]?.revision ?? .start
-            else { continue }
-            // Only the image's own copy of a row was compared with the log.
-            let own = image.row(at: row.revision) ?? row
-            if row.isSuspect || own.isRefuted || isProvenWrong(row) { continue }
-            replacements[row.key] = row
-        }
-        image.rows.removeAll { wrongByKey[$0.key] != nil }
-        image.add(rows: wrong.compactMap { replacements[$0.key] })
-        for row in wrong { image.warnings.add(.refuted, row.key) }
-        return wrong
+        let corruptRows = image.newestRows().filter(isProvenCorrupt)
+        guard !corruptRows.isEmpty else { return [] }
+        let corruptByKey = Dictionary(uniqueKeysWithValues: corruptRows.map { ($0.key, $0) })
+        let replacements = findReplacements(for: corruptByKey, in: image)
+
+        // Remove each key's whole history, or its previous row would become current even if we rejected that row.
+        image.rows.removeAll { corruptByKey[$0.key] != nil }
+        image.add(rows: corruptRows.compactMap { replacements[$0.key] })
+        for row in corruptRows { image.warnings.add(.refuted, row.key) }
+        return corruptRows
     }
 
-    /// What the log has is what a client wrote, however it looks. A backup may have copied the damage of its member.
-    private func isProvenWrong(_ row: Row) -> Bool {
-        row.isRefuted
-            || (logSummary.entries(thatPut: row) == nil && environment.isMalformed(row.keyValue.value, row.key))
+    /// Searches the image and every database, including free pages, for each corrupt key's newest intact version.
+    private func findReplacements(for corruptByKey: [ByteView: Row], in image: StoreImage) -> [ByteView: Row] {
+        var replacements: [ByteView: Row] = [:]
+        let rowLists = [image.rows] + databases.flatMap { $0.images.map(\.rows) + $0.orphanLeaves }
+        for candidate in rowLists.joined() {
+            guard let corruptRow = corruptByKey[candidate.key] else { continue }
+
+            // If the key was deleted and recreated, its older versions belong to a different object with the same name.
+            guard candidate.keyValue.createRevision == corruptRow.keyValue.createRevision else { continue }
+            let bestSoFar = replacements[candidate.key]?.revision ?? .start
+            guard candidate.revision <= corruptRow.revision, candidate.revision > bestSoFar else { continue }
+
+            // Only the image's copy of a row was checked against the WAL, so that's where `isRefuted` would be set.
+            let checkedCopy = image.row(at: candidate.revision) ?? candidate
+            if candidate.isSuspect || checkedCopy.isRefuted || isProvenCorrupt(candidate) { continue }
+            replacements[candidate.key] = candidate
+        }
+        return replacements
+    }
+
+    private func isProvenCorrupt(_ row: Row) -> Bool {
+        if row.isRefuted { return true }
+
+        // A value that's in the WAL is what the client wrote, however malformed it looks. A backup's checksum gives no
+        // such guarantee, because the member may have been corrupt before the backup was taken.
+        let isInWAL = logSummary.entries(thatPut: row) != nil
+        return !isInWAL && environment.isMalformed(row.keyValue.value, row.key)
     }
 }

@@ -44,6 +44,13 @@ package struct LostRevisions: Sendable {
 }
 
 struct DataLossWarnings {
+    /// Log entries that we replayed without knowing whether they were committed.
+    struct Uncommitted {
+        let entries: ClosedRange<LogIndex>
+        /// The store's revision before the first of them.
+        let revisionBefore: Int64
+    }
+
     private(set) var keys: [ByteSlice: KeyWarning] = [:]
     var losses: [LostRevisions] = []
     /// Any key whose last row is not later than this may be outdated.
@@ -55,18 +62,23 @@ struct DataLossWarnings {
     var hasLostLeases = false
     var hasLostUsers = false
 
-    // These leave the rows as certain as they are, so they do not spread.
-    private(set) var uncommitted: (entries: ClosedRange<LogIndex>, after: Int64)?
+    private(set) var uncommitted: Uncommitted?
     var restoredLeases: Set<LeaseID> = []
 
     var isEmpty: Bool { keys.isEmpty && losses.isEmpty && renumberedAfter == nil && !hasLostLeases && !hasLostUsers }
 
-    /// For choosing between two images.
-    var severity: (Int64, Int, Int, Int) { (outdatedUpTo, losses.count, keys.count, isEmpty ? 0 : 1) }
+    /// Ranks two images' warnings, looking first at the kinds that can affect the most keys.
+    func isLessSevere(than other: DataLossWarnings) -> Bool {
+        if outdatedUpTo != other.outdatedUpTo { return outdatedUpTo < other.outdatedUpTo }
+        if losses.count != other.losses.count { return losses.count < other.losses.count }
+        if keys.count != other.keys.count { return keys.count < other.keys.count }
+        return isEmpty && !other.isEmpty
+    }
 
-    mutating func add(_ doubt: KeyWarning, _ key: ByteView) {
+    /// Flags a key, unless it already has a more serious warning.
+    mutating func add(_ warning: KeyWarning, _ key: ByteView) {
         let key = ByteSlice(copying: key)
-        keys[key] = min(keys[key] ?? doubt, doubt)
+        keys[key] = min(keys[key] ?? warning, warning)
     }
 
     /// For a write that has certainly taken effect.
@@ -79,21 +91,25 @@ struct DataLossWarnings {
 
     /// Entries are missing after this revision, and may have done anything.
     mutating func recordHole(_ entries: ClosedRange<LogIndex>?, at revision: Int64) {
-        if let entries, let last = losses.last?.entries, last.upperBound.next == entries.lowerBound {
-            losses[losses.count - 1].entries = last.lowerBound...entries.upperBound
+        // Report adjacent holes as one loss.
+        if let entries, let previous = losses.last?.entries, previous.upperBound.next == entries.lowerBound {
+            losses[losses.count - 1].entries = previous.lowerBound...entries.upperBound
         } else {
-            losses.append(LostRevisions(after: min(renumberedAfter ?? revision, revision), entries: entries))
+            let lastReliableRevision = min(renumberedAfter ?? revision, revision)
+            losses.append(LostRevisions(after: lastReliableRevision, entries: entries))
         }
+
         outdatedUpTo = max(outdatedUpTo, revision)
-        if !unknownRevisions.contains(where: { $0.contains(revision + 1) && $0.upperBound == .max }) {
-            unknownRevisions.append((revision + 1)...Int64.max)
-        }
+        let isAlreadyUnknown = unknownRevisions.contains { $0.contains(revision + 1) && $0.upperBound == .max }
+        if !isAlreadyUnknown { unknownRevisions.append((revision + 1)...Int64.max) }
         markRenumbered(after: revision)
         hasLostLeases = true
         hasLostUsers = true
     }
 
     mutating func recordUncommitted(_ index: LogIndex, at revision: Int64) {
-        uncommitted = ((uncommitted?.entries.lowerBound ?? index)...index, uncommitted?.after ?? revision)
+        let firstIndex = uncommitted?.entries.lowerBound ?? index
+        let revisionBefore = uncommitted?.revisionBefore ?? revision
+        uncommitted = Uncommitted(entries: firstIndex...index, revisionBefore: revisionBefore)
     }
 }

@@ -71,7 +71,7 @@ package final class Salvage {
         package var hashPassword: (ByteSlice) -> ByteSlice = { _ in ByteSlice() }
         /// Whether a value breaks the rules of its own format.
         package var isMalformed: (_ value: ByteView, _ key: ByteView) -> Bool = { _, _ in false }
-        package var progress: (_ step: String, _ done: Int, _ all: Int) -> Void = { _, _, _ in }
+        package var progress: (_ step: String, _ done: Int, _ total: Int) -> Void = { _, _, _ in }
 
         package init(makeDatabase: @escaping () throws -> any DatabaseOutput) { self.makeDatabase = makeDatabase }
     }
@@ -89,54 +89,69 @@ package final class Salvage {
     /// The highest revision that any source shows. A client may have seen it.
     private(set) var highestRevision: Int64 = 1
 
-    package init(_ sources: [SalvageSource], _ tools: Environment) throws {
-        self.environment = tools
-        var (logs, databases): ([MemberLog], [SalvagedDatabase]) = ([], [])
+    package init(_ sources: [SalvageSource], _ environment: Environment) throws {
+        self.environment = environment
+        var memberLogs: [MemberLog] = []
+        var databases: [SalvagedDatabase] = []
         for source in sources {
-            var log = try MemberLog(source, tools)
+            var memberLog = try MemberLog(source, environment)
             for file in source.files where !MemberLog.isLogFile(file.name) {
-                let database = SalvagedDatabase(file.bytes, named: file.name, in: source, beside: log, tools)
-                if let image = database.images.first { log.markApplied(image.position) }
+                let database = SalvagedDatabase(file.bytes, named: file.name, in: source, log: memberLog, environment)
+                if let image = database.images.first { memberLog.markApplied(image.position) }
                 databases.append(database)
             }
-            logs.append(log)
+            memberLogs.append(memberLog)
         }
-        log = try SalvagedLog(logs, beside: databases.compactMap(\.images.first))
-        firstOwner = logs.compactMap(\.owner).first
+
+        log = try SalvagedLog(merging: memberLogs, images: databases.compactMap(\.images.first))
+        firstOwner = memberLogs.compactMap(\.owner).first
         self.databases = databases
     }
 
     /// Recovers the latest state of the store or, if `limit` is given, the keys it had at that revision.
     package func run(until limit: Revision? = nil) throws -> SalvageResult {
-        let unmatched = try checkSourcesShareHistory()
-        var newest = try replay(try bestImage(until: nil) ?? fallbackImage(), crossingHoles: true)
+        let unmatchedBackups = try checkSourcesShareHistory()
+
+        // Recover the latest state. Point-in-time recovery needs it too, for the leases and auth data.
+        let start = try bestImage(until: nil) ?? fallbackImage()
+        var newest = try replay(start, crossingHoles: true)
         addLaterRows(to: &newest)
-        highestRevision = databases.flatMap(\.images).reduce(newest.revision) { max($0, $1.revision) }
-        highestRevision = max(highestRevision, newest.rows.last?.main ?? 0)
+
+        highestRevision = max(newest.revision, newest.rows.last?.main ?? 0)
+        for image in databases.flatMap(\.images) { highestRevision = max(highestRevision, image.revision) }
         guard let limit = limit?.rawValue else {
-            return SalvageResult(newest, end: end(of: newest), unmatched: unmatched, by: self)
+            return SalvageResult(newest, tail: logTail(after: newest), unmatchedBackups: unmatchedBackups, by: self)
         }
-        let found = try bestImage(until: limit)
-        guard var past = found, past.revision == limit else { throw unreachable(limit, found) }
+
+        // Start over, stopping at the limit. This time we skip step 3, since revisions after a hole are unreliable.
+        let closest = try bestImage(until: limit)
+        guard var past = closest, past.revision == limit else { throw unreachableError(for: limit, closest: closest) }
         past.copyUnversionedState(of: newest)
-        return SalvageResult(past, end: .chosen, unmatched: unmatched, by: self)
+        return SalvageResult(past, tail: .chosen, unmatchedBackups: unmatchedBackups, by: self)
     }
 
     /// Steps 1 and 2.
     private func bestImage(until limit: Int64?) throws -> StoreImage? {
         var images = databases.flatMap(\.images)
         images += databases.filter(\.images.isEmpty).compactMap(imageFromOrphanLeaves)
-        images.removeAll { $0.completeAfter > limit ?? .max }
+        if let limit { images.removeAll { $0.completeAfter > limit } }
         images.sort { $0.position.index > $1.position.index }
-        var sure = log.startsFromEmptyStore ? try replay(.empty, until: limit) : nil
-        for backup in images.reversed() where backup.isVerified && sure?.replaces(backup, until: limit) != true {
-            sure = try replay(backup.truncated(to: limit), until: limit)
+
+        // Step 1: get as far as possible with checksummed data alone.
+        var verified = log.startsFromEmptyStore ? try replay(.empty, until: limit) : nil
+        for backup in images.reversed() where backup.isVerified {
+            if let verified, verified.supersedes(backup, until: limit) { continue }
+            verified = try replay(backup.truncated(to: limit), until: limit)
         }
-        if let sure, limit == nil { try checkDatabases(against: sure) }
-        var best = sure
-        for image in images where !image.isVerified && best?.replaces(image, until: limit) != true {
-            let repaired = try repair(image, after: sure, until: limit)
-            if best.map({ repaired.isBetter(than: $0, until: limit) }) ?? true { best = repaired }
+        if let verified, limit == nil { try checkDatabases(against: verified) }
+
+        // Step 2: repair each database that might improve on that, and keep the best result.
+        var best = verified
+        for image in images where !image.isVerified {
+            if let best, best.supersedes(image, until: limit) { continue }
+            let repaired = try repair(image, verified: verified, until: limit)
+            if let best, !repaired.isBetter(than: best, until: limit) { continue }
+            best = repaired
         }
         return best
     }
@@ -145,44 +160,48 @@ package final class Salvage {
     private func fallbackImage() throws(SalvageError) -> StoreImage {
         guard !log.entries.isEmpty else { throw .nothingFound }
         var image = StoreImage.empty
+
         // If the first entries are missing, the replay reports them.
         if log.entries[0].index == 1 { image.warnings.recordHole(nil, at: image.revision) }
         return image
     }
 
-    private func end(of image: StoreImage) -> SalvageFindings.LogTail {
-        let last = image.position.index
-        if log.highestCommitIndex > last { return .lost(last.next...log.highestCommitIndex) }
-        if log.memberLogs.contains(where: { $0.owner != nil || !$0.entries.isEmpty }) {
-            let reached = log.memberLogs.reduce(log.lastIndex) { max($0, $1.commit) }
-            if reached < last { return .unknown }
-            if log.isTorn { return .torn }
-            return log.interruptedEntries == nil ? .intact : .interrupted
-        }
-        // A backup promises nothing about later writes.
-        return databases.allSatisfy(\.isVerified) && !log.isTorn ? .intact : .unknown
+    /// Works out whether the cluster may have accepted writes after the last one that we recovered.
+    private func logTail(after image: StoreImage) -> SalvageFindings.LogTail {
+        let lastRecovered = image.position.index
+        if log.highestCommitIndex > lastRecovered { return .lost(lastRecovered.next...log.highestCommitIndex) }
+
+        // A backup isn't expected to come with a WAL, but a member's database is.
+        let hasWAL = log.memberLogs.contains { $0.owner != nil || !$0.entries.isEmpty }
+        guard hasWAL else { return databases.allSatisfy(\.isVerified) && !log.isTorn ? .intact : .unknown }
+
+        let lastLogged = log.memberLogs.reduce(log.lastIndex) { max($0, $1.commit) }
+        if lastLogged < lastRecovered { return .unknown }
+        if log.isTorn { return .torn }
+        return log.interruptedEntries == nil ? .intact : .interrupted
     }
 
-    private func unreachable(_ limit: Int64, _ before: StoreImage?) -> SalvageError {
-        let starts =
-            databases.flatMap(\.images).map { max(1, $0.completeAfter) } + (log.startsFromEmptyStore ? [1] : [])
+    private func unreachableError(for limit: Int64, closest: StoreImage?) -> SalvageError {
+        var startRevisions = databases.flatMap(\.images).map { max(1, $0.completeAfter) }
+        if log.startsFromEmptyStore { startRevisions.append(1) }
+        let nextStart = startRevisions.filter { $0 > limit }.min()
         return .unreachable(
-            before: before.map { Revision(rawValue: $0.revision) },
-            after: starts.filter { $0 > limit }.min().map(Revision.init(rawValue:)),
-            earliest: starts.min().map(Revision.init(rawValue:)))
+            before: closest.map { Revision(rawValue: $0.revision) },
+            after: nextStart.map(Revision.init(rawValue:)),
+            earliest: startRevisions.min().map(Revision.init(rawValue:)))
     }
 }
 
 extension StoreImage {
     /// Whether the other image has nothing to add to this one.
-    fileprivate func replaces(_ other: StoreImage, until limit: Int64?) -> Bool {
-        let isLater = position.index >= other.position.index || (revision > other.revision && other.gaps.isEmpty)
-        return warnings.isEmpty && (isLater || revision == limit)
+    fileprivate func supersedes(_ other: StoreImage, until limit: Int64?) -> Bool {
+        let isAsRecent = position.index >= other.position.index || (revision > other.revision && other.gaps.isEmpty)
+        return warnings.isEmpty && (isAsRecent || revision == limit)
     }
 
     fileprivate func isBetter(than other: StoreImage, until limit: Int64?) -> Bool {
         if limit != nil, revision != other.revision { return revision > other.revision }
         if limit == nil, position.index != other.position.index { return position.index > other.position.index }
-        return warnings.severity < other.warnings.severity
+        return warnings.isLessSevere(than: other.warnings)
     }
 }

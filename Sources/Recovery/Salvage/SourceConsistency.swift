@@ -18,164 +18,250 @@ internal import RaftMessages
 internal import StateMachine
 internal import WriteAheadLog
 
+// MARK: - Comparing a database with the log
+
 extension Salvage {
+    /// The result of looking for the log's last puts in a backup.
+    private enum BackupMatch: Equatable {
+        case matched
+        case inconclusive
+        /// The backup lacks this entry's put, which can't have failed.
+        case lacksPut(LogIndex)
+    }
+
+    /// How many writes `compareWithLastPuts` looks back over. Its cost is quadratic in this number.
+    private static let maxWritesToCompare = 1000
+
+    /// How strongly an entry's puts are expected to show up in a database, and the totals at which finding none of them
+    /// is a conflict. That takes one plain put for a backup, and two for a database that may be corrupt.
+    private enum PutEvidence {
+        static let plainPut = 4
+        /// A put with a condition or a lease, which may have failed.
+        static let falliblePut = 1
+        static let verifiedThreshold = 4
+        static let unverifiedThreshold = 8
+    }
+
     /// The logs were compared with each other when they were merged. Returns the backups that stay in doubt.
     func checkSourcesShareHistory() throws(SalvageError) -> [String] {
-        var unmatched: [String] = []
+        var unmatchedBackups: [String] = []
         let images = databases.compactMap(\.images.first)
+        let logSources = log.memberLogs.filter { !$0.entries.isEmpty }.map(\.source)
         for (imageIndex, image) in images.enumerated() {
             for other in images[..<imageIndex] where other.source != image.source {
                 try image.checkSameHistory(as: other)
             }
-            guard let other = log.memberLogs.first(where: { !$0.entries.isEmpty && $0.source != image.source }),
-                !log.memberLogs.contains(where: { $0.source == image.source && !$0.entries.isEmpty })
-            else { continue }
-            let (reason, isMatched) = image.isVerified ? compareWithLastPuts(image) : (nil, true)
-            if let reason = logConflict(of: image) ?? reason ?? membershipConflict(for: image) {
-                throw .differentHistories(image.source, other.source, because: reason)
+
+            // If the database came with its own WAL, that WAL has already been compared with the others.
+            guard let logSource = logSources.first, !logSources.contains(image.source) else { continue }
+            let match = image.isVerified ? compareWithLastPuts(image) : nil
+            if let reason = conflictWithLog(image, match: match) {
+                throw .differentHistories(image.source, logSource, because: reason)
             }
+            guard match == .inconclusive else { continue }
+
             // `checkDatabases` compares a backup with a log that is whole, and with a member's later database.
             let index = image.position.index
-            let isCompared =
-                (log.startsFromEmptyStore && log.isIntact(from: 1, to: index))
-                || images.contains { $0.source == other.source && $0.position.index > index }
-            if !isMatched, !isCompared, log.intactRange(at: index.next) != nil { unmatched.append(image.source) }
+            let canReplayToBackup = log.startsFromEmptyStore && log.isIntact(from: 1, to: index)
+            let hasLaterDatabase = images.contains { $0.source == logSource && $0.position.index > index }
+            let logContinuesBackup = log.intactRange(at: index.next) != nil
+            if logContinuesBackup, !canReplayToBackup, !hasLaterDatabase { unmatchedBackups.append(image.source) }
         }
-        return unmatched
+        return unmatchedBackups
     }
 
-    /// Compares the result of step 1 with all databases.
-    func checkDatabases(against sure: StoreImage) throws(SalvageError) {
-        for image in databases.compactMap(\.images.first) { try sure.checkSameHistory(as: image) }
+    /// Throws if any database conflicts with the image that we built from checksummed data.
+    func checkDatabases(against verified: StoreImage) throws(SalvageError) {
+        for image in databases.compactMap(\.images.first) { try verified.checkSameHistory(as: image) }
     }
 
-    /// Looks at the last write of each key before a backup. A put that cannot have failed must be in it, and of the
-    /// others most should be.
-    private func compareWithLastPuts(_ backup: StoreImage) -> (contradiction: String?, isMatched: Bool) {
-        let index = backup.position.index
-        let newest = backup.newestRowIndexes()
-        // A database of etcd 3.4 has no term, and can contain the end of an alarm from after its entry.
-        var mayReject =
-            backup.hasAuth || !backup[.alarm].isEmpty
-            || (backup.position.term == .zero && logSummary.authOrAlarmChanges.contains { $0 > index })
-        var (later, lead): ([KeySpan], Int) = ([], 0)
-        for slot in log.entries(from: .zero, to: index).reversed() {
-            guard later.count < 1000, log.isIntact(from: slot.index, to: index), let effects = EntryEffects(slot.entry)
-            else { break }
-            mayReject = mayReject || effects.changesAuthOrAlarms
-            for write in effects.writes.reversed() {
-                defer { later.append(write.keys) }
-                guard let put = write.put, !put.keepsValueOrLease, put.lease == .none || backup.hasLease(put.lease),
-                    !later.contains(where: { $0.contains(put.key.view) })
-                else { continue }
-                let row = newest[put.key.view].map { backup.rows[$0] }
-                let isThere = row.map { $0.isPut && $0.keyValue.value == put.value.view } ?? false
-                if !isThere, !mayReject, write.isInSuccessBranch, !effects.isConditional, effects.leases.isEmpty {
-                    return ("the backup lacks what entry \(slot.index) of the WAL wrote", false)
-                }
-                lead += isThere ? 1 : -1
-            }
-        }
-        return (nil, lead > 0)
-    }
-
-    /// The owner of a log is a member in the backup, or joins after it.
-    private func membershipConflict(for backup: StoreImage) -> String? {
-        let first = backup.position.index.next
-        let owners = log.memberLogs.compactMap { $0.owner?.nodeID }
-        guard backup.isVerified, !backup[.members].isEmpty, !owners.isEmpty,
-            log.isIntact(from: first, to: log.highestCommitIndex),
-            !owners.contains(where: { backup.memberIDs.contains(ByteSlice(utf8: "\($0)")) })
-        else { return nil }
-        for slot in log.entries(from: first, to: log.lastIndex) where slot.entry.type != .normal {
-            if (try? ConfChange(decoding: slot.entry.data)).map({ owners.contains($0.nodeID) }) != false { return nil }
-        }
-        return "the WAL belongs to a member that the backup's cluster does not have"
-    }
-
-    private func logConflict(of image: StoreImage) -> String? {
+    /// Returns why the image can't belong with the log, or nil if it can. `match` is nil unless the image is a backup.
+    private func conflictWithLog(_ image: StoreImage, match: BackupMatch?) -> String? {
+        // Both must agree on the term of the image's last entry.
         let index = image.position.index
         let term = image.position.term
-        let slot = log.entries(from: index, to: index).first { $0.integrity == .intact }
-        if let slot, image.isVerified, term != .zero, slot.term != term {
-            return "entry \(index) has term \(term) in the database, and \(slot.term) in the WAL"
+        let lastApplied = log.entries(from: index, to: index).first { $0.integrity == .intact }
+        if let lastApplied, image.isVerified, term != .zero, lastApplied.term != term {
+            return "entry \(index) has term \(term) in the database, and \(lastApplied.term) in the WAL"
         }
-        // After the end of the log, a compaction may have deleted all its rows.
-        guard slot != nil || image.scheduledCompaction <= 0 || log.mayBeRestored else { return nil }
-        // The rows of these entries cannot be compacted yet. A put that may have failed counts less.
-        var recent = 0
-        for effects in log.effects(from: .zero, to: index) {
-            if effects.kind == .compaction || effects.changesAuthOrAlarms { recent = 0 }
-            if !effects.puts.isEmpty { recent += effects.isConditional || !effects.leases.isEmpty ? 1 : 4 }
+
+        // If the log doesn't reach the image, a compaction that we can't see may have deleted all the rows it wrote.
+        let shouldContainPuts = lastApplied != nil || image.scheduledCompaction <= 0 || log.mayBeRestored
+        if shouldContainPuts, lacksAllLoggedPuts(image) {
+            let reason = "the database contains none of the puts that the WAL has before entry \(index)"
+            guard log.mayBeRestored else { return reason }
+            return reason
+                + ". If this member was restored from that backup, restore it again, and use the result instead"
         }
-        guard recent >= (image.isVerified ? 4 : 8), image.gaps.isEmpty,
-            !image.rows.contains(where: { logSummary.entries(thatPut: $0) != nil })
-        else { return nil }
-        return "the database contains none of the puts that the WAL has before entry \(index)"
-            + (log.mayBeRestored
-                ? ". If this member was restored from that backup, restore it again, and use the result instead" : "")
+
+        if case .lacksPut(let entry) = match { return "the backup lacks what entry \(entry) of the WAL wrote" }
+        if isLogFromUnknownMember(image) {
+            return "the WAL belongs to a member that the backup's cluster does not have"
+        }
+        return nil
+    }
+
+    /// Looks in the backup for each key's last logged put. A put that can't have failed must be there, and it's a match
+    /// if most of the puts are.
+    private func compareWithLastPuts(_ backup: StoreImage) -> BackupMatch {
+        let index = backup.position.index
+        let newestRowIndexes = backup.newestRowIndexes()
+
+        // Permissions or an alarm can make any put fail. An etcd 3.4 database, which has no term, can also show an
+        // alarm as cleared even though that only happened after its log position.
+        let mayHideAlarm = backup.position.term == .zero && logSummary.authOrAlarmChanges.contains { $0 > index }
+        var mayReject = backup.isAuthEnabled || !backup[.alarm].isEmpty || mayHideAlarm
+
+        // Walk backward from the backup's position, as far as the first hole.
+        var laterWrites: [KeySpan] = []
+        var foundCount = 0
+        var missingCount = 0
+        for salvaged in log.entries(from: .zero, to: index).reversed() {
+            guard laterWrites.count < Self.maxWritesToCompare else { break }
+            guard log.isIntact(from: salvaged.index, to: index), let effects = EntryEffects(salvaged.entry) else {
+                break
+            }
+            if effects.changesAuthOrAlarms { mayReject = true }
+
+            for write in effects.writes.reversed() {
+                defer { laterWrites.append(write.keys) }
+
+                // Skip a put if we don't know its result, its lease is gone, or it may have been overwritten.
+                guard let put = write.put, !put.keepsValueOrLease else { continue }
+                guard put.lease == .none || backup.hasLease(put.lease) else { continue }
+                guard !laterWrites.contains(where: { $0.contains(put.key.view) }) else { continue }
+
+                let row = newestRowIndexes[put.key.view].map { backup.rows[$0] }
+                if let row, row.isPut, row.keyValue.value == put.value.view {
+                    foundCount += 1
+                    continue
+                }
+                let isPlainPut = write.isInSuccessBranch && !effects.isConditional && effects.leases.isEmpty
+                if isPlainPut, !mayReject { return .lacksPut(salvaged.index) }
+                missingCount += 1
+            }
+        }
+        return foundCount > missingCount ? .matched : .inconclusive
+    }
+
+    /// Whether the image has none of the log's puts, even though there are enough that it should have some.
+    private func lacksAllLoggedPuts(_ image: StoreImage) -> Bool {
+        // Puts before a compaction may have been deleted, and those before an auth or alarm change may have been
+        // rejected.
+        var evidence = 0
+        for effects in log.effects(from: .zero, to: image.position.index) {
+            if effects.kind == .compaction || effects.changesAuthOrAlarms { evidence = 0 }
+            guard !effects.puts.isEmpty else { continue }
+            let mayHaveFailed = effects.isConditional || !effects.leases.isEmpty
+            evidence += mayHaveFailed ? PutEvidence.falliblePut : PutEvidence.plainPut
+        }
+
+        let threshold = image.isVerified ? PutEvidence.verifiedThreshold : PutEvidence.unverifiedThreshold
+        guard evidence >= threshold, image.gaps.isEmpty else { return false }
+        return !image.rows.contains { logSummary.entries(thatPut: $0) != nil }
+    }
+
+    /// Whether we can show that none of the members who wrote the WALs is in the backup or joined after it was taken.
+    private func isLogFromUnknownMember(_ backup: StoreImage) -> Bool {
+        let owners = log.memberLogs.compactMap { $0.owner?.nodeID }
+        guard backup.isVerified, !backup[.members].isEmpty, !owners.isEmpty else { return false }
+        guard !owners.contains(where: { backup.memberIDs.contains(ByteSlice(utf8: "\($0)")) }) else { return false }
+
+        // Look for a later membership change about one of them. A hole or an unreadable change could hide it.
+        let firstIndex = backup.position.index.next
+        guard log.isIntact(from: firstIndex, to: log.highestCommitIndex) else { return false }
+        for salvaged in log.entries(from: firstIndex, to: log.lastIndex) where salvaged.entry.type != .normal {
+            guard let change = try? ConfChange(decoding: salvaged.entry.data) else { return false }
+            if owners.contains(change.nodeID) { return false }
+        }
+        return true
     }
 }
 
+// MARK: - Comparing two databases
+
 extension StoreImage {
-    fileprivate func checkSameHistory(as other: StoreImage) throws(SalvageError) {
-        guard let reason = contradiction(other) ?? other.orderConflict(self) ?? orderConflict(other) else {
-            return
-        }
-        throw .differentHistories(source, other.source, because: reason)
+    /// Scores for telling divergence from corruption. Corruption can change any number of rows, but it rarely changes
+    /// their lengths, and the rows after it agree again.
+    private enum Divergence {
+        static let sameLengthScore = 1
+        static let differentLengthScore = 2
+        /// The histories have diverged if the score is still this high after the last row.
+        static let scoreThreshold = 3
+        /// They've also diverged if this many rows differ in length, wherever those are.
+        static let lengthMismatchThreshold = 4
     }
 
-    private func contradiction(_ other: StoreImage) -> String? {
-        let own = memberIDs
-        let theirs = other.memberIDs
-        if !own.isEmpty, !theirs.isEmpty, own.isDisjoint(with: theirs), source != other.source,
-            source != StoreImage.empty.source
-        {
-            return "their clusters have no member in common"
-        }
-        return divergenceRevision(from: other).map { "revision \($0) differs between them" }
+    /// The IDs of the cluster's current and former members.
+    fileprivate var memberIDs: Set<ByteSlice> { Set(self[.members].keys).union(self[.membersRemoved].keys) }
+
+    fileprivate func checkSameHistory(as other: StoreImage) throws(SalvageError) {
+        if let reason = conflict(with: other) { throw .differentHistories(source, other.source, because: reason) }
+    }
+
+    /// Returns why the two images can't be from the same history, or nil if they can.
+    private func conflict(with other: StoreImage) -> String? {
+        let members = memberIDs
+        let otherMembers = other.memberIDs
+        let hasDisjointMembers = !members.isEmpty && !otherMembers.isEmpty && members.isDisjoint(with: otherMembers)
+        if hasDisjointMembers, isSeparateDatabase(from: other) { return "their clusters have no member in common" }
+        if let revision = divergenceRevision(from: other) { return "revision \(revision) differs between them" }
+        return other.orderConflict(with: self) ?? orderConflict(with: other)
+    }
+
+    /// Whether this image comes from a database in a different source than `other`, and not from the WAL alone.
+    private func isSeparateDatabase(from other: StoreImage) -> Bool {
+        source != other.source && source != StoreImage.empty.source
     }
 
     /// Nil if damage can explain the rows that differ. It can change any number of them, but rarely their lengths, and
     /// the rows after them agree again.
     private func divergenceRevision(from other: StoreImage) -> Int64? {
-        var first: Int64?
-        var otherLengths = 0
-        // Rises with each row that differs, and falls with each one that agrees.
-        var evidence = 0
-        for row in other.rows where !row.isSuspect {
-            guard let own = rowIndex(of: row.revision).map({ rows[$0] }), !own.isSuspect else { continue }
-            if own.isSame(as: row) {
-                evidence = max(0, evidence - 1)
+        var firstDifference: Int64?
+        var lengthMismatches = 0
+
+        // The score rises with each row that differs, and falls with each one that agrees.
+        var score = 0
+        for otherRow in other.rows where !otherRow.isSuspect {
+            guard let row = row(at: otherRow.revision), !row.isSuspect else { continue }
+            if row.isSame(as: otherRow) {
+                score = max(0, score - 1)
                 continue
             }
-            if own.hasStaleSector(comparedTo: row) || row.hasStaleSector(comparedTo: own) { continue }
-            first = first ?? row.main
-            if own.isVerified, row.isVerified { return first }
-            if own.bytes.count != row.bytes.count { otherLengths += 1 }
-            evidence += own.bytes.count == row.bytes.count ? 1 : 2
+            if row.hasStaleSector(comparedTo: otherRow) || otherRow.hasStaleSector(comparedTo: row) { continue }
+            if firstDifference == nil { firstDifference = otherRow.main }
+
+            // If checksums cover both rows, one difference is enough.
+            if row.isVerified, otherRow.isVerified { return firstDifference }
+            if row.bytes.count == otherRow.bytes.count {
+                score += Divergence.sameLengthScore
+            } else {
+                score += Divergence.differentLengthScore
+                lengthMismatches += 1
+            }
         }
-        return evidence >= 3 || otherLengths >= 4 ? first : nil
+        let hasDiverged = score >= Divergence.scoreThreshold || lengthMismatches >= Divergence.lengthMismatchThreshold
+        return hasDiverged ? firstDifference : nil
     }
 
-    /// A restore begins a new log, whose indexes cannot be compared with the old ones.
-    private func orderConflict(_ other: StoreImage) -> String? {
-        guard isVerified, position.index >= other.position.index, revision < other.revision,
-            other.isVerified || (source != other.source && source != StoreImage.empty.source && other.gaps.isEmpty)
-        else { return nil }
+    /// Reports a conflict if this image is at least as far along in the log, yet has a lower revision. That's
+    /// impossible within one history, but happens after a restore, which keeps the revision and starts a new log.
+    private func orderConflict(with other: StoreImage) -> String? {
+        guard isVerified, position.index >= other.position.index, revision < other.revision else { return nil }
+        guard other.isVerified || (isSeparateDatabase(from: other) && other.gaps.isEmpty) else { return nil }
         return "entry \(position.index) led to revision \(revision) in one, and entry \(other.position.index) to "
             + "revision \(other.revision) in the other. Was one restored from the other?"
     }
-
-    fileprivate var memberIDs: Set<ByteSlice> { Set(self[.members].keys).union(self[.membersRemoved].keys) }
 }
 
 extension Row {
+    /// A stale sector's first few bytes may match by chance, so we accept a difference within this many.
+    private static let sectorStartToleranceBytes = 4
+
     /// Whether the difference begins with a sector of this row's file. The first bytes there may be equal by chance.
     fileprivate func hasStaleSector(comparedTo other: Row) -> Bool {
-        guard !isVerified, key == other.key, bytes.count == other.bytes.count,
-            let first = (0..<bytes.count).first(where: { bytes[$0] != other.bytes[$0] })
-        else { return false }
-        return (Int(offsetInSector) + first) % Frame.sectorBytes < 4
+        guard !isVerified, key == other.key, bytes.count == other.bytes.count else { return false }
+        guard let offset = (0..<bytes.count).first(where: { bytes[$0] != other.bytes[$0] }) else { return false }
+        return (Int(offsetInSector) + offset) % Frame.sectorBytes < Self.sectorStartToleranceBytes
     }
 }

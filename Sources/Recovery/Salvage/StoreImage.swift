@@ -22,48 +22,6 @@ internal import Protobuf
 internal import RaftMessages
 internal import WriteAheadLog
 
-/// One change of one key. It refers to the bytes of its source.
-struct Row {
-    let stored: StoredKey
-    let key: ByteView
-    /// The encoded `KeyValue`.
-    let bytes: ByteView
-    /// Whether a checksum covers it: that of a record in the log, or of a backup.
-    var isVerified = false
-    /// Whether there is a sign that its bytes have changed.
-    var isSuspect = false
-    /// Whether the log has all entries that can have written it, and none of them has.
-    var isRefuted = false
-    /// The page on which its leaf begins.
-    var page: UInt32 = 0
-    /// Where its bytes begin in their sector of the disk.
-    var offsetInSector: UInt16 = 0
-
-    /// Higher numbers can only be corruption, and could overflow.
-    static let maxPlausibleNumber: Int64 = 1 << 61
-
-    /// Nil unless this is what a member writes. A put repeats its revision, which exposes most misplaced bytes.
-    init?(_ stored: StoredKey, _ bytes: ByteView) {
-        guard let keyValue = try? KeyValue.View(decoding: bytes), !keyValue.key.isEmpty else { return nil }
-        let main = stored.revision.main
-        let isPut =
-            keyValue.modRevision == main && keyValue.createRevision > .zero && keyValue.createRevision <= main
-            && 1..<Self.maxPlausibleNumber ~= keyValue.version
-        let isDeletion = keyValue.version == 0 && keyValue.value.isEmpty
-        guard 2..<Self.maxPlausibleNumber ~= main.rawValue, stored.isTombstone ? isDeletion : isPut else { return nil }
-        self.stored = stored
-        self.bytes = bytes
-        key = keyValue.key
-    }
-
-    var revision: KeyRevision { stored.revision }
-    var main: Int64 { stored.revision.main.rawValue }
-    var isPut: Bool { !stored.isTombstone }
-    var keyValue: KeyValue.View { (try? KeyValue.View(decoding: bytes)) ?? KeyValue.View() }
-
-    func isSame(as other: Row) -> Bool { stored == other.stored && bytes == other.bytes }
-}
-
 typealias Gap = Range<KeyRevision>
 /// The content of a bucket other than `key`.
 typealias BucketContents = [ByteSlice: ByteSlice]
@@ -91,75 +49,55 @@ struct StoreImage {
     var warnings = DataLossWarnings()
 
     static var empty: StoreImage { StoreImage(source: "the WAL", isVerified: true) }
-    static let userBuckets: [BackendBucket] = [.auth, .authUsers, .authRoles]
+    static let authBuckets: [BackendBucket] = [.auth, .authUsers, .authRoles]
+
 
     subscript(bucket: BackendBucket) -> BucketContents {
         get { buckets[bucket] ?? [:] }
         _modify { yield &buckets[bucket, default: [:]] }
     }
 
-    var hasAuth: Bool { self[.auth]["authEnabled"] == [1] }
+    var isAuthEnabled: Bool { self[.auth]["authEnabled"] == [1] }
 
     var peers: [ClusterPeer] {
         self[.members].values.compactMap { try? ClusterPeer(json: $0.view) }.sorted { $0.id < $1.id }
     }
 
+    /// Takes the leases and auth data from `newest`. They have no history, so point-in-time recovery keeps the latest.
+    mutating func copyUnversionedState(of newest: StoreImage) {
+        buckets = newest.buckets
+        version = newest.version
+        isVerified = newest.isVerified
+        warnings.hasLostLeases = newest.warnings.hasLostLeases
+        warnings.hasLostUsers = newest.warnings.hasLostUsers
+    }
+
+    // MARK: - Rows
+
     /// For each key, the position of its newest row.
     func newestRowIndexes() -> [ByteView: Int] {
-        var positions: [ByteView: Int] = [:]
-        for position in rows.indices { positions[rows[position].key] = position }
-        return positions
+        var indexes: [ByteView: Int] = [:]
+        for index in rows.indices { indexes[rows[index].key] = index }
+        return indexes
     }
 
     /// The newest row of each key, in the order of their revisions.
     func newestRows() -> [Row] { newestRowIndexes().values.sorted().map { rows[$0] } }
 
     func rowIndex(of revision: KeyRevision) -> Int? {
-        let position = rows.partitionPoint { $0.revision < revision }
-        return position < rows.count && rows[position].revision == revision ? position : nil
+        let index = rows.partitionPoint { $0.revision < revision }
+        return index < rows.count && rows[index].revision == revision ? index : nil
     }
 
     func row(at revision: KeyRevision) -> Row? { rowIndex(of: revision).map { rows[$0] } }
 
-    func gap(at revision: KeyRevision) -> Gap? {
-        let position = gaps.partitionPoint { $0.upperBound <= revision }
-        return position < gaps.count && gaps[position].contains(revision) ? gaps[position] : nil
-    }
-
-    func hasGap(in range: Gap) -> Bool {
-        let position = gaps.partitionPoint { $0.upperBound <= range.lowerBound }
-        return position < gaps.count && gaps[position].overlaps(range)
-    }
-
-    /// Keeps the gaps in order, and joins those that overlap.
-    mutating func add(gaps new: [Gap]) {
-        gaps = (gaps + new).filter { !$0.isEmpty }.sorted { $0.lowerBound < $1.lowerBound }.reduce(into: []) {
-            guard let last = $0.last, $1.lowerBound < last.upperBound else { return $0.append($1) }
-            $0[$0.count - 1] = last.lowerBound..<max(last.upperBound, $1.upperBound)
-        }
-    }
-
-    /// Adds rows, unless it has their revisions already. Of two with the same revision, the first one is taken.
-    mutating func add(rows new: [Row]) {
-        guard !new.isEmpty else { return }
-        rows = (rows + new).sorted { $0.revision < $1.revision }.reduce(into: []) {
-            if $0.last?.revision != $1.revision { $0.append($1) }
-        }
+    /// Adds the rows whose revisions the image doesn't have yet. If several share a revision, the first one wins.
+    mutating func add(rows newRows: [Row]) {
+        guard !newRows.isEmpty else { return }
+        let sortedRows = (rows + newRows).sorted { $0.revision < $1.revision }
+        rows = []
+        for row in sortedRows where row.revision != rows.last?.revision { rows.append(row) }
         revision = max(revision, rows[rows.count - 1].main)
-    }
-
-    /// The revisions after the compaction that have no row.
-    func missingRevisions() -> [Gap] {
-        let first = KeyRevision(first: max(1, completeAfter) + 1)
-        var missing: [Gap] = []
-        var previous: KeyRevision?
-        for row in rows.dropFirst(rows.partitionPoint { $0.revision < first }) {
-            if previous.map({ !row.revision.follows($0) }) ?? (row.revision != first) {
-                missing.append((previous?.successor ?? first)..<row.revision)
-            }
-            previous = row.revision
-        }
-        return missing
     }
 
     /// The image without the changes after a revision. It keeps its position, which no longer fits.
@@ -167,18 +105,53 @@ struct StoreImage {
         guard let limit, limit < revision || gaps.last?.upperBound == .end else { return self }
         var image = self
         let end = KeyRevision(first: limit + 1)
-        image.rows.removeLast(rows.count - rows.partitionPoint { $0.revision < end })
+        let keptCount = rows.partitionPoint { $0.revision < end }
+        image.rows.removeLast(rows.count - keptCount)
         image.gaps = gaps.filter { $0.lowerBound < end }
         image.revision = min(limit, revision)
         return image
     }
 
-    /// Leases, users and roles have no revisions, so there is only their newest state.
-    mutating func copyUnversionedState(of newest: StoreImage) {
-        buckets = newest.buckets
-        version = newest.version
-        isVerified = newest.isVerified
-        (warnings.hasLostLeases, warnings.hasLostUsers) = (newest.warnings.hasLostLeases, newest.warnings.hasLostUsers)
+    // MARK: - Gaps
+
+    func gap(at revision: KeyRevision) -> Gap? {
+        let index = gaps.partitionPoint { $0.upperBound <= revision }
+        return index < gaps.count && gaps[index].contains(revision) ? gaps[index] : nil
+    }
+
+    func hasGap(in range: Gap) -> Bool {
+        let index = gaps.partitionPoint { $0.upperBound <= range.lowerBound }
+        return index < gaps.count && gaps[index].overlaps(range)
+    }
+
+    /// Adds gaps, merging any that overlap.
+    mutating func add(gaps newGaps: [Gap]) {
+        let sortedGaps = (gaps + newGaps).filter { !$0.isEmpty }.sorted { $0.lowerBound < $1.lowerBound }
+        gaps = []
+        for gap in sortedGaps {
+            if let previous = gaps.last, gap.lowerBound < previous.upperBound {
+                gaps[gaps.count - 1] = previous.lowerBound..<max(previous.upperBound, gap.upperBound)
+            } else {
+                gaps.append(gap)
+            }
+        }
+    }
+
+    /// Returns the revisions between `completeAfter` and the last row that have no row.
+    func missingRevisions() -> [Gap] {
+        let firstExpected = KeyRevision(first: max(1, completeAfter) + 1)
+        let compactedCount = rows.partitionPoint { $0.revision < firstExpected }
+        var missing: [Gap] = []
+        var previous: KeyRevision?
+        for row in rows.dropFirst(compactedCount) {
+            if let previous {
+                if !row.revision.follows(previous) { missing.append(previous.successor..<row.revision) }
+            } else if row.revision != firstExpected {
+                missing.append(firstExpected..<row.revision)
+            }
+            previous = row.revision
+        }
+        return missing
     }
 }
 
@@ -186,25 +159,11 @@ extension Gap {
     static var all: Gap { KeyRevision.start..<KeyRevision.end }
 }
 
-extension KeyRevision {
-    init(first main: Int64) { self.init(main: Revision(rawValue: main), sub: 0) }
-
-    static let start = KeyRevision(first: 0)
-    /// The upper bound of a gap after which there may be nothing.
-    static let end = KeyRevision(first: .max)
-
-    var successor: KeyRevision { KeyRevision(main: main, sub: sub + 1) }
-
-    /// Whether this can be the next change after the other.
-    func follows(_ other: KeyRevision) -> Bool {
-        self == other.successor || self == KeyRevision(first: other.main.rawValue + 1)
-    }
-}
-
 extension Array {
     /// A binary search. `isBefore` must be true for the first elements, and false for all others.
     func partitionPoint(where isBefore: (Element) -> Bool) -> Int {
-        var (low, high) = (0, count)
+        var low = 0
+        var high = count
         while low < high {
             let middle = (low + high) / 2
             if isBefore(self[middle]) { low = middle + 1 } else { high = middle }

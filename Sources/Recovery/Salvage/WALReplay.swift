@@ -34,211 +34,263 @@ internal import Trace
 internal import WriteAheadLog
 
 extension Salvage {
+    private static let entriesPerProgressReport = 1024
+
     /// Applies the entries after the image, up to the first hole or disputed entry, or across all of them.
     func replay(_ start: StoreImage, crossingHoles: Bool = false, until limit: Int64? = nil) throws -> StoreImage {
-        let first = start.position.index.next
-        let slots = log.entries(
-            from: first, to: crossingHoles ? log.lastIndex : log.intactRange(at: first)?.upperBound ?? .zero)
-        guard !slots.isEmpty, start.revision < limit ?? .max else { return start }
+        let firstIndex = start.position.index.next
+        let lastIntactIndex = log.intactRange(at: firstIndex)?.upperBound ?? .zero
+        let entries = log.entries(from: firstIndex, to: crossingHoles ? log.lastIndex : lastIntactIndex)
+        let maxRevision = limit ?? .max
+        guard !entries.isEmpty, start.revision < maxRevision else { return start }
+
         var start = start
         let rows = start.newestRows()
         if start.warnings.hasLostLeases { restoreLeases(of: rows, in: &start) }
         let database = try environment.makeDatabase()
         retainedStorage.append(database)
-        var replay = try Replay(start, rows, try start.makeReplayBackend(rows, in: database, for: self), by: self)
-        for (done, slot) in slots.enumerated() {
-            guard replay.machine.store.revision.rawValue < limit ?? .max else { break }
-            if done % 1024 == 0 { environment.progress("replaying the WAL", done, slots.count) }
-            if let disputed = try replay.take(slot) {
-                guard crossingHoles else { break }
-                try replay.pass(disputed, in: slot)
+        let backend = try start.makeReplayBackend(rows, in: database, for: self)
+        var replayer = try Replayer(start, newestRows: rows, backend: backend, salvage: self)
+
+        for (done, entry) in entries.enumerated() {
+            guard replayer.revision < maxRevision else { break }
+            if done % Self.entriesPerProgressReport == 0 {
+                environment.progress("replaying the WAL", done, entries.count)
             }
-            if replay.machine.backend.isWorthCommitting { try database.commit(&replay.machine.backend) }
+            if case .disputed(let effects) = try replayer.replay(entry) {
+                guard crossingHoles else { break }
+                try replayer.skipDisputed(entry, effects)
+            }
+            if replayer.machine.backend.isWorthCommitting { try database.commit(&replayer.machine.backend) }
         }
-        try database.commit(&replay.machine.backend)
-        return try replay.result()
+        try database.commit(&replayer.machine.backend)
+        return try replayer.finish()
     }
 }
 
-private struct Replay: ~Copyable {
+/// Feeds entries to a state machine, and tracks which of the results may differ from the cluster's.
+private struct Replayer: ~Copyable {
+    enum Outcome {
+        case advanced
+        /// We rejected the entry, but the cluster may not have. The image's position hasn't moved.
+        case disputed(EntryEffects)
+    }
+
     var machine: StateMachine
     private var image: StoreImage
     private unowned let salvage: Salvage
-    /// The keys that are known to exist. Only needed if keys may be missing.
-    private var existing: Set<ByteView> = []
-    /// The ranges and the leases whose keys a doubtful entry may have deleted.
-    private var doubtfulSpans: Set<KeySpan> = []
-    private var doubtfulLeases: Set<LeaseID> = []
-    /// For each key, the last revision that a comparison has expected.
-    private var expected: [ByteSlice: Revision] = [:]
-    private var revoked: Set<LeaseID> = []
-    /// Only to read the version of the cluster.
-    private var announcements = Membership(clusterID: .none, ownID: .none)
+    /// The keys that existed at the start. Only filled in if the image had warnings, since keys may then be missing.
+    private var initialKeys: Set<ByteView> = []
+    /// The key ranges that an uncertain entry may have deleted.
+    private var uncertainRanges: Set<KeySpan> = []
+    /// The leases that an uncertain entry may have revoked.
+    private var uncertainLeases: Set<LeaseID> = []
+    /// For each key, the revision in the last comparison that we assumed to be true.
+    private var assumedRevisions: [ByteSlice: Revision] = [:]
+    /// Leases that are missing because an entry revoked them, so we mustn't grant them again.
+    private var revokedLeases: Set<LeaseID> = []
+    /// Only used to decode the entries that announce the cluster version.
+    private var versionReader = Membership(clusterID: .none, ownID: .none)
 
-    init(_ image: StoreImage, _ rows: [Row], _ backend: consuming Backend, by salvage: Salvage) throws {
+    init(_ image: StoreImage, newestRows: [Row], backend: consuming Backend, salvage: Salvage) throws {
         machine = try StateMachine(
             restoring: backend, membership: Membership(clusterID: .none, ownID: .none), seeds: .fixed, trace: .off)
         self.image = image
         self.salvage = salvage
         machine.auth.hashPassword = salvage.environment.hashPassword
-        if !image.warnings.isEmpty { existing = Set(rows.lazy.filter { $0.isPut }.map(\.key)) }
+        if !image.warnings.isEmpty { initialKeys = Set(newestRows.lazy.filter { $0.isPut }.map(\.key)) }
     }
 
-    private var revision: Int64 { machine.store.revision.rawValue }
+    var revision: Int64 { machine.store.revision.rawValue }
 
-    /// Applies an entry. If it is disputed, returns its effects and stays before it.
-    mutating func take(_ slot: SalvagedEntry) throws -> EntryEffects? {
-        let next = image.position.index.next
-        let last = slot.integrity == .intact ? slot.index.previous : slot.index
-        if next <= last { image.warnings.recordHole(next...last, at: revision) }
-        let kind = (try? Command(slot.entry))?.kind ?? .unrecognized
-        if !slot.isCommitted, kind.changesData, slot.integrity == .intact, !wouldBeCommitted(slot) {
-            image.warnings.recordUncommitted(slot.index, at: revision)
-        }
+    // MARK: - Applying entries
+
+    /// Processes the next entry that we have, which may come after a hole.
+    mutating func replay(_ salvaged: SalvagedEntry) throws -> Outcome {
+        // Report any entries that we skipped to get here. If this one isn't intact, it counts as part of the hole.
+        let isIntact = salvaged.integrity == .intact
+        let firstMissing = image.position.index.next
+        let lastMissing = isIntact ? salvaged.index.previous : salvaged.index
+        if firstMissing <= lastMissing { image.warnings.recordHole(firstMissing...lastMissing, at: revision) }
+
+        let kind = (try? Command(salvaged.entry))?.kind ?? .unrecognized
         if kind.changesData {
-            let error = image.warnings.isEmpty ? try apply(slot.entry) : try applyToUncertainImage(slot)
-            if let error, let effects = EntryEffects(slot.entry), try isDisputed(slot.entry, effects, error) {
-                return effects
+            if isIntact, !salvaged.isCommitted, !wouldBeCommitted(salvaged) {
+                image.warnings.recordUncommitted(salvaged.index, at: revision)
             }
-        } else if slot.integrity == .intact {
-            trackMembership(slot.entry, slot.isCommitted)
-        }
-        move(to: slot)
-        return nil
-    }
-
-    /// If we have the logs of a majority, a restart of these members could elect the newest one, and commit all of it.
-    private func wouldBeCommitted(_ slot: SalvagedEntry) -> Bool {
-        guard slot.term >= image.position.term, !image.corruptBuckets.contains(.members) else { return false }
-        let owners = salvage.log.memberLogs.filter { !$0.isTorn }.compactMap { $0.owner?.nodeID }
-        let votes = image.peers.count { !$0.isLearner && owners.contains($0.id) }
-        return image[.members].count == 1 || 2 * votes > image[.members].count
-    }
-
-    /// Leaves a disputed entry rejected.
-    mutating func pass(_ effects: EntryEffects, in slot: SalvagedEntry) throws {
-        _ = try propagateUncertainty(effects, isUnchecked: true)
-        if effects.kind.changesUsers { image.warnings.hasLostUsers = true }
-        move(to: slot)
-    }
-
-    private mutating func move(to slot: SalvagedEntry) {
-        image.position = LogPosition(
-            term: slot.integrity == .intact ? slot.term : image.position.term, index: slot.index)
-    }
-
-    /// Like `apply`, for an image with doubts.
-    private mutating func applyToUncertainImage(_ slot: SalvagedEntry) throws -> APIError? {
-        var entry = slot.entry
-        guard let effects = EntryEffects(entry) else { return nil }
-        if slot.integrity == .corrupt {
-            for write in effects.writes where write.keys.isSingleKey { image.warnings.add(.lost, write.keys.key.view) }
-            return nil
-        }
-        let isDoubtful = try propagateUncertainty(effects, isUnchecked: slot.integrity != .intact)
-        if wasRejectedAsAnonymous(effects) { return nil }
-        if effects.kind == .txn { rewriteUnknownRevisionComparisons(in: &entry) }
-        let error = try apply(entry)
-        if error == nil, !isDoubtful, !effects.isConditional, effects.leases.isEmpty, !machine.auth.isEnabled {
-            for write in effects.writes where write.isInSuccessBranch && write.keys.isSingleKey {
-                image.warnings.recordOverwrite(write.keys.key, isDeleted: write.put == nil)
+            let rejection = image.warnings.isEmpty ? try apply(salvaged.entry) : try applyToUncertainImage(salvaged)
+            if let rejection, let effects = EntryEffects(salvaged.entry) {
+                if try isDisputed(salvaged.entry, effects, rejection) { return .disputed(effects) }
             }
+        } else if isIntact {
+            trackMembership(salvaged.entry, isCommitted: salvaged.isCommitted)
         }
-        return error
+        advance(to: salvaged)
+        return .advanced
     }
 
-    private func isDisputed(_ entry: Entry, _ effects: EntryEffects, _ error: APIError) throws -> Bool {
-        // A lost entry may have ended the alarm.
-        if error == .noSpace || error == .corrupt { return !image.warnings.losses.isEmpty }
-        guard [.permissionDenied, .authOldRevision, .userEmpty].contains(error) else { return false }
-        // The permissions come from pages without a checksum, and no database shows what the entry has done.
-        if !image.isVerified, effects.index > salvage.lastDatabaseIndex { return true }
-        // Older versions of etcd let a transaction write, even if its user may not read or use a lease (AuthRules.swift).
-        defer { withExtendedLifetime(entry) {} }
-        let caller = try Command(entry).caller
-        return effects.kind == .txn && effects.mayWrite
-            && effects.writes.allSatisfy {
-                machine.auth.rejection(of: caller, .write, $0.keys.key.view, $0.keys.end.view) == nil
-            }
+    /// Moves past a disputed entry, leaving it rejected but flagging whatever it would have changed.
+    mutating func skipDisputed(_ salvaged: SalvagedEntry, _ effects: EntryEffects) throws {
+        _ = try propagateUncertainty(effects, isEntryUncertain: true)
+        if effects.kind.changesAuth { image.warnings.hasLostUsers = true }
+        advance(to: salvaged)
     }
 
-    /// Whether the cluster has rejected the entry because auth was on, which the image no longer knows.
-    private func wasRejectedAsAnonymous(_ effects: EntryEffects) -> Bool {
-        guard image.warnings.hasLostUsers, !effects.hasUser, let first = salvage.logSummary.firstWithAuth else {
-            return false
-        }
-        return (!effects.writes.isEmpty || effects.kind.changesUsers) && first < effects.index
-            && salvage.log.isIntact(from: first, to: effects.index)
+    private mutating func advance(to salvaged: SalvagedEntry) {
+        let term = salvaged.integrity == .intact ? salvaged.term : image.position.term
+        image.position = LogPosition(term: term, index: salvaged.index)
     }
 
     /// Returns why the entry was rejected. The temporary database counts its own entries, as we skip some and add others.
     private mutating func apply(_ entry: Entry) throws -> APIError? {
         var entry = entry
-        var response = ByteBuffer()
         entry.index = machine.backend.applied.index.next
+        var response = ByteBuffer()
         let outcome = try machine.apply(try Command(entry), header: HeaderFields(), into: &response)
         withExtendedLifetime(entry) {}
         if case .rejected(let error) = outcome { return error }
         return nil
     }
 
-    private mutating func trackMembership(_ entry: Entry, _ isCommitted: Bool) {
-        if announcements.readAnnouncement(entry) != nil { image.version = announcements.version ?? image.version }
+    /// Whether we can treat an uncommitted entry as committed. If we have the logs of a majority, restarting those
+    /// members could have elected the most up-to-date one, which would then have committed its whole log.
+    private func wouldBeCommitted(_ salvaged: SalvagedEntry) -> Bool {
+        guard salvaged.term >= image.position.term, !image.corruptBuckets.contains(.members) else { return false }
+        let logOwners = salvage.log.memberLogs.filter { !$0.isTorn }.compactMap { $0.owner?.nodeID }
+        let votes = image.peers.count { !$0.isLearner && logOwners.contains($0.id) }
+        let memberCount = image[.members].count
+        return memberCount == 1 || 2 * votes > memberCount
+    }
+
+    /// Whether the cluster may have executed an entry that we rejected.
+    private func isDisputed(_ entry: Entry, _ effects: EntryEffects, _ rejection: APIError) throws -> Bool {
+        // These two errors come from an alarm, which a lost entry may have cleared.
+        if rejection == .noSpace || rejection == .corrupt { return !image.warnings.losses.isEmpty }
+        guard [.permissionDenied, .authOldRevision, .userEmpty].contains(rejection) else { return false }
+
+        // Permissions from pages without checksums may be corrupt, and no database is recent enough to show the
+        // outcome.
+        if !image.isVerified, effects.index > salvage.lastDatabaseIndex { return true }
+
+        // Older etcd versions let a transaction write even if its user may not read, or use a lease (AuthRules.swift).
+        defer { withExtendedLifetime(entry) {} }
+        let caller = try Command(entry).caller
+        guard effects.kind == .txn, effects.mayWrite else { return false }
+        return effects.writes.allSatisfy { write in
+            machine.auth.rejection(of: caller, .write, write.keys.key.view, write.keys.end.view) == nil
+        }
+    }
+
+    /// Updates the image's cluster version and member list from an entry that the state machine doesn't see.
+    private mutating func trackMembership(_ entry: Entry, isCommitted: Bool) {
+        if versionReader.readAnnouncement(entry) != nil { image.version = versionReader.version ?? image.version }
         guard entry.type != .normal else { return }
         guard entry.type == .confChange, let change = try? ConfChange(decoding: entry.data) else {
             image.corruptBuckets.insert(.members)
             return
         }
-        let key = ByteSlice(utf8: "\(change.nodeID)")
+
+        // An addition counts right away, but a removal or a learner's promotion only counts if it's committed.
+        let memberKey = ByteSlice(utf8: "\(change.nodeID)")
         if change.type == .removeNode {
-            if isCommitted { image[.members][key] = nil }
-        } else if image[.members][key] == nil {
-            image[.members][key] = change.context
-        } else if change.type == .addNode, isCommitted, var peer = image.peers.first(where: { $0.id == change.nodeID })
-        {
+            if isCommitted { image[.members][memberKey] = nil }
+        } else if image[.members][memberKey] == nil {
+            image[.members][memberKey] = change.context
+        } else if change.type == .addNode, isCommitted {
+            guard var peer = image.peers.first(where: { $0.id == change.nodeID }) else { return }
             peer.isLearner = false
-            image[.members][key] = peer.json
+            image[.members][memberKey] = peer.json
         }
     }
 
     // MARK: Doubts
 
-    /// Returns whether the entry may have had another effect in the cluster.
-    private mutating func propagateUncertainty(_ effects: EntryEffects, isUnchecked: Bool) throws -> Bool {
-        if let lease = effects.leaseGrant?.id { revoked.remove(lease) }
-        if let lease = effects.revokedLease { revoked.insert(lease) }
+    /// Like `apply`, for an image that has warnings. Also returns nil if it skips the entry.
+    private mutating func applyToUncertainImage(_ salvaged: SalvagedEntry) throws -> APIError? {
+        var entry = salvaged.entry
+        guard let effects = EntryEffects(entry) else { return nil }
+
+        // We never apply a corrupt entry, but it tells us which keys have probably lost a write.
+        if salvaged.integrity == .corrupt {
+            for write in effects.writes where write.keys.isSingleKey { image.warnings.add(.lost, write.keys.key.view) }
+            return nil
+        }
+
+        let isOutcomeUncertain = try propagateUncertainty(effects, isEntryUncertain: salvaged.integrity != .intact)
+        if wasRejectedAsAnonymous(effects) { return nil }
+        if effects.kind == .txn { rewriteUnknownRevisionComparisons(in: &entry) }
+        if let rejection = try apply(entry) { return rejection }
+
+        // A write that depends on no keys, leases or permissions makes its key's value certain again.
+        let isIndependent = !effects.isConditional && effects.leases.isEmpty && !machine.auth.isEnabled
+        if !isOutcomeUncertain, isIndependent {
+            for write in effects.writes where write.isInSuccessBranch && write.keys.isSingleKey {
+                image.warnings.recordOverwrite(write.keys.key, isDeleted: write.put == nil)
+            }
+        }
+        return nil
+    }
+
+    /// Whether the cluster must have rejected the entry for having no user. If the image has lost the fact that auth
+    /// was enabled, our state machine would accept it.
+    private func wasRejectedAsAnonymous(_ effects: EntryEffects) -> Bool {
+        guard image.warnings.hasLostUsers, !effects.hasUser else { return false }
+        guard let enabledSince = salvage.logSummary.authEnabledSince, enabledSince < effects.index else { return false }
+        let needsUser = !effects.writes.isEmpty || effects.kind.changesAuth
+        return needsUser && salvage.log.isIntact(from: enabledSince, to: effects.index)
+    }
+
+    /// Returns whether the entry's outcome may have been different in the cluster, and if so flags what it writes. Also
+    /// grants any lost leases that it needs. `isEntryUncertain` means that the entry itself is unverified or disputed.
+    private mutating func propagateUncertainty(_ effects: EntryEffects, isEntryUncertain: Bool) throws -> Bool {
+        if let lease = effects.leaseGrant?.id { revokedLeases.remove(lease) }
+        if let lease = effects.revokedLease { revokedLeases.insert(lease) }
         if image.warnings.hasLostLeases { try grantMissingLeases(effects.leases) }
-        let mayBeRejected =
-            (image.warnings.hasLostUsers && (salvage.logSummary.hasUsers || effects.hasUser || machine.auth.isEnabled))
-            || (image.warnings.hasLostLeases && !effects.leases.isEmpty)
-        let mayDiffer =
-            effects.isConditional
-            && (image.warnings.renumberedAfter != nil || effects.comparedKeys.contains { isUncertain($0) })
-        let isDoubtful = isUnchecked || mayBeRejected || mayDiffer
-        // A deletion makes a revision only if one of its keys exists.
-        let mayCountWrong =
+        let isOutcomeUncertain = isEntryUncertain || dependsOnUncertainState(effects)
+
+        // A deletion or revocation only creates a revision if it finds a key to delete. So even one that definitely ran
+        // can throw off our numbering.
+        let deletesUncertainKeys =
             effects.revokedLease != nil || effects.writes.contains { $0.put == nil && isUncertain($0.keys) }
-        if (isDoubtful && effects.mayWrite) || mayCountWrong { image.warnings.markRenumbered(after: revision) }
-        if isDoubtful, let lease = effects.revokedLease { doubtfulLeases.insert(lease) }
-        for write in effects.writes where isDoubtful {
+        if (isOutcomeUncertain && effects.mayWrite) || deletesUncertainKeys {
+            image.warnings.markRenumbered(after: revision)
+        }
+        guard isOutcomeUncertain else { return false }
+
+        // Flag single keys now. For ranges and leases, `finish` looks up the keys.
+        if let lease = effects.revokedLease { uncertainLeases.insert(lease) }
+        for write in effects.writes {
             if write.keys.isSingleKey {
                 image.warnings.add(.guessed, write.keys.key.view)
             } else {
-                doubtfulSpans.insert(write.keys)
+                uncertainRanges.insert(write.keys)
             }
         }
-        return isDoubtful
+        return true
+    }
+
+    /// Whether the entry's outcome depends on permissions, leases, revisions or keys that we may have wrong.
+    private func dependsOnUncertainState(_ effects: EntryEffects) -> Bool {
+        if image.warnings.hasLostUsers {
+            let mayUseAuth = salvage.logSummary.hasUsers || effects.hasUser || machine.auth.isEnabled
+            if mayUseAuth { return true }
+        }
+        if image.warnings.hasLostLeases, !effects.leases.isEmpty { return true }
+        guard effects.isConditional else { return false }
+        return image.warnings.renumberedAfter != nil || effects.comparedKeys.contains { isUncertain($0) }
     }
 
     private func isUncertain(_ span: KeySpan) -> Bool {
         guard span.isSingleKey, image.warnings.outdatedUpTo == 0 else { return true }
-        return image.warnings.keys[span.key] != nil
-            || (!image.warnings.losses.isEmpty && !existing.contains(span.key.view))
+        if image.warnings.keys[span.key] != nil { return true }
+
+        // A key that the image didn't have may have been created in the lost revisions.
+        return !image.warnings.losses.isEmpty && !initialKeys.contains(span.key.view)
     }
 
     /// A client has used these leases, so their grants are probably among what is lost.
     private mutating func grantMissingLeases(_ leases: [LeaseID]) throws {
-        for lease in leases where !machine.leases.contains(lease) && !revoked.contains(lease) {
+        for lease in leases where !machine.leases.contains(lease) && !revokedLeases.contains(lease) {
             let grant = LeaseGrantRequest(ttl: salvage.ttl(of: lease), id: lease)
             _ = try apply(Entry(data: InternalRaftRequest(command: .leaseGrant(grant)).encoded()))
             image.warnings.restoredLeases.insert(lease)
@@ -246,52 +298,73 @@ private struct Replay: ~Copyable {
     }
 
     private mutating func rewriteUnknownRevisionComparisons(in entry: inout Entry) {
-        guard var request = try? InternalRaftRequest(decoding: entry.data), case .txn(var txn) = request.command else {
-            return
-        }
-        txn.compare = txn.compare.compactMap { compare in
-            guard compare.result == .equal, compare.target == .mod, case .modRevision(let number) = compare.targetUnion,
-                image.warnings.unknownRevisions.contains(where: { $0.contains(number.rawValue) }), number > .zero,
-                isUncertain(KeySpan(key: compare.key, end: compare.rangeEnd))
-            else { return compare }
-            // Of two writers that have read the same revision, the second one has failed.
-            guard number > expected[compare.key] ?? .zero else {
-                return Compare(target: .mod, key: compare.key, targetUnion: .modRevision(-1))
+        guard var request = try? InternalRaftRequest(decoding: entry.data) else { return }
+        guard case .txn(var txn) = request.command else { return }
+
+        var comparisons: [Compare] = []
+        for comparison in txn.compare {
+            guard let expected = unknownRevision(expectedBy: comparison) else {
+                comparisons.append(comparison)
+                continue
             }
-            expected[ByteSlice(copying: compare.key.view)] = number
-            return nil
+            if expected > assumedRevisions[comparison.key, default: .zero] {
+                // Assume that the comparison was true, by leaving it out.
+                assumedRevisions[ByteSlice(copying: comparison.key.view)] = expected
+            } else {
+                // When two writers have read the same revision, the second one fails. No key has revision -1.
+                comparisons.append(Compare(target: .mod, key: comparison.key, targetUnion: .modRevision(-1)))
+            }
         }
+        txn.compare = comparisons
         request.command = .txn(txn)
         entry.data = request.encoded()
     }
 
+    /// Returns the revision that a comparison expects its key to have, if we can't tell whether the key had it.
+    private func unknownRevision(expectedBy comparison: Compare) -> Revision? {
+        guard comparison.result == .equal, comparison.target == .mod else { return nil }
+        guard case .modRevision(let expected) = comparison.targetUnion, expected > .zero else { return nil }
+        guard image.warnings.unknownRevisions.contains(where: { $0.contains(expected.rawValue) }) else { return nil }
+        return isUncertain(KeySpan(key: comparison.key, end: comparison.rangeEnd)) ? expected : nil
+    }
     // MARK: The result
 
-    /// Call it after a commit. The new rows refer to the temporary database. It has them all, because we only schedule
-    /// compactions, and never run them.
-    mutating func result() throws -> StoreImage {
+    // MARK: - The result
+
+    /// Returns the updated image. Commit the temporary database first, because the new rows point into its file.
+    mutating func finish() throws -> StoreImage {
+        try appendNewRows()
+        image.revision = revision
+        image.scheduledCompaction = machine.store.compacted.rawValue
+        for bucket in StoreImage.copiedBuckets + [.alarm] { image[bucket] = try machine.backend.contents(of: bucket) }
+
+        // Flag the keys that an uncertain range deletion or lease revocation may have affected.
+        if !uncertainRanges.isEmpty {
+            for row in image.newestRows() where uncertainRanges.contains(where: { $0.contains(row.key) }) {
+                image.warnings.add(.guessed, row.key)
+            }
+        }
+        if !uncertainLeases.isEmpty {
+            for row in image.rows where uncertainLeases.contains(row.keyValue.lease) {
+                image.warnings.add(.guessed, row.key)
+            }
+        }
+        return image
+    }
+
+    /// Adds the rows that the replay wrote. They're all still there, since we schedule compactions but never run them.
+    private mutating func appendNewRows() throws {
         var cursor = try machine.backend.tree(.key).cursor()
-        let first = StoredKey(KeyRevision(first: image.revision + 1)).bytes
-        try first.withView { (key) throws(BoltError) in _ = try cursor.seek(key) }
+        let firstNewKey = StoredKey(KeyRevision(first: image.revision + 1)).bytes
+        try firstNewKey.withView { (key) throws(BoltError) in _ = try cursor.seek(key) }
         while cursor.isValid {
             if let stored = StoredKey(cursor.key), var row = Row(stored, cursor.value) {
-                // A put can keep the old value.
-                row.isVerified =
-                    image.isVerified || !salvage.logSummary.partialPuts.keys.contains(ByteSlice(copying: row.key))
+                // The row's data came from the WAL, unless a put reused the value or lease that the image had.
+                row.isVerified = image.isVerified || !salvage.logSummary.hasPartialPut(of: row.key)
                 image.rows.append(row)
             }
             try cursor.next()
         }
-        image.revision = revision
-        image.scheduledCompaction = machine.store.compacted.rawValue
-        for bucket in StoreImage.copiedBuckets + [.alarm] { image[bucket] = try machine.backend.content(of: bucket) }
-        for row in doubtfulSpans.isEmpty ? [] : image.newestRows() {
-            if doubtfulSpans.contains(where: { $0.contains(row.key) }) { image.warnings.add(.guessed, row.key) }
-        }
-        for row in doubtfulLeases.isEmpty ? [] : image.rows where doubtfulLeases.contains(row.keyValue.lease) {
-            image.warnings.add(.guessed, row.key)
-        }
-        return image
     }
 }
 
@@ -299,6 +372,6 @@ extension Command.Kind {
     /// The members are not among the data, because the new cluster has others.
     fileprivate var changesData: Bool {
         [.put, .deleteRange, .txn, .compaction, .leaseGrant, .leaseRevoke, .leaseCheckpoint, .alarm].contains(self)
-            || changesUsers
+            || changesAuth
     }
 }

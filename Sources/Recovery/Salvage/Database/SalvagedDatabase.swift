@@ -29,151 +29,93 @@ struct SalvagedDatabase {
     private(set) var corruption: [String] = []
 
     init(
-        _ file: ByteView, named name: String, in source: SalvageSource, beside log: MemberLog,
-        _ tools: Salvage.Environment
+        _ file: ByteView, named name: String, in source: SalvageSource, log: MemberLog,
+        _ environment: Salvage.Environment
     ) {
-        let isVerified = source.isVerified
         self.source = source.name
-        self.isVerified = isVerified
-        let pages = PageIndex(file, isVerified: isVerified) { tools.progress("reading \(name)", $0, $1) }
-        let metas = pages.loose.metas.prefix(isVerified ? 1 : 2).map(\.root)
-        var reached = Set<Int>()
-        func read(_ root: UInt64) -> StoreImage? {
-            var walk = TreeWalker(pages)
-            guard var image = walk.image(root: root) else { return nil }
-            image.source = source.name
-            image.isVerified = isVerified && walk.corruptBuckets.isEmpty && !image.rows.contains(where: \.isSuspect)
-            if !isVerified { image.findPagesFromBeforeCompaction() }
-            if reached.isEmpty { reached = walk.intactLeaves }
-            return image
+        isVerified = source.isVerified
+        let pages = PageIndex(file, isVerified: source.isVerified) { done, total in
+            environment.progress("reading \(name)", done, total)
         }
-        let current = metas.first.flatMap(read)
-        let index = current?.position.index ?? .zero
-        // A restore begins a new log, and leaves roots with the higher indexes of the old one.
-        let last = log.mayBeRestored && !log.isTorn && !log.entries.isEmpty ? log.last.index : nil
-        let newer = pages.newestRoots(after: index, upTo: last).filter { !metas.contains($0) }
-        let older = metas.dropFirst().filter { $0 != metas.first }
-        let others = (newer + older).compactMap(read).filter { other in
-            // Without the log, only the revision exposes such a root.
-            guard let current, current.gaps.isEmpty, other.position.index > index else { return true }
-            return other.revision > current.revision
+
+        // Read the current tree, which the newest meta page points to. In a verified backup, that's all we need.
+        let metaRoots = pages.raw.metas.prefix(isVerified ? 1 : 2).map(\.root)
+        var reachedLeaves = Set<Int>()
+        var current: StoreImage?
+        if let root = metaRoots.first { current = readImage(at: root, in: pages, reachedLeaves: &reachedLeaves) }
+        if let current { images.append(current) }
+
+        // Read the other trees.
+        let currentIndex = current?.position.index ?? .zero
+        for root in Self.alternativeRoots(in: pages, metaRoots: metaRoots, currentIndex: currentIndex, log: log) {
+            guard let image = readImage(at: root, in: pages, reachedLeaves: &reachedLeaves) else { continue }
+
+            // A root left over from before a restore can claim a later log entry, but won't have a later revision.
+            if let current, current.gaps.isEmpty, image.position.index > currentIndex {
+                guard image.revision > current.revision else { continue }
+            }
+            images.append(image)
         }
-        images = [current].compactMap { $0 } + others
-        orphanLeaves = pages.leaves.filter { !reached.contains($0) }.flatMap(pages.runsOfRows)
-        let all = (orphanLeaves + images.map(\.rows)).joined()
-        for imageIndex in images.indices {
-            let count = images[imageIndex].checkExtent(
-                against: all, isNewestRoot: imageIndex == 0 && current != nil, trustsFreePages: source.trustsFreePages)
-            if count > 0 {
+        orphanLeaves = pages.leaves.filter { !reachedLeaves.contains($0) }.flatMap(pages.runsOfRows)
+
+        let label = source.label(of: name)
+        checkForPartialTrees(in: label, hasCurrentTree: current != nil, trustsFreePages: source.trustsFreePages)
+        images.sort { $0.position.index > $1.position.index }
+        recordCorruption(in: label, pages, current: current)
+    }
+
+    /// Reads the tree at `root`, or returns nil if it's unusable. The first tree with intact leaves sets
+    /// `reachedLeaves`.
+    private func readImage(at root: UInt64, in pages: PageIndex, reachedLeaves: inout Set<Int>) -> StoreImage? {
+        var walker = TreeWalker(pages)
+        guard var image = walker.readImage(root: root) else { return nil }
+        image.source = source
+        image.isVerified = isVerified && walker.corruptBuckets.isEmpty && !image.rows.contains(where: \.isSuspect)
+        if !isVerified { image.findPagesFromBeforeCompaction() }
+        if reachedLeaves.isEmpty { reachedLeaves = walker.intactLeaves }
+        return image
+    }
+
+    /// Returns the roots worth reading besides the current one: newer ones without a meta page, and the previous one.
+    private static func alternativeRoots(
+        in pages: PageIndex, metaRoots: [UInt64], currentIndex: LogIndex, log: MemberLog
+    ) -> [UInt64] {
+        // A restore starts a new log, but leaves behind roots with the old log's higher indexes. If we know where the
+        // new log ends, we can rule out the roots beyond that.
+        let knowsEndOfRestoredLog = log.mayBeRestored && !log.isTorn && !log.entries.isEmpty
+        let maxIndex = knowsEndOfRestoredLog ? log.lastIntact.index : nil
+        let newerRoots = pages.newestRoots(after: currentIndex, upTo: maxIndex).filter { !metaRoots.contains($0) }
+        let olderRoots = metaRoots.dropFirst().filter { $0 != metaRoots.first }
+        return newerRoots + olderRoots
+    }
+
+    /// Compares each image with all the rows in the file, to find out whether it's only a fragment of the real tree.
+    private mutating func checkForPartialTrees(in label: String, hasCurrentTree: Bool, trustsFreePages: Bool) {
+        let allRows = (orphanLeaves + images.map(\.rows)).joined()
+        for index in images.indices {
+            let omittedCount = images[index].checkExtent(
+                against: allRows, isNewestRoot: index == 0 && hasCurrentTree, trustsFreePages: trustsFreePages)
+            if omittedCount > 0 {
                 corruption.append(
-                    "\(source.label(of: name)): only free pages have \(count) of the keys. If they were not deleted, "
+                    "\(label): only free pages have \(omittedCount) of the keys. If they were not deleted, "
                         + "--trust-free-pages recovers them")
             }
         }
-        images.sort { $0.position.index > $1.position.index }
-        recordCorruption(in: source.label(of: name), pages, current)
     }
 
-    private mutating func recordCorruption(in name: String, _ pages: PageIndex, _ current: StoreImage?) {
-        let metas = pages.loose.metas
-        if pages.file.isEmpty { return corruption.append("\(name): the file is empty") }
+    /// Describes any problems with the meta pages and the current tree.
+    private mutating func recordCorruption(in label: String, _ pages: PageIndex, current: StoreImage?) {
+        guard !pages.file.isEmpty else {
+            corruption.append("\(label): the file is empty")
+            return
+        }
+        let metas = pages.raw.metas
         if metas.count < 2 {
-            corruption.append("\(name): \(metas.isEmpty ? "both meta pages are" : "one meta page is") lost")
+            corruption.append("\(label): \(metas.isEmpty ? "both meta pages are" : "one meta page is") lost")
         }
-        if current == nil, !metas.isEmpty { corruption.append("\(name): the root of the newest tree cannot be read") }
+        if current == nil, !metas.isEmpty { corruption.append("\(label): the root of the newest tree cannot be read") }
         if let current, !current.gaps.isEmpty || !current.corruptBuckets.isEmpty {
-            corruption.append("\(name): pages of the newest tree are corrupt or missing")
-        }
-    }
-}
-
-/// What one pass over all pages of a file finds.
-struct PageIndex {
-    let file: ByteView
-    let loose: RawPages
-    let isVerified: Bool
-    private(set) var leaves: [Int] = []
-    private(set) var roots: [UInt64] = []
-    /// Where nodes are that were written for another page.
-    private var misplaced: [UInt64: [Int]] = [:]
-
-    /// A backup with the right checksum needs no search.
-    init(_ file: ByteView, isVerified: Bool, progress: (Int, Int) -> Void) {
-        (self.file, loose, self.isVerified) = (file, RawPages(file), isVerified)
-        for page in 0..<(isVerified ? 0 : loose.count) {
-            if page % 4096 == 0 { progress(page, loose.count) }
-            guard let node = loose.node(at: page) else { continue }
-            guard node.number == UInt64(page) else {
-                if misplaced[node.number, default: []].count < 4 { misplaced[node.number, default: []].append(page) }
-                continue
-            }
-            let first = node.element(0)?.key ?? node.child(0)?.firstKey
-            if first == "alarm" { roots.append(node.number) } else if node.isLeaf { leaves.append(page) }
-        }
-    }
-
-    /// The few roots with the highest entries in this range.
-    func newestRoots(after index: LogIndex, upTo last: LogIndex?) -> [UInt64] {
-        var found: [(root: UInt64, index: LogIndex)] = []
-        for root in roots {
-            if let position = TreeWalker.position(of: root, in: self), position.index > index,
-                position.index <= last ?? position.index
-            {
-                found.append((root, position.index))
-            }
-        }
-        return found.sorted { $0.index > $1.index }.prefix(3).map(\.root)
-    }
-
-    /// The nodes that claim to be this page, with their locations.
-    func nodes(for number: UInt64) -> [(page: Int, node: RawNode)] {
-        ([Int(clamping: number)] + (misplaced[number] ?? [])).compactMap { page in
-            loose.node(at: page).flatMap { $0.number == number ? (page, $0) : nil }
-        }
-    }
-
-    func row(_ index: Int, of leaf: RawNode, at page: Int) -> Row? {
-        guard let element = leaf.element(index), let stored = StoredKey(element.key),
-            var row = Row(stored, element.value)
-        else { return nil }
-        row.offsetInSector = UInt16(element.value.offset(in: file) % Frame.sectorBytes)
-        row.isSuspect = looksOverwritten(element.value)
-        row.isVerified = isVerified && !row.isSuspect
-        row.page = UInt32(clamping: page)
-        return row
-    }
-
-    func runsOfRows(at page: Int) -> [[Row]] {
-        guard let leaf = loose.node(at: page) else { return [] }
-        var runs: [[Row]] = [[]]
-        for index in 0..<min(leaf.count, loose.pageSize / 16) {
-            let row = row(index, of: leaf, at: page)
-            if let last = runs[runs.count - 1].last, row.map({ $0.revision <= last.revision }) ?? true {
-                runs.append([])
-            }
-            if let row { runs[runs.count - 1].append(row) }
-        }
-        return runs.filter { !$0.isEmpty }
-    }
-
-    /// Whether a sector of these bytes is zero, or another node begins in them. A large value continues over pages that
-    /// have no header, so a check of the tree finds neither.
-    func looksOverwritten(_ bytes: ByteView) -> Bool {
-        guard !bytes.isEmpty else { return false }
-        let start = bytes.offset(in: file)
-        let end = start + bytes.count
-        // The checksum of a backup does not show that its member was healthy, but we doubt only a whole page there.
-        if isVerified {
-            let pages = stride(
-                from: start + (-start & (loose.pageSize - 1)), through: end - loose.pageSize, by: loose.pageSize)
-            return pages.contains { file[$0..<$0 + loose.pageSize].isAllZero }
-        }
-        return stride(from: start / 512 * 512, to: end, by: 512).contains { sector in
-            let shared = min(end, sector + 512) - max(start, sector)
-            // Many values end in a few zeros, and so does the rest of their page.
-            if shared >= 4, file[sector..<min(sector + 512, file.count)].isAllZero { return true }
-            guard sector >= start, sector % loose.pageSize == 0 else { return false }
-            return loose.node(at: sector / loose.pageSize).map { $0.number < UInt64(loose.count) } ?? false
+            corruption.append("\(label): pages of the newest tree are corrupt or missing")
         }
     }
 }

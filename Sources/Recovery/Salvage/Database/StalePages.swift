@@ -23,75 +23,109 @@ internal import MVCC
 extension StoreImage {
     /// A finished compaction leaves one row for each key, and no deletion before its own revision.
     mutating func findPagesFromBeforeCompaction() {
-        var (pages, stale): ([ByteView: UInt32], Set<UInt32>) = ([:], [])
+        // Up to its revision, a finished compaction leaves at most one row per key. It also removes earlier deletions.
+        var pageByKey: [ByteView: UInt32] = [:]
+        var stalePages: Set<UInt32> = []
         for row in rows.prefix(while: { $0.main <= finishedCompaction }) {
-            if let earlier = pages.updateValue(row.page, forKey: row.key) { stale.insert(earlier) }
-            if !row.isPut, row.main < finishedCompaction { stale.insert(row.page) }
+            if let earlierPage = pageByKey.updateValue(row.page, forKey: row.key) { stalePages.insert(earlierPage) }
+            if !row.isPut, row.main < finishedCompaction { stalePages.insert(row.page) }
         }
-        guard !stale.isEmpty else { return }
-        var after: [Gap] = []
-        for (index, row) in rows.enumerated() where stale.contains(row.page) {
+        guard !stalePages.isEmpty else { return }
+
+        var newGaps: [Gap] = []
+        for (index, row) in rows.enumerated() where stalePages.contains(row.page) {
             if row.isPut, row.main <= finishedCompaction { staleRows.insert(row.revision) }
-            // The leaf may have grown since.
-            let next = index + 1 < rows.count ? rows[index + 1] : nil
-            if next?.page != row.page, next?.revision.follows(row.revision) != true {
-                after.append(row.revision.successor..<(next?.revision ?? .end))
+
+            // The leaf's current version may have had more rows, unless the next leaf continues where this one ends.
+            guard index + 1 < rows.count else {
+                newGaps.append(row.revision.successor..<KeyRevision.end)
+                continue
+            }
+            let nextRow = rows[index + 1]
+            if nextRow.page != row.page, !nextRow.revision.follows(row.revision) {
+                newGaps.append(row.revision.successor..<nextRow.revision)
             }
         }
-        add(gaps: after)
+        add(gaps: newGaps)
     }
 
     /// After the compaction, each change continues the row before it. Call it when the gaps are filled.
     mutating func findBrokenVersionChains() {
-        var exists: [ByteView: Bool] = [:]
-        var found = missingRevisions()
+        var keyExists: [ByteView: Bool] = [:]
+        var newGaps = missingRevisions()
         var hasLostPut = false
         for (index, row) in rows.enumerated() {
-            let existed = exists.updateValue(row.isPut, forKey: row.key) == true
-            guard row.main > completeAfter, !existed, !row.isSuspect, !hasGap(in: .start..<row.revision) else {
-                continue
-            }
+            let existedBefore = keyExists.updateValue(row.isPut, forKey: row.key) == true
+            guard !existedBefore else { continue }
+
+            // A compaction, a corrupt row or a known gap would already explain why there's no earlier put.
+            guard row.main > completeAfter, !row.isSuspect, !hasGap(in: .start..<row.revision) else { continue }
+
             if !row.isPut {
                 rows[index].isSuspect = true
-                found.append(row.revision..<row.revision.successor)
+                newGaps.append(row.revision..<row.revision.successor)
             }
+
             let keyValue = row.keyValue
-            if !row.isPut || keyValue.version > 1, keyValue.createRevision.rawValue <= completeAfter {
-                hasLostPut = true
-            }
+            let needsEarlierPut = !row.isPut || keyValue.version > 1
+            if needsEarlierPut, keyValue.createRevision.rawValue <= completeAfter { hasLostPut = true }
         }
         if hasLostPut, completeAfter > 1 { warnings.losses.append(LostRevisions(after: 1, upTo: completeAfter)) }
-        add(gaps: found)
+        add(gaps: newGaps)
     }
 
-    /// Checks that the tree is not merely a part of one. `others` are all other rows of the file. Returns how many
-    /// of their keys it leaves out because they were probably deleted.
-    mutating func checkExtent(against others: some Collection<Row>, isNewestRoot: Bool, trustsFreePages: Bool) -> Int {
-        let first = rows.first?.revision ?? .end
-        let last = rows.last?.revision ?? .end
-        // The first page below an old root may be any leaf by now. A whole tree rarely ends before its compaction.
-        if !isNewestRoot, last.main.rawValue < scheduledCompaction, gaps.last?.upperBound != .end {
-            add(gaps: [KeyRevision.start..<first, last.successor..<KeyRevision.end])
-            return 0
+    /// Checks whether the image is only a fragment of the real tree, given all the rows found in its file. Returns the
+    /// number of keys that we flag but don't recover, because they were probably deleted.
+    mutating func checkExtent(against fileRows: some Collection<Row>, isNewestRoot: Bool, trustsFreePages: Bool) -> Int
+    {
+        let firstRevision = rows.first?.revision ?? .end
+        let lastRevision = rows.last?.revision ?? .end
+
+        if !isNewestRoot {
+            // In an old tree, the bucket's root page may have been reused for an arbitrary leaf. A complete tree rarely
+            // ends before its compaction, so in that case we assume that rows are missing on both sides.
+            if lastRevision.main.rawValue < scheduledCompaction, gaps.last?.upperBound != .end {
+                add(gaps: [KeyRevision.start..<firstRevision, lastRevision.successor..<KeyRevision.end])
+                return 0
+            }
+
+            // If some of the tree's pages have been reused, its last leaf may have been too.
+            if !gaps.isEmpty, !rows.isEmpty { add(gaps: [lastRevision.successor..<KeyRevision.end]) }
         }
-        // If some of its pages were reused, its last leaf may have been reused, too.
-        if !isNewestRoot, !gaps.isEmpty, !rows.isEmpty { add(gaps: [last.successor..<KeyRevision.end]) }
-        func isOutside(_ row: Row) -> Bool {
-            row.isPut && row.main <= scheduledCompaction && (row.revision < first || row.revision > last)
-                && gap(at: row.revision) == nil
-        }
-        guard others.contains(where: isOutside) else { return 0 }
-        var all = StoreImage(source: source)
-        all.add(rows: rows + others)
-        let unexplained = all.newestRows().filter(isOutside)
-        guard 2 * unexplained.count > rows.count else { return 0 }
+
+        // Free pages often hold a few keys that were deleted and compacted away. To limit false alarms, we only suspect
+        // the tree if it has fewer than two rows for each such key.
+        let outsideRows = newestPuts(in: fileRows, before: firstRevision, orAfter: lastRevision)
+        guard 2 * outsideRows.count > rows.count else { return 0 }
+
+        // A mass deletion would look the same, so we don't overrule the newest tree unless the operator asks us to.
         if isNewestRoot, !trustsFreePages {
-            for row in unexplained { warnings.add(.outdated, row.key) }
+            for row in outsideRows { warnings.add(.outdated, row.key) }
             warnings.losses.append(LostRevisions(after: 1, upTo: scheduledCompaction))
-            return unexplained.count
+            return outsideRows.count
         }
-        let isEarly = rows.last.map { $0.main <= scheduledCompaction } ?? false
-        add(gaps: [KeyRevision.start..<first] + (isEarly ? [last.successor..<KeyRevision.end] : []))
+
+        // Record gaps around the tree, which the repair will fill from the free pages.
+        var newGaps = [KeyRevision.start..<firstRevision]
+        if let lastRow = rows.last, lastRow.main <= scheduledCompaction {
+            newGaps.append(lastRevision.successor..<KeyRevision.end)
+        }
+        add(gaps: newGaps)
         return 0
+    }
+
+    /// Returns the puts up to the compaction that lie outside the given revisions and any known gap, and that no other
+    /// row in the file supersedes.
+    private func newestPuts(in fileRows: some Collection<Row>, before first: KeyRevision, orAfter last: KeyRevision)
+        -> [Row]
+    {
+        func isOutside(_ row: Row) -> Bool {
+            guard row.isPut, row.main <= scheduledCompaction else { return false }
+            return (row.revision < first || row.revision > last) && gap(at: row.revision) == nil
+        }
+        guard fileRows.contains(where: isOutside) else { return [] }
+        var combined = StoreImage(source: source)
+        combined.add(rows: rows + fileRows)
+        return combined.newestRows().filter(isOutside)
     }
 }

@@ -25,11 +25,16 @@ internal import RaftMessages
 internal import WriteAheadLog
 
 struct TreeWalker {
-    private typealias Elements = [(key: ByteView, value: ByteView)]
+    private struct Element {
+        let key: ByteView
+        let value: ByteView
+    }
+
+    private typealias BucketRoots = [BackendBucket: RawNode.BucketRoot]
 
     private let pages: PageIndex
-    /// A corrupt reference can lead in a circle.
-    private var visited = Set<Int>()
+    /// We read each page at most once, because corrupt references can form a cycle.
+    private var visitedPages = Set<Int>()
     private var pageLimit = Int.max
     /// Corrupt elements can overlap, so that a small file seems to contain gigabytes.
     private var bytesLeft: Int
@@ -38,44 +43,40 @@ struct TreeWalker {
     private(set) var corruptBuckets: Set<BackendBucket> = []
     private var rows: [Row] = []
     private var gaps: [Gap] = []
-    /// The revision to which a restore has raised the store, with a row that has no key.
-    private var raised: Int64 = 0
+    /// The revision that a restore bumped the store to (`--bump-revision`), or 0 if we saw no sign of that.
+    private var bumpedRevision: Int64 = 0
 
-    private static let deepest = 32
+    /// Bounds the recursion in a corrupt tree. Real trees are only a few levels deep.
+    private static let maxDepth = 32
+    /// Bounds the work spent on a candidate root. A real root and its `meta` bucket take far fewer pages.
+    private static let maxPagesForPosition = 32
 
-    /// The elements of an inline bucket count twice.
-    init(_ pages: PageIndex) { (self.pages, bytesLeft) = (pages, 2 * pages.file.count) }
+    init(_ pages: PageIndex) {
+        self.pages = pages
 
-    static func position(of root: UInt64, in pages: PageIndex) -> LogPosition? {
-        var walk = TreeWalker(pages)
-        walk.pageLimit = 32
-        return walk.header(walk.buckets(in: root))?.position
+        // A small bucket is stored inline, as a value in the root, so its bytes get counted twice.
+        bytesLeft = 2 * pages.file.count
     }
 
-    /// Nil if the root does not say to which entry it belongs.
-    mutating func image(root: UInt64) -> StoreImage? {
-        let buckets = buckets(in: root)
-        guard var image = header(buckets) else { return nil }
+    static func position(of root: UInt64, in pages: PageIndex) -> LogPosition? {
+        var walker = TreeWalker(pages)
+        walker.pageLimit = maxPagesForPosition
+        let buckets = walker.readBucketRoots(in: root)
+        return walker.readMetadata(buckets)?.position
+    }
+
+    /// Reads the whole tree. Returns nil if we can't tell which log entry it corresponds to.
+    mutating func readImage(root: UInt64) -> StoreImage? {
+        let buckets = readBucketRoots(in: root)
+        guard var image = readMetadata(buckets) else { return nil }
         for bucket in BackendBucket.allCases where bucket != .key && bucket != .meta {
-            image[bucket] = content(of: bucket, in: buckets)
+            image[bucket] = readContents(of: bucket, in: buckets)
         }
         image.version = image[.cluster]["clusterVersion"].flatMap { ClusterVersion($0.lossyText) }
-        if let keys = buckets[.key] { visit(keys, .all, depth: 0) } else { gaps = [.all] }
+        if let keyBucket = buckets[.key] { visit(keyBucket, bounds: .all, depth: 0) } else { gaps = [.all] }
+
         guard image.position.index > .zero || (rows.isEmpty && gaps.isEmpty) else { return nil }
-        image.rows = rows
-        let last = max(1, rows.last?.main ?? 1, raised)
-        // A compaction can delete the last rows, but only shortly before it is finished.
-        if image.scheduledCompaction > max(last, image.finishedCompaction) || raised > max(0, image.scheduledCompaction)
-        {
-            gaps.append((rows.last?.revision.successor ?? .start) ..< .end)
-        }
-        image.revision = max(last, image.scheduledCompaction)
-        image.add(gaps: gaps)
-        image.add(gaps: image.missingRevisions().filter { !image.hasGap(in: $0) })
-        // A tree that begins too late is only a part of one.
-        if let first = rows.first, first.revision > KeyRevision(first: max(1, image.scheduledCompaction) + 1) {
-            image.add(gaps: [KeyRevision.start..<first.revision])
-        }
+        addRowsAndGaps(to: &image)
         image.corruptBuckets = corruptBuckets
         if !image.gaps.isEmpty { corruptBuckets.insert(.key) }
         return image
@@ -83,58 +84,97 @@ struct TreeWalker {
 
     // MARK: The bucket `key`
 
-    private mutating func visit(_ root: RawNode.BucketRoot, _ bounds: Gap, depth: Int) {
-        let found = node(at: root) { depth == 0 || $0.flatMap(StoredKey.init)?.revision == bounds.lowerBound }
-        guard let (page, node) = found, depth < Self.deepest else { return gaps.append(bounds) }
-        if node.isLeaf { return read(node, at: page, bounds) }
-        var children: [(first: KeyRevision, page: UInt64)] = []
-        while let child = node.child(children.count), let first = StoredKey(child.firstKey)?.revision,
-            bounds.contains(first), first > children.last?.first ?? .start
-        {
-            children.append((first, child.page))
+    /// Completes the image with the walk's results, and with the gaps that only the revision numbers reveal.
+    private mutating func addRowsAndGaps(to image: inout StoreImage) {
+        image.rows = rows
+        let lastRevision = max(1, rows.last?.main ?? 1, bumpedRevision)
+        image.revision = max(lastRevision, image.scheduledCompaction)
+
+        // The end of the tree may be missing if it doesn't fit the compaction. A compaction can delete the last rows,
+        // but only when it's about to finish. And a real revision bump always schedules a compaction.
+        let endsBeforeUnfinishedCompaction = image.scheduledCompaction > max(lastRevision, image.finishedCompaction)
+        let hasBumpWithoutCompaction = bumpedRevision > max(0, image.scheduledCompaction)
+        if endsBeforeUnfinishedCompaction || hasBumpWithoutCompaction {
+            let afterLastRow = rows.last?.revision.successor ?? .start
+            gaps.append(afterLastRow..<KeyRevision.end)
         }
-        guard children.count >= max(1, node.count) else { return gaps.append(bounds) }
-        for (index, child) in children.enumerated() {
-            let end = index + 1 < children.count ? children[index + 1].first : bounds.upperBound
-            visit(.page(child.page), child.first..<end, depth: depth + 1)
+        image.add(gaps: gaps)
+        image.add(gaps: image.missingRevisions().filter { !image.hasGap(in: $0) })
+
+        // If the rows start later than the compaction can explain, we've only read part of the tree.
+        let firstUncompacted = KeyRevision(first: max(1, image.scheduledCompaction) + 1)
+        if let firstRow = rows.first, firstRow.revision > firstUncompacted {
+            image.add(gaps: [KeyRevision.start..<firstRow.revision])
         }
     }
 
-    /// The count in the header may be too low, so we read on as long as there are valid rows.
-    private mutating func read(_ leaf: RawNode, at page: Int, _ bounds: Gap) {
-        var next = bounds.lowerBound
-        var isBroken = false
+    /// Reads a subtree that should hold the revisions in `bounds`. If it's unreadable, they become a gap.
+    private mutating func visit(_ root: RawNode.BucketRoot, bounds: Gap, depth: Int) {
+        let located = findNode(at: root) { firstKey in
+            depth == 0 || firstKey.flatMap(StoredKey.init)?.revision == bounds.lowerBound
+        }
+        guard let located, depth < Self.maxDepth else { return gaps.append(bounds) }
+        let node = located.node
+        if node.isLeaf { return readLeaf(node, at: located.page, bounds: bounds) }
+
+        // Accept children as long as they're in order and within bounds. If that yields too few, the branch is corrupt.
+        var children: [(start: KeyRevision, page: UInt64)] = []
+        while let child = node.child(children.count), let start = StoredKey(child.firstKey)?.revision {
+            let previousStart = children.last?.start ?? .start
+            guard bounds.contains(start), start > previousStart else { break }
+            children.append((start, child.page))
+        }
+        guard children.count >= max(1, node.count) else { return gaps.append(bounds) }
+
+        // Each child covers the revisions up to where the next one starts.
+        for (index, child) in children.enumerated() {
+            let end = index + 1 < children.count ? children[index + 1].start : bounds.upperBound
+            visit(.page(child.page), bounds: child.start..<end, depth: depth + 1)
+        }
+    }
+
+    /// Collects a leaf's valid rows, and records a gap for each run of invalid ones.
+    private mutating func readLeaf(_ leaf: RawNode, at page: Int, bounds: Gap) {
+        var nextRevision = bounds.lowerBound
+        var isInGap = false
         var isIntact = true
-        for index in 0..<leaf.bytes.count / 16 {
-            if let row = pages.row(index, of: leaf, at: page), row.revision >= next, bounds.contains(row.revision),
-                row.bytes.count <= bytesLeft
-            {
+
+        // The count in the header may be corrupt and too low, so we keep reading past it while the rows are valid.
+        for index in 0..<leaf.maxElementCount {
+            let row = pages.row(index, of: leaf, at: page)
+            if let row, row.revision >= nextRevision, bounds.contains(row.revision), row.bytes.count <= bytesLeft {
                 bytesLeft -= row.bytes.count
-                if isBroken { gaps.append(next..<row.revision) }
+                if isInGap { gaps.append(nextRevision..<row.revision) }
                 rows.append(row)
-                next = row.revision.successor
-                isBroken = false
+                nextRevision = row.revision.successor
+                isInGap = false
             } else if index >= leaf.count {
                 break
-            } else if let element = leaf.element(index), element.value.isEmpty, let stored = StoredKey(element.key),
-                stored.revision.main.rawValue < Row.maxPlausibleNumber
-            {
-                raised = max(raised, stored.revision.main.rawValue)
+            } else if let revision = Self.placeholderRevision(at: index, in: leaf) {
+                bumpedRevision = max(bumpedRevision, revision)
             } else {
-                isBroken = true
+                isInGap = true
                 isIntact = false
             }
         }
-        if isBroken { gaps.append(next..<bounds.upperBound) }
+        if isInGap { gaps.append(nextRevision..<bounds.upperBound) }
         if isIntact { intactLeaves.insert(page) }
     }
 
+    /// Returns an element's revision if it's the empty placeholder that a revision bump writes.
+    private static func placeholderRevision(at index: Int, in leaf: RawNode) -> Int64? {
+        guard let element = leaf.element(index), element.value.isEmpty else { return nil }
+        guard let revision = StoredKey(element.key)?.revision.main.rawValue else { return nil }
+        return revision < Row.maxPlausibleNumber ? revision : nil
+    }
     // MARK: The other buckets
 
-    private mutating func buckets(in root: UInt64) -> [BackendBucket: RawNode.BucketRoot] {
-        var elements = Elements()
-        _ = collect(.page(root), first: nil, depth: 0, into: &elements)
-        var buckets: [BackendBucket: RawNode.BucketRoot] = [:]
+    // MARK: - The other buckets
+
+    private mutating func readBucketRoots(in root: UInt64) -> BucketRoots {
+        var elements: [Element] = []
+        _ = collect(.page(root), firstKey: nil, depth: 0, into: &elements)
+        var buckets = BucketRoots()
         for element in elements {
             guard let bucket = BackendBucket.allCases.first(where: { $0.name.view == element.key }) else { continue }
             buckets[bucket] = RawNode.BucketRoot(element.value)
@@ -142,12 +182,15 @@ struct TreeWalker {
         return buckets
     }
 
-    /// An image with the content of the bucket `meta`.
-    private mutating func header(_ buckets: [BackendBucket: RawNode.BucketRoot]) -> StoreImage? {
-        let meta = content(of: .meta, in: buckets)
+    /// Starts an image with the log position and compaction revisions in the `meta` bucket, or returns nil if it's
+    /// corrupt.
+    private mutating func readMetadata(_ buckets: BucketRoots) -> StoreImage? {
+        let meta = readContents(of: .meta, in: buckets)
         guard !corruptBuckets.contains(.meta) else { return nil }
-        func number(_ name: ByteSlice) -> Int64? {
-            meta[name].flatMap { BackendBucket.meta.accepts(name.view, $0.view) ? $0.view.bigEndian(at: 0) : nil }
+
+        func number(_ key: ByteSlice) -> Int64? {
+            guard let value = meta[key], BackendBucket.meta.isPlausible(key.view, value.view) else { return nil }
+            return value.view.bigEndian(at: 0, as: Int64.self)
         }
         var image = StoreImage(source: "")
         image.position = LogPosition(
@@ -159,82 +202,102 @@ struct TreeWalker {
         return image.finishedCompaction <= image.scheduledCompaction ? image : nil
     }
 
-    private mutating func content(
-        of bucket: BackendBucket, in buckets: [BackendBucket: RawNode.BucketRoot]
-    ) -> BucketContents {
-        var elements = Elements()
-        let isWhole = buckets[bucket].map { collect($0, first: nil, depth: 0, into: &elements) } ?? false
-        var content = BucketContents()
-        for (key, value) in elements
-        where pages.isVerified || (bucket.accepts(key, value) && !pages.looksOverwritten(value)) {
-            content[ByteSlice(copying: key)] = ByteSlice(copying: value)
+    /// Copies a bucket's valid key-value pairs, and marks the bucket as corrupt if any are invalid or missing.
+    private mutating func readContents(of bucket: BackendBucket, in buckets: BucketRoots) -> BucketContents {
+        var elements: [Element] = []
+        var isComplete = false
+        if let root = buckets[bucket] { isComplete = collect(root, firstKey: nil, depth: 0, into: &elements) }
+
+        var contents = BucketContents()
+        for element in elements {
+            if !pages.isVerified {
+                guard bucket.isPlausible(element.key, element.value) else { continue }
+                guard !pages.looksOverwritten(element.value) else { continue }
+            }
+            contents[ByteSlice(copying: element.key)] = ByteSlice(copying: element.value)
         }
-        if !isWhole || content.count < elements.count { corruptBuckets.insert(bucket) }
-        return content
+        if !isComplete || contents.count < elements.count { corruptBuckets.insert(bucket) }
+        return contents
     }
 
     /// Returns false if elements are missing.
     private mutating func collect(
-        _ root: RawNode.BucketRoot, first: ByteView?, depth: Int, into elements: inout Elements
+        _ root: RawNode.BucketRoot, firstKey: ByteView?, depth: Int, into elements: inout [Element]
     ) -> Bool {
-        guard depth < Self.deepest, let node = node(at: root, beginning: { first == nil || $0 == first })?.node else {
-            return false
-        }
-        var isWhole = node.isLeaf || node.count > 0
-        for index in 0..<min(node.count, node.bytes.count / 16) {
+        guard depth < Self.maxDepth else { return false }
+        let located = findNode(at: root) { firstKey == nil || $0 == firstKey }
+        guard let node = located?.node else { return false }
+
+        var isComplete = node.isLeaf || node.count > 0
+        for index in 0..<min(node.count, node.maxElementCount) {
             if let element = node.element(index) {
-                guard element.key.count + element.value.count <= bytesLeft else { return false }
-                bytesLeft -= element.key.count + element.value.count
-                elements.append((element.key, element.value))
+                let size = element.key.count + element.value.count
+                guard size <= bytesLeft else { return false }
+                bytesLeft -= size
+                elements.append(Element(key: element.key, value: element.value))
             } else if let child = node.child(index) {
-                if !collect(.page(child.page), first: child.firstKey, depth: depth + 1, into: &elements) {
-                    isWhole = false
+                if !collect(.page(child.page), firstKey: child.firstKey, depth: depth + 1, into: &elements) {
+                    isComplete = false
                 }
             } else {
-                isWhole = false
+                isComplete = false
             }
         }
-        // An inline bucket has no unused bytes, so a count that is too low shows.
-        if case .inline = root, isWhole {
-            let used = (0..<node.count).compactMap(node.element).reduce(16) { $0 + 16 + $1.key.count + $1.value.count }
-            return used == node.bytes.count
+
+        // An inline bucket has no unused space, so leftover bytes mean that the element count is too low.
+        if case .inline = root, isComplete {
+            var usedBytes = RawNode.headerBytes
+            for element in (0..<node.count).compactMap(node.element) {
+                usedBytes += RawNode.elementHeaderBytes + element.key.count + element.value.count
+            }
+            return usedBytes == node.bytes.count
         }
-        return isWhole
+        return isComplete
     }
 
-    private mutating func node(
-        at root: RawNode.BucketRoot, beginning isRight: (_ firstKey: ByteView?) -> Bool
-    ) -> (page: Int, node: RawNode)? {
+    /// Follows a reference to a node. Returns nil if no candidate has the expected first key, if we've already visited
+    /// the node, or if we've reached `pageLimit`.
+    private mutating func findNode(
+        at root: RawNode.BucketRoot, isExpected: (_ firstKey: ByteView?) -> Bool
+    ) -> PageIndex.LocatedNode? {
         switch root {
-        case .inline(let node): return (0, node)
+        case .inline(let node):
+            return PageIndex.LocatedNode(page: 0, node: node)
         case .page(let number):
-            let found = pages.nodes(for: number).first {
-                isRight($0.node.element(0)?.key ?? $0.node.child(0)?.firstKey)
+            guard let located = pages.nodes(for: number).first(where: { isExpected($0.node.firstKey) }) else {
+                return nil
             }
-            return found.flatMap { visited.count < pageLimit && visited.insert($0.page).inserted ? $0 : nil }
+            guard visitedPages.count < pageLimit, visitedPages.insert(located.page).inserted else { return nil }
+            return located
         }
     }
 }
 
 extension BackendBucket {
-    /// Whether a member can have written this. Most values repeat their key.
-    fileprivate func accepts(_ key: ByteView, _ value: ByteView) -> Bool {
+    private static let integerBytes = 8
+    /// A stored revision consists of two integers with an underscore between them.
+    private static let revisionBytes = 17
+
+    /// Whether a member could have stored this pair in the bucket. Leases, users and roles repeat their key inside the
+    /// value, so we can check one against the other.
+    fileprivate func isPlausible(_ key: ByteView, _ value: ByteView) -> Bool {
         func isNumber(bytes: Int) -> Bool {
-            value.count == bytes && 0..<Row.maxPlausibleNumber ~= value.bigEndian(at: 0, as: Int64.self)
+            value.count == bytes && (0..<Row.maxPlausibleNumber).contains(value.bigEndian(at: 0, as: Int64.self))
         }
         switch self {
         case .meta:
-            if key == "consistent_index" || key == "term" { return isNumber(bytes: 8) }
+            if key == "consistent_index" || key == "term" { return isNumber(bytes: Self.integerBytes) }
             if key == StoreImage.scheduledCompactionKey.view || key == StoreImage.finishedCompactionKey.view {
-                return isNumber(bytes: 17)
+                return isNumber(bytes: Self.revisionBytes)
             }
             return key == "confState" || key == "storageVersion"
         case .lease:
-            return key.count == 8 && (try? StoredLease(decoding: value))?.id.rawValue == key.bigEndian(at: 0)
+            guard key.count == Self.integerBytes, let lease = try? StoredLease(decoding: value) else { return false }
+            return lease.id.rawValue == key.bigEndian(at: 0, as: Int64.self)
         case .alarm: return !key.isEmpty && (try? AlarmMember(decoding: key)) != nil
         case .auth:
-            return key == "authEnabled"
-                ? value.count == 1 && value[0] <= 1 : key == "authRevision" && isNumber(bytes: 8)
+            if key == "authEnabled" { return value.count == 1 && value[0] <= 1 }
+            return key == "authRevision" && isNumber(bytes: Self.integerBytes)
         case .authUsers: return !key.isEmpty && (try? AuthUser(decoding: value))?.name == ByteSlice(copying: key)
         case .authRoles: return !key.isEmpty && (try? AuthRole(decoding: value))?.name == ByteSlice(copying: key)
         case .key, .members, .membersRemoved, .cluster: return !key.isEmpty

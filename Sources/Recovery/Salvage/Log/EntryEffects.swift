@@ -19,8 +19,9 @@ struct KeySpan: Hashable {
 
     var isSingleKey: Bool { end.isEmpty }
 
-    func contains(_ other: ByteView) -> Bool {
-        isSingleKey ? other == key.view : other >= key.view && (end == [0] || other < end.view)
+    func contains(_ candidate: ByteView) -> Bool {
+        if isSingleKey { return candidate == key.view }
+        return candidate >= key.view && (end == [0] || candidate < end.view)
     }
 }
 
@@ -48,21 +49,31 @@ struct EntryEffects {
     /// Whether it changes users, roles or alarms, which decide whether later entries are rejected.
     private(set) var changesAuthOrAlarms = false
 
+    var puts: [PutRequest] { writes.compactMap(\.put) }
+    /// The leases that the puts attach their keys to.
+    var leases: [LeaseID] { puts.map(\.lease).filter { $0 != .none } }
+    /// Whether the entry may change keys. Revoking a lease counts, since that deletes the keys attached to it.
+    var mayWrite: Bool { !writes.isEmpty || revokedLease != nil }
+    /// Whether the outcome depends on the store's keys or revisions.
+    var isConditional: Bool { !comparedKeys.isEmpty || readsRevision }
+
     init?(_ entry: Entry) {
         defer { withExtendedLifetime(entry) {} }
         guard let command = try? Command(entry) else { return nil }
         index = entry.index
         kind = command.kind
         hasUser = !command.user.isEmpty
+
         do throws(StopReason) {
             switch kind {
-            case .put: add(.requestPut(try command.request(PutRequest.self)), isInSuccess: true)
-            case .deleteRange: add(.requestDeleteRange(try command.request(DeleteRangeRequest.self)), isInSuccess: true)
+            case .put: add(.requestPut(try command.request(PutRequest.self)), isInSuccessBranch: true)
+            case .deleteRange:
+                add(.requestDeleteRange(try command.request(DeleteRangeRequest.self)), isInSuccessBranch: true)
             case .txn: add(try command.request(TxnRequest.self), isOutermost: true)
             case .leaseGrant: leaseGrant = try command.request(LeaseGrantRequest.self)
             case .leaseRevoke: revokedLease = command.revokedLease
             case .alarm: changesAuthOrAlarms = try command.request(AlarmRequest.self).action != .get
-            default: changesAuthOrAlarms = kind.changesUsers
+            default: changesAuthOrAlarms = kind.changesAuth
             }
         } catch { return nil }
     }
@@ -70,28 +81,25 @@ struct EntryEffects {
     private mutating func add(_ txn: TxnRequest, isOutermost: Bool) {
         comparisons += txn.compare
         comparedKeys += txn.compare.map { KeySpan(key: $0.key, end: $0.rangeEnd) }
-        for operation in txn.success { add(operation.request, isInSuccess: isOutermost) }
-        for operation in txn.failure { add(operation.request, isInSuccess: false) }
+        for operation in txn.success { add(operation.request, isInSuccessBranch: isOutermost) }
+        for operation in txn.failure { add(operation.request, isInSuccessBranch: false) }
     }
 
-    private mutating func add(_ request: RequestOp.Request?, isInSuccess: Bool) {
+    private mutating func add(_ request: RequestOp.Request?, isInSuccessBranch: Bool) {
         switch request {
         case .requestPut(let put):
-            writes.append(Write(keys: KeySpan(key: put.key), put: put, isInSuccessBranch: isInSuccess))
+            writes.append(Write(keys: KeySpan(key: put.key), put: put, isInSuccessBranch: isInSuccessBranch))
             if put.keepsValueOrLease { comparedKeys.append(KeySpan(key: put.key)) }
-        case .requestDeleteRange(let range):
-            writes.append(
-                Write(keys: KeySpan(key: range.key, end: range.rangeEnd), put: nil, isInSuccessBranch: isInSuccess))
-        case .requestTxn(let nested): add(nested, isOutermost: false)
-        case .requestRange(let range): if range.revision != .zero { readsRevision = true }
+        case .requestDeleteRange(let deletion):
+            let keys = KeySpan(key: deletion.key, end: deletion.rangeEnd)
+            writes.append(Write(keys: keys, put: nil, isInSuccessBranch: isInSuccessBranch))
+        case .requestTxn(let nested):
+            add(nested, isOutermost: false)
+        case .requestRange(let range):
+            if range.revision != .zero { readsRevision = true }
         case nil: break
         }
     }
-
-    var puts: [PutRequest] { writes.compactMap(\.put) }
-    var leases: [LeaseID] { puts.map(\.lease).filter { $0 != .none } }
-    var mayWrite: Bool { !writes.isEmpty || revokedLease != nil }
-    var isConditional: Bool { !comparedKeys.isEmpty || readsRevision }
 }
 
 extension PutRequest {
@@ -99,8 +107,10 @@ extension PutRequest {
 }
 
 extension Command.Kind {
-    var changesUsers: Bool {
-        isAuth
-            && ![.authenticate, .authStatus, .authUserGet, .authUserList, .authRoleGet, .authRoleList].contains(self)
+    /// Whether the command changes users or roles, or turns auth on or off.
+    var changesAuth: Bool {
+        guard isAuth else { return false }
+        let readOnly: [Self] = [.authenticate, .authStatus, .authUserGet, .authUserList, .authRoleGet, .authRoleList]
+        return !readOnly.contains(self)
     }
 }

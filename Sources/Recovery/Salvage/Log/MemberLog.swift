@@ -31,6 +31,14 @@ struct SalvagedEntry {
 }
 
 struct MemberLog {
+    /// A place where a power failure may have interrupted a write.
+    struct Interruption {
+        /// The byte offset in the segment.
+        let offset: Int
+        /// The last intact entry before that offset.
+        let lastIntactIndex: LogIndex
+    }
+
     let source: String
     private(set) var owner: Metadata?
     /// In ascending order.
@@ -38,109 +46,133 @@ struct MemberLog {
     private(set) var commit = LogIndex.zero
     /// Whether there is corruption after the last intact entry.
     private(set) var isTorn = false
-    /// The first corruption in the newest file, if a start would take it for a write torn by a power failure.
-    private(set) var interruption: (offset: Int, after: LogIndex)?
+    /// The first corruption in the newest segment, if a restarting member would treat it as a torn write.
+    private(set) var interruption: Interruption?
     /// Whether the keys of a restored snapshot may come before the first command.
     private(set) var mayBeRestored = false
     /// The positions in the names of snapshot files.
     private(set) var snapshots: [LogPosition] = []
     private(set) var corruption: [String] = []
-    private var pieces = WALScanner()
-    /// The indices of the intact slots, so that no search passes the others again and again.
-    private var intact: [Int] = []
+
+    /// Kept because it owns the bytes of corrected records.
+    private var scanner = WALScanner()
+    /// Where the intact entries are in `entries`, so that we don't repeatedly search past the others.
+    private var intactOffsets: [Int] = []
     private var isAfterHole = false
     /// `commit` when the last entry was written.
     private var commitAtLastEntry = LogIndex.zero
+
+    /// The term of a new cluster's initial entries, one per member. A restore follows them with a snapshot in this
+    /// term.
+    private static let bootstrapTerm: Term = 1
+
+    /// The position of the last intact entry, or zero if there's none.
+    var lastIntact: LogPosition { intactOffsets.last.map { entries[$0].position } ?? LogPosition() }
+
+    private var nextIndex: LogIndex { (entries.last?.index ?? .zero).next }
+
 
     static func isLogFile(_ name: String) -> Bool {
         name.hasSuffix(".wal") || name.hasSuffix(".wal.broken") || SnapshotFiles.position(named: name) != nil
     }
 
-    init(_ source: SalvageSource, _ tools: Salvage.Environment) throws {
+    init(_ source: SalvageSource, _ environment: Salvage.Environment) throws {
         self.source = source.name
         snapshots = source.files.compactMap { SnapshotFiles.position(named: $0.name) }
             .filter { $0.index.rawValue < Row.maxPlausibleNumber }
-        mayBeRestored = snapshots.contains { $0.term == 1 }
-        let files = Self.logFiles(of: source)
-        var pieces = WALScanner()
-        for (number, file) in files.enumerated() {
-            tools.progress("reading the WAL of \(source.name)", number, files.count)
-            let name = source.label(of: file.name)
+        mayBeRestored = snapshots.contains { $0.term == Self.bootstrapTerm }
+
+        let segments = Self.segments(of: source)
+        var scanner = WALScanner()
+        for (number, segment) in segments.enumerated() {
+            environment.progress("reading the WAL of \(source.name)", number, segments.count)
+            let label = source.label(of: segment.name)
             interruption = nil
-            let end = try pieces.read(file.bytes) { try take($0, at: $1, in: name) }
-            // The newest file ends in zeros. If it does not, it was cut, or the next one is missing.
-            guard number == files.count - 1 else { continue }
-            if end == file.bytes.count { recordHole(at: end, in: name) }
-            if let hole = interruption?.offset {
-                let isInside = hole > WALScanner.firstFrameBytes && end < file.bytes.count
-                if !isInside || !Frame.mayBeTorn(at: hole, in: file.bytes) { interruption = nil }
-            }
+            let end = try scanner.read(segment.bytes) { event, offset in try handle(event, at: offset, in: label) }
+            if number == segments.count - 1 { checkNewestSegment(segment.bytes, recordsEnd: end, label: label) }
         }
-        self.pieces = pieces
+        self.scanner = scanner
     }
 
-    /// A start that has removed the end of a file has left a `.broken` copy. We read that instead, unless the member
-    /// has written other records since.
-    private static func logFiles(of source: SalvageSource) -> [(name: String, bytes: ByteView)] {
-        var files = source.files.filter { $0.name.hasSuffix(".wal") }
-        for copy in source.files where copy.name.hasSuffix(".wal.broken") {
-            guard let fileIndex = files.firstIndex(where: { $0.name + ".broken" == copy.name }) else {
-                files.append(copy)
+    /// Returns the WAL segments to read, oldest first.
+    private static func segments(of source: SalvageSource) -> [(name: String, bytes: ByteView)] {
+        var segments = source.files.filter { $0.name.hasSuffix(".wal") }
+
+        // When a member truncates a torn segment at startup, it saves the original as a ".broken" file. That may hold
+        // more records, so we prefer it unless the member has written different ones since.
+        for original in source.files where original.name.hasSuffix(".wal.broken") {
+            guard let index = segments.firstIndex(where: { $0.name + ".broken" == original.name }) else {
+                segments.append(original)
                 continue
             }
-            var pieces = WALScanner()
-            let end = pieces.read(files[fileIndex].bytes) { _, _ in }
-            if copy.bytes.starts(with: files[fileIndex].bytes.prefix(end)) { files[fileIndex] = copy }
+            var scanner = WALScanner()
+            let end = scanner.read(segments[index].bytes) { _, _ in }
+            if original.bytes.starts(with: segments[index].bytes.prefix(end)) { segments[index] = original }
         }
-        return files.sorted { $0.name < $1.name }
+        return segments.sorted { $0.name < $1.name }
     }
 
-    var last: LogPosition { intact.last.map { entries[$0].position } ?? LogPosition() }
+    /// Checks how the WAL ends, and keeps `interruption` only if a power failure can explain it.
+    private mutating func checkNewestSegment(_ segment: ByteView, recordsEnd: Int, label: String) {
+        // The newest segment should end in unwritten zeros. If it doesn't, it was truncated or a later one is missing.
+        if recordsEnd == segment.count { recordHole(at: recordsEnd, in: label) }
+
+        guard let offset = interruption?.offset else { return }
+        let isMidSegment = offset > WALScanner.firstFrameBytes && recordsEnd < segment.count
+        if !isMidSegment || !Frame.mayBeTorn(at: offset, in: segment) { interruption = nil }
+    }
 
     // MARK: Records
 
-    private mutating func take(_ piece: WALScanner.ScanEvent, at offset: Int, in file: String) throws(SalvageError) {
-        switch piece {
-        case .correction: corruption.append("\(file), byte \(offset): a flipped bit, which its checksum has corrected")
+    private mutating func handle(_ event: WALScanner.ScanEvent, at offset: Int, in file: String) throws(SalvageError) {
+        switch event {
+        case .correction:
+            corruption.append("\(file), byte \(offset): a flipped bit, which its checksum has corrected")
+
         case .hole:
-            // The oldest file of a log continues from one that was deleted.
-            if offset > 0 || owner != nil || !entries.isEmpty { recordHole(at: offset, in: file) }
+            // Members delete their old segments, so it's normal for the oldest one to continue from a missing file.
+            let isStartOfWAL = offset == 0 && owner == nil && entries.isEmpty
+            if !isStartOfWAL { recordHole(at: offset, in: file) }
+
         case .record(let type, let data, .intact):
-            if try !take(type, data, isAtStart: offset == WALScanner.firstFrameBytes) { recordHole(at: offset, in: file) }
-        case .record(let type, let data, let trust):
+            let isValid = try addIntactRecord(type, data, isMetadata: offset == WALScanner.firstFrameBytes)
+            if !isValid { recordHole(at: offset, in: file) }
+
+        case .record(let type, let data, let integrity):
             recordHole(at: offset, in: file)
             guard type == .entry, let entry = try? Entry(decoding: data), Self.isPlausible(entry) else { return }
-            let next = (entries.last?.index ?? .zero).next
-            if entry.index == next || (entry.index > next && trust == .unchecked) {
-                entries.append(SalvagedEntry(index: entry.index, term: entry.term, record: data, integrity: trust))
+            if entry.index == nextIndex || (entry.index > nextIndex && integrity == .unchecked) {
+                entries.append(SalvagedEntry(index: entry.index, term: entry.term, record: data, integrity: integrity))
             }
         }
     }
 
-    /// No checksum covers the type of a record, so its fields decide between an entry and a hard state. Returns false
-    /// if it is neither.
-    private mutating func take(_ type: RecordType, _ data: ByteView, isAtStart: Bool) throws(SalvageError) -> Bool {
+    /// Processes a record with a valid checksum. Returns false if its contents make no sense.
+    ///
+    /// The checksum doesn't cover the record's type. So we recognize the metadata by its place in the segment, and tell
+    /// an entry from a hard state (Raft's term, vote and commit index) by its fields.
+    private mutating func addIntactRecord(
+        _ type: RecordType, _ data: ByteView, isMetadata: Bool
+    ) throws(SalvageError) -> Bool {
         if type == .crc { return true }
-        if isAtStart {
-            guard let found = try? Metadata(decoding: data) else { return false }
-            if let owner, owner != found {
+        if isMetadata {
+            guard let metadata = try? Metadata(decoding: data) else { return false }
+            if let owner, owner != metadata {
                 throw .differentHistories(source, source, because: "its WAL segments belong to different members")
             }
-            owner = found
+            owner = metadata
         } else if type == .snapshot {
-            guard let record = try? SnapshotRecord(decoding: data), record.index.rawValue < Row.maxPlausibleNumber
-            else {
-                return false
-            }
-            addSnapshot(LogPosition(record))
+            guard let snapshot = try? SnapshotRecord(decoding: data) else { return false }
+            guard snapshot.index.rawValue < Row.maxPlausibleNumber else { return false }
+            addSnapshot(LogPosition(snapshot))
         } else if let entry = try? Entry(decoding: data), entry.type == .normal || !entry.data.isEmpty {
             guard Self.isPlausible(entry) else { return false }
-            take(entry, in: data)
+            addEntry(entry, record: data)
         } else {
-            guard let state = try? HardState(decoding: data), state.commit.rawValue < Row.maxPlausibleNumber,
-                type == .state || state.commit > .zero
-            else { return false }
-            resume(in: state.term)
+            guard let state = try? HardState(decoding: data) else { return false }
+            guard state.commit.rawValue < Row.maxPlausibleNumber else { return false }
+            guard type == .state || state.commit > .zero else { return false }
+            observeTerm(state.term)
             commit = max(commit, state.commit)
         }
         return true
@@ -150,56 +182,64 @@ struct MemberLog {
         entry.index > .zero && entry.index.rawValue < Row.maxPlausibleNumber
     }
 
-    private mutating func take(_ entry: Entry, in record: ByteView) {
-        // No leader replaces a committed entry.
-        if entry.index <= commit, entry.index <= last.index { return }
-        if entry.index > (entries.last?.index ?? .zero).next { isAfterHole = true }
-        resume(in: entry.term)
+    private mutating func addEntry(_ entry: Entry, record: ByteView) {
+        // No leader ever replaces a committed entry, so ignore a record that would.
+        if entry.index <= commit, entry.index <= lastIntact.index { return }
+        if entry.index > nextIndex { isAfterHole = true }
+        observeTerm(entry.term)
+
         while let last = entries.last, last.index >= entry.index { removeLastEntry() }
-        let isKnown = ((try? Command(entry))?.kind ?? .unrecognized) != .unrecognized
-        if isKnown { intact.append(entries.count) }
-        entries.append(
-            SalvagedEntry(index: entry.index, term: entry.term, record: record, integrity: isKnown ? .intact : .corrupt)
-        )
+        let kind = (try? Command(entry))?.kind ?? .unrecognized
+        let integrity: RecordIntegrity = kind == .unrecognized ? .corrupt : .intact
+        if integrity == .intact { intactOffsets.append(entries.count) }
+        entries.append(SalvagedEntry(index: entry.index, term: entry.term, record: record, integrity: integrity))
         isTorn = false
         commitAtLastEntry = commit
     }
 
     private mutating func removeLastEntry() {
-        if entries.removeLast().integrity == .intact { intact.removeLast() }
+        let removed = entries.removeLast()
+        if removed.integrity == .intact { intactOffsets.removeLast() }
     }
 
     /// A snapshot from the leader replaces a log that does not contain its last entry.
     private mutating func addSnapshot(_ snapshot: LogPosition) {
-        // A restore writes one entry of term 1 for each member, and a snapshot after them.
-        if snapshot.term == 1 { mayBeRestored = true }
-        let slotIndex = entries.partitionPoint { $0.index < snapshot.index }
-        if slotIndex == entries.count || entries[slotIndex].position != snapshot {
+        if snapshot.term == Self.bootstrapTerm { mayBeRestored = true }
+
+        // A snapshot from the leader replaces a log that doesn't contain its last entry. In that case, this member's
+        // uncommitted entries from older terms may not be the ones that the cluster went on to commit.
+        let offset = entries.partitionPoint { $0.index < snapshot.index }
+        if offset == entries.count || entries[offset].position != snapshot {
             while let last = entries.last, last.index > snapshot.index, last.term < snapshot.term { removeLastEntry() }
-            markUnchecked(after: commitAtLastEntry, before: snapshot.term)
+            markUnchecked(after: commitAtLastEntry, olderThan: snapshot.term)
         }
         commit = max(commit, snapshot.index)
     }
 
+    // MARK: - Holes
+
     private mutating func recordHole(at offset: Int, in file: String) {
         if !isAfterHole { corruption.append("\(file), byte \(offset): records are corrupt or missing") }
-        if interruption == nil { interruption = (offset, last.index) }
-        if entries.last?.term == 1 { mayBeRestored = true }
+        if interruption == nil { interruption = Interruption(offset: offset, lastIntactIndex: lastIntact.index) }
+
+        // A hole right after the initial entries could hide the snapshot record that a restore writes.
+        if entries.last?.term == Self.bootstrapTerm { mayBeRestored = true }
         isAfterHole = true
         isTorn = true
     }
 
-    /// For each intact record with a term.
-    private mutating func resume(in term: Term) {
-        if isAfterHole { markUnchecked(after: commit, before: term) }
+    /// Takes note of an intact record's term. After a hole, this tells us which entries may have been replaced in it.
+    private mutating func observeTerm(_ term: Term) {
+        if isAfterHole { markUnchecked(after: commit, olderThan: term) }
         isAfterHole = false
     }
 
-    /// A leader never replaces entries of its own term, or those before them.
-    private mutating func markUnchecked(after index: LogIndex, before term: Term) {
-        while let slotIndex = intact.last, entries[slotIndex].index > index, entries[slotIndex].term < term {
-            entries[slotIndex].integrity = .unchecked
-            intact.removeLast()
+    /// Downgrades the entries after `index` that the leader of `term` may have replaced. We stop at an entry from that
+    /// term, since a leader never replaces its own entries or the ones before them.
+    private mutating func markUnchecked(after index: LogIndex, olderThan term: Term) {
+        while let offset = intactOffsets.last, entries[offset].index > index, entries[offset].term < term {
+            entries[offset].integrity = .unchecked
+            intactOffsets.removeLast()
         }
     }
 
@@ -208,17 +248,19 @@ struct MemberLog {
     /// Up to 3.5, a lone etcd writes entries together with their commit index, which then does not prove a sync. Any
     /// other member commits only what is durable somewhere, so a client may have seen it.
     mutating func ignoreUnsyncedCommit(newest image: StoreImage) {
-        guard let interruption, commit == entries.last?.index, let version = image.version, version < .v3_6,
-            image.peers.map(\.id) == [owner?.nodeID], image.corruptBuckets.isEmpty,
-            entries.allSatisfy({ $0.index <= image.position.index || $0.entry.type == .normal })
-        else { return }
-        commit = min(commit, max(interruption.after, image.position.index))
+        guard let interruption, commit == entries.last?.index else { return }
+        guard let version = image.version, version < .v3_6 else { return }
+
+        // The database must show that this member was alone, and no later entry may have changed the membership.
+        guard image.peers.map(\.id) == [owner?.nodeID], image.corruptBuckets.isEmpty else { return }
+        guard entries.allSatisfy({ $0.index <= image.position.index || $0.entry.type == .normal }) else { return }
+        commit = min(commit, max(interruption.lastIntactIndex, image.position.index))
     }
 
     /// Removes an interrupted write as a start would, but keeps what is committed. Returns the removed entries.
     mutating func dropInterruptedWrite(keeping committed: LogIndex) -> [SalvagedEntry] {
         guard let interruption else { return [] }
-        let dropped = entries.filter { $0.index > max(interruption.after, committed) }
+        let dropped = entries.filter { $0.index > max(interruption.lastIntactIndex, committed) }
         for _ in dropped { removeLastEntry() }
         isTorn = false
         return dropped
@@ -226,12 +268,13 @@ struct MemberLog {
 
     /// If an entry is committed, so are the earlier entries of its term, and all before them.
     mutating func markCommitted(_ position: LogPosition) {
-        let found = entries.last { $0.index <= position.index && $0.term == position.term && $0.integrity == .intact }
-        commit = max(commit, found?.index ?? .zero)
+        let match = entries.last { $0.index <= position.index && $0.term == position.term && $0.integrity == .intact }
+        if let match { commit = max(commit, match.index) }
     }
 
     /// For a database of this member. That of etcd 3.4 has no term, but it has applied the entries of this log.
     mutating func markApplied(_ position: LogPosition) {
-        if position.term == .zero, !isTorn, position.index <= last.index { commit = max(commit, position.index) }
+        guard position.term == .zero, !isTorn, position.index <= lastIntact.index else { return }
+        commit = max(commit, position.index)
     }
 }

@@ -23,73 +23,108 @@ struct SalvagedLog {
     let memberLogs: [MemberLog]
     /// What is left of the writes that a power failure has interrupted. Nil if there were none.
     private(set) var interruptedEntries: [SalvagedEntry]?
-    /// The ranges of intact entries, in ascending order.
-    private var runs: [ClosedRange<LogIndex>] = []
+    /// The ranges of consecutive intact entries, sorted by index.
+    private var intactRanges: [ClosedRange<LogIndex>] = []
 
-    init(_ logs: [MemberLog], beside images: [StoreImage]) throws(SalvageError) {
+    // MARK: - Merging
+
+    /// Merges the logs. `images` holds each database's newest image, which shows what had been applied.
+    init(merging logs: [MemberLog], images: [StoreImage]) throws(SalvageError) {
         var logs = logs
         if let newest = images.max(by: { $0.position.index < $1.position.index }) {
             for index in logs.indices { logs[index].ignoreUnsyncedCommit(newest: newest) }
         }
-        let own = logs.compactMap { log in log.entries.last { $0.index <= log.commit && $0.integrity == .intact } }
-        let known = images.map(\.position) + logs.flatMap(\.snapshots) + own.map(\.position)
-        let reaches = (known.map(\.index) + logs.map(\.commit)).max() ?? .zero
-        // A power failure takes no committed entry from all logs. If one is missing, the damage has another cause.
-        if logs.contains(where: { $0.interruption != nil }),
-            logs.contains(where: { $0.interruption?.after ?? $0.last.index >= reaches })
-        {
-            interruptedEntries = logs.indices.flatMap { logs[$0].dropInterruptedWrite(keeping: reaches) }
+
+        // Gather the evidence of what's committed. Only committed entries ever reach a database or a snapshot.
+        let lastCommittedEntries = logs.compactMap { log in
+            log.entries.last { $0.index <= log.commit && $0.integrity == .intact }
         }
-        logs.sort { ($0.last.term, $0.last.index) > ($1.last.term, $1.last.index) }
-        for index in logs.indices { for position in known { logs[index].markCommitted(position) } }
+        let committed = images.map(\.position) + logs.flatMap(\.snapshots) + lastCommittedEntries.map(\.position)
+        let commitIndex = (committed.map(\.index) + logs.map(\.commit)).max() ?? .zero
+        highestCommitIndex = commitIndex
+
+        // Drop torn writes, provided that some log gets as far as the commit index without one. A power failure can't
+        // remove a committed entry from every log, so otherwise we have to treat this as corruption.
+        let hasInterruption = logs.contains { $0.interruption != nil }
+        let reachesCommit = logs.contains { ($0.interruption?.lastIntactIndex ?? $0.lastIntact.index) >= commitIndex }
+        if hasInterruption, reachesCommit {
+            interruptedEntries = logs.indices.flatMap { logs[$0].dropInterruptedWrite(keeping: commitIndex) }
+        }
+
+        // Rank the logs as a Raft election would, share the evidence among them, and merge them.
+        logs.sort { ($0.lastIntact.term, $0.lastIntact.index) > ($1.lastIntact.term, $1.lastIntact.index) }
+        for index in logs.indices {
+            for position in committed { logs[index].markCommitted(position) }
+        }
         memberLogs = logs
-        self.highestCommitIndex = reaches
-        for index in logs.indices { try add(logs[index], isNewest: index == 0) }
-        let term = entries.last(where: \.isCommitted)?.term ?? .zero
-        entries.removeAll { $0.index > reaches && $0.term < term && $0.integrity == .intact }
-        for slot in entries where slot.integrity == .intact {
-            if let run = runs.last, run.upperBound.next == slot.index {
-                runs[runs.count - 1] = run.lowerBound...slot.index
+        for index in logs.indices {
+            try checkClusterID(of: logs[index])
+            try merge(logs[index], includingUncommitted: index == 0)
+        }
+
+        // Terms never decrease along a log, so an entry from an older term can't follow the committed ones.
+        let committedTerm = entries.last(where: \.isCommitted)?.term ?? .zero
+        entries.removeAll { $0.index > commitIndex && $0.term < committedTerm && $0.integrity == .intact }
+        findIntactRanges()
+    }
+
+    private func checkClusterID(of log: MemberLog) throws(SalvageError) {
+        guard let reference = memberLogs.first(where: { $0.owner != nil }) else { return }
+        if let clusterID = log.owner?.clusterID, clusterID != reference.owner?.clusterID {
+            throw .differentHistories(reference.source, log.source, because: "their WALs belong to different clusters")
+        }
+    }
+
+    /// Merges one log into `entries`. Where both have an entry, the existing one stays unless its integrity is lower.
+    private mutating func merge(_ log: MemberLog, includingUncommitted: Bool) throws(SalvageError) {
+        var merged: [SalvagedEntry] = []
+        var remaining = entries[...]
+        for var candidate in log.entries where includingUncommitted || candidate.index <= highestCommitIndex {
+            candidate.isCommitted = candidate.index <= log.commit && candidate.integrity == .intact
+
+            // The cluster committed some entry at this index, but we can't be sure that it was this one.
+            if !candidate.isCommitted, candidate.index <= highestCommitIndex {
+                candidate.integrity = min(candidate.integrity, .unchecked)
+            }
+
+            while let next = remaining.first, next.index < candidate.index { merged.append(remaining.removeFirst()) }
+            if let existing = remaining.first, existing.index == candidate.index {
+                // The same entry can be encoded in different ways, so decode the two if their bytes differ.
+                let areBothCommitted = existing.isCommitted && candidate.isCommitted
+                if areBothCommitted, existing.record != candidate.record, existing.entry != candidate.entry {
+                    throw .differentHistories(
+                        memberLogs[0].source, log.source, because: "entry \(candidate.index) differs in their WALs")
+                }
+                remaining.removeFirst()
+                if existing.integrity >= candidate.integrity { candidate = existing }
+            }
+            merged.append(candidate)
+        }
+        entries = merged + remaining
+    }
+
+    private mutating func findIntactRanges() {
+        for entry in entries where entry.integrity == .intact {
+            if let range = intactRanges.last, range.upperBound.next == entry.index {
+                intactRanges[intactRanges.count - 1] = range.lowerBound...entry.index
             } else {
-                runs.append(slot.index...slot.index)
+                intactRanges.append(entry.index...entry.index)
             }
         }
     }
 
-    private mutating func add(_ log: MemberLog, isNewest: Bool) throws(SalvageError) {
-        let first = memberLogs.first { $0.owner != nil }
-        if let first, let cluster = log.owner?.clusterID, cluster != first.owner?.clusterID {
-            throw .differentHistories(first.source, log.source, because: "their WALs belong to different clusters")
-        }
-        var merged: [SalvagedEntry] = []
-        var others = entries[...]
-        for var slot in log.entries where isNewest || slot.index <= highestCommitIndex {
-            slot.isCommitted = slot.index <= log.commit && slot.integrity == .intact
-            // Some entry is committed at this index, but it may be another one.
-            if !slot.isCommitted, slot.index <= highestCommitIndex { slot.integrity = min(slot.integrity, .unchecked) }
-            while let other = others.first, other.index < slot.index { merged.append(others.removeFirst()) }
-            if let other = others.first, other.index == slot.index {
-                if other.isCommitted, slot.isCommitted, other.record != slot.record, other.entry != slot.entry {
-                    throw .differentHistories(
-                        memberLogs[0].source, log.source, because: "entry \(slot.index) differs in their WALs")
-                }
-                others.removeFirst()
-                if other.integrity >= slot.integrity { slot = other }
-            }
-            merged.append(slot)
-        }
-        entries = merged + others
-    }
 
     var lastIndex: LogIndex { entries.last?.index ?? .zero }
     var mayBeRestored: Bool { memberLogs.contains(where: \.mayBeRestored) }
-    /// Whether applying the log to an empty store repeats the history of the cluster.
-    var startsFromEmptyStore: Bool { runs.first?.lowerBound == 1 && !mayBeRestored }
+    /// Whether replaying the log into an empty store reproduces the cluster's history.
+    var startsFromEmptyStore: Bool { intactRanges.first?.lowerBound == 1 && !mayBeRestored }
 
     /// Whether damage may hide entries after the last one. A single intact log may be that of a member that has lagged.
     var isTorn: Bool {
-        let intact = memberLogs.count { !$0.entries.isEmpty && !$0.isTorn }
-        return memberLogs.contains { $0.isTorn && ($0.last.index >= lastIndex || intact < 2) }
+        // We only disregard a torn log if the merged log gets further and at least two logs end cleanly. A single clean
+        // log could belong to a member that was lagging behind.
+        let cleanLogCount = memberLogs.count { !$0.entries.isEmpty && !$0.isTorn }
+        return memberLogs.contains { $0.isTorn && ($0.lastIntact.index >= lastIndex || cleanLogCount < 2) }
     }
 
     /// Whether all entries from `first` to `last` are intact.
@@ -99,13 +134,14 @@ struct SalvagedLog {
 
     /// The intact entries around this one, up to the nearest holes. Nil if it is not intact.
     func intactRange(at index: LogIndex) -> ClosedRange<LogIndex>? {
-        let runIndex = runs.partitionPoint { $0.upperBound < index }
-        return runIndex < runs.count && runs[runIndex].contains(index) ? runs[runIndex] : nil
+        let offset = intactRanges.partitionPoint { $0.upperBound < index }
+        return offset < intactRanges.count && intactRanges[offset].contains(index) ? intactRanges[offset] : nil
     }
 
     func entries(from first: LogIndex, to last: LogIndex) -> ArraySlice<SalvagedEntry> {
         let start = entries.partitionPoint { $0.index < first }
-        return entries[start..<max(start, entries.partitionPoint { $0.index <= last })]
+        let end = entries.partitionPoint { $0.index <= last }
+        return entries[start..<max(start, end)]
     }
 
     /// What the intact entries in a range may have done.

@@ -22,7 +22,11 @@ internal import RaftMessages
 internal import WriteAheadLog
 
 enum RecordIntegrity: Comparable {
-    case corrupt, unchecked, intact
+    /// The record is known to be invalid.
+    case corrupt
+    /// The record looks valid, but we can't confirm that it's right.
+    case unchecked
+    case intact
 }
 
 /// Reads the files of one log, oldest first.
@@ -37,117 +41,161 @@ struct WALScanner {
 
     /// The running checksum. Nil after a hole.
     private var checksum: UInt32? = 0
-    /// Whether an intact record has confirmed it. An error in it looks like one in the first bytes of the next record.
-    private var isConfirmed = true
-    private var attemptsLeft = 100
-    /// The owners of the corrected records.
-    private(set) var copies: [StableBytes] = []
+    /// Whether `checksum` came from an intact record.
+    private var isChecksumConfirmed = true
+    /// Limits the time and memory spent looking for flipped bits in a badly corrupted WAL.
+    private var correctionAttemptsLeft = 100
+    /// The memory that corrected records point into, so the scanner must outlive them.
+    private var correctedCopies: [StableBytes] = []
 
     /// The length of the first frame of a file, which contains only a checksum.
     static let firstFrameBytes = 16
-    /// In a longer record, other damage would too often look like one flipped bit. At this length, 1 in 8,000 does.
-    private static let longestCorrection = 64 << 10
-    private static let longestRequest = 2 << 20
+    /// Frames start at multiples of this many bytes.
+    private static let frameAlignment = 8
+    /// Enough bytes to cover everything in a frame that precedes the record's data.
+    private static let maxHeaderBytes = 24
+    /// The longest frame that we try to correct. The more bits there are, the more often other corruption happens to
+    /// look like one flipped bit. At this size, the chance is about 1 in 8,000.
+    private static let maxCorrectableBytes = 64 << 10
+    /// The largest client request that we expect. etcd's default limit is 1.5 MiB.
+    private static let maxRequestBytes = 2 << 20
+    /// The CRC-32C polynomial, in reversed bit order.
+    private static let crcPolynomial: UInt32 = 0x82F6_3B78
 
     /// Returns where the last record ends.
     @discardableResult
     mutating func read(_ file: ByteView, visit: (ScanEvent, _ offset: Int) throws -> Void) rethrows -> Int {
         if !continuesChain(file) { try visit(.hole, 0) }
         var offset = Self.firstFrameBytes
-        var trustedFrom = 0
+        var trustedFromOffset = 0
         while offset < file.count {
-            let rest = file.dropFirst(offset)
-            var head = FrameHeader(rest)
-            if head == nil, rest.isAllZero { break }
-            if head.map(isValid) != true, let corrected = correct(rest),
+            // The unwritten part of a segment is all zeros.
+            let remaining = file.dropFirst(offset)
+            var header = FrameHeader(remaining)
+            if header == nil, remaining.isAllZero { break }
+
+            // See whether one flipped bit explains an invalid frame. If the frame overlaps a zeroed sector, that's the
+            // likelier cause, and we treat the match as a coincidence.
+            let isValidAsRead = header.map(isValid) ?? false
+            if !isValidAsRead, let corrected = correctFlippedBit(in: remaining),
                 !Self.hasZeroedSector(file, in: offset..<offset + corrected.frameBytes)
             {
-                head = corrected
+                header = corrected
                 try visit(.correction, offset)
             }
-            if let head {
-                let trust: RecordIntegrity = checksum == nil ? .unchecked : isValid(head) ? .intact : .corrupt
-                checksum = head.checksum
-                isConfirmed = trust == .intact
-                try visit(.record(head.type, head.data, offset < trustedFrom ? min(trust, .unchecked) : trust), offset)
-                offset += head.frameBytes
+
+            if let header {
+                // Even a corrupt record tells us where the next frame starts and which checksum it continues from.
+                var integrity = integrity(of: header)
+                checksum = header.checksum
+                isChecksumConfirmed = integrity == .intact
+                if offset < trustedFromOffset { integrity = min(integrity, .unchecked) }
+                try visit(.record(header.type, header.data, integrity), offset)
+                offset += header.frameBytes
             } else {
                 checksum = nil
-                isConfirmed = false
+                isChecksumConfirmed = false
                 try visit(.hole, offset)
-                guard let next = Self.nextFrame(in: file, after: offset) else { break }
-                (offset, trustedFrom) = (next, Self.endOfPossibleValue(in: file, from: next))
+                guard let nextOffset = Self.nextFrame(in: file, after: offset) else { break }
+                offset = nextOffset
+                trustedFromOffset = Self.endOfPossibleValue(in: file, from: nextOffset) ?? 0
             }
         }
         return min(offset, file.count)
     }
 
+    // MARK: - Verifying checksums
+
     /// Whether nothing is missing between the previous file and this one.
     private mutating func continuesChain(_ file: ByteView) -> Bool {
-        var stored: UInt32?
+        var storedChecksum: UInt32?
         if file.count >= Self.firstFrameBytes {
-            let length = min(8, Frame.split(file.littleEndian(at: 0)).recordBytes)
-            if let first = try? Record.View(decoding: file[8..<8 + length]), first.type == .crc { stored = first.crc }
-            if FrameHeader(file.dropFirst(Self.firstFrameBytes)).map(isValid) == true { return true }
+            let claimedBytes = Frame.split(file.littleEndian(at: 0)).recordBytes
+            let recordBytes = min(Self.firstFrameBytes - Frame.wordBytes, claimedBytes)
+            let record = try? Record.View(decoding: file[Frame.wordBytes..<Frame.wordBytes + recordBytes])
+            if let record, record.type == .crc { storedChecksum = record.crc }
+
+            // If the second frame continues our checksum, it doesn't matter whether the first one is corrupt.
+            if let second = FrameHeader(file.dropFirst(Self.firstFrameBytes)), isValid(second) { return true }
         }
-        if stored != nil, stored == checksum { return true }
-        checksum = stored
-        isConfirmed = false
+        if storedChecksum != nil, storedChecksum == checksum { return true }
+
+        checksum = storedChecksum
+        isChecksumConfirmed = false
         return false
     }
 
-    private func isValid(_ head: FrameHeader) -> Bool {
-        guard let checksum else { return false }
-        return head.checksum == (head.type == .crc ? checksum : CRC32C.checksum(head.data, continuing: checksum))
+    private func integrity(of header: FrameHeader) -> RecordIntegrity {
+        guard checksum != nil else { return .unchecked }
+        return isValid(header) ? .intact : .corrupt
     }
 
+    private func isValid(_ header: FrameHeader) -> Bool {
+        guard let checksum else { return false }
+        let expected = header.type == .crc ? checksum : CRC32C.checksum(header.data, continuing: checksum)
+        return header.checksum == expected
+    }
+
+    // MARK: - Resuming after a hole
+
     private static func nextFrame(in file: ByteView, after offset: Int) -> Int? {
-        var next = offset + 8
-        while next + 8 < file.count {
-            let block = file[next..<min(next + Frame.sectorBytes, file.count)]
+        var candidate = offset + frameAlignment
+        while candidate + Frame.wordBytes < file.count {
+            let block = file[candidate..<min(candidate + Frame.sectorBytes, file.count)]
             if block.isAllZero {
-                next += Frame.sectorBytes
-            } else if FrameHeader(file.dropFirst(next)) == nil {
-                next += 8
+                candidate += Frame.sectorBytes
+            } else if FrameHeader(file.dropFirst(candidate)) == nil {
+                candidate += frameAlignment
             } else {
-                return next
+                return candidate
             }
         }
         return nil
     }
 
-    /// Where the chain that begins here breaks, if it may be inside a value. Otherwise 0.
-    private static func endOfPossibleValue(in file: ByteView, from start: Int) -> Int {
+    /// Returns where the chain of frames at `start` ends if it may be part of a client's value, or nil if we trust it.
+    ///
+    /// A value can itself contain WAL frames, and a search can land inside one. Such a chain would break within the
+    /// length of one request, and the WAL's real frames would follow it.
+    private static func endOfPossibleValue(in file: ByteView, from start: Int) -> Int? {
         var chain = WALScanner()
-        var offset = start
         chain.checksum = nil
-        while let head = FrameHeader(file.dropFirst(min(offset, file.count))), offset == start || chain.isValid(head) {
-            chain.checksum = head.checksum
-            offset += head.frameBytes
-            if offset - start > longestRequest { return 0 }
+        var offset = start
+        while let header = FrameHeader(file.dropFirst(min(offset, file.count))) {
+            guard offset == start || chain.isValid(header) else { break }
+            chain.checksum = header.checksum
+            offset += header.frameBytes
+            if offset - start > maxRequestBytes { return nil }
         }
-        return nextFrame(in: file, after: offset - 8) == nil ? 0 : offset
+        let hasLaterFrames = nextFrame(in: file, after: offset - frameAlignment) != nil
+        return hasLaterFrames ? offset : nil
     }
 
-    /// Returns the frame at the beginning of `rest`, if changing one bit in a copy makes it valid.
-    private mutating func correct(_ rest: ByteView) -> FrameHeader? {
-        guard isConfirmed, let checksum, attemptsLeft > 0 else { return nil }
-        attemptsLeft -= 1
-        let copy = StableBytes(zeros: min(rest.count, Self.longestCorrection))
-        copy.write(rest.prefix(copy.capacity), at: 0)
-        // No checksum covers the head of a frame, but it is short enough to try each of its bits.
-        var bits = Array(0..<8 * min(24, copy.capacity))
-        if let head = FrameHeader(copy.view),
-            let bit = Self.flippedBit(in: head.data, from: checksum, to: head.checksum)
+    // MARK: - Correcting a flipped bit
+
+    /// Returns a corrected copy of the frame at the start of `bytes`, or nil if we find no bit that makes it valid.
+    private mutating func correctFlippedBit(in bytes: ByteView) -> FrameHeader? {
+        // A flipped bit in the previous checksum looks just like one in this record's first bytes. Unless that checksum
+        // is confirmed, we could end up corrupting a good record.
+        guard isChecksumConfirmed, let checksum, correctionAttemptsLeft > 0 else { return nil }
+        correctionAttemptsLeft -= 1
+        let copy = StableBytes(zeros: min(bytes.count, Self.maxCorrectableBytes))
+        copy.write(bytes.prefix(copy.capacity), at: 0)
+
+        // The checksum can point to a bit in the data. It doesn't cover the header, so there we try every bit.
+        var candidateBits = Array(0..<8 * min(Self.maxHeaderBytes, copy.capacity))
+        if let header = FrameHeader(copy.view),
+            let bit = Self.flippedBit(in: header.data, from: checksum, to: header.checksum)
         {
-            bits.append(8 * head.data.offset(in: copy.view) + bit)
+            candidateBits.append(8 * header.data.offset(in: copy.view) + bit)
         }
+
         func flip(_ bit: Int) { copy.write(copy.view[bit / 8] ^ UInt8(1 << (bit % 8)), at: bit / 8) }
-        for bit in bits {
+        for bit in candidateBits {
             flip(bit)
-            if let head = FrameHeader(copy.view), isValid(head) {
-                copies.append(copy)
-                return head
+            if let header = FrameHeader(copy.view), isValid(header) {
+                correctedCopies.append(copy)
+                return header
             }
             flip(bit)
         }
@@ -156,9 +204,9 @@ struct WALScanner {
 
     /// Such a sector is the likelier damage, even if one bit would explain the checksum.
     private static func hasZeroedSector(_ file: ByteView, in frame: Range<Int>) -> Bool {
-        let size = Frame.sectorBytes
-        return stride(from: frame.lowerBound / size * size, to: frame.upperBound, by: size).contains {
-            file[$0..<min($0 + size, file.count)].isAllZero
+        let firstSector = frame.lowerBound / Frame.sectorBytes * Frame.sectorBytes
+        return stride(from: firstSector, to: frame.upperBound, by: Frame.sectorBytes).contains { sector in
+            file[sector..<min(sector + Frame.sectorBytes, file.count)].isAllZero
         }
     }
 
@@ -168,7 +216,7 @@ struct WALScanner {
         let difference = CRC32C.checksum(data, continuing: previous) ^ stored
         var remainder: UInt32 = 1
         for bit in (0..<8 * data.count).reversed() {
-            remainder = remainder >> 1 ^ (remainder & 1 == 1 ? 0x82F6_3B78 : 0)
+            remainder = (remainder >> 1) ^ (remainder & 1 == 1 ? crcPolynomial : 0)
             if remainder == difference { return bit }
         }
         return nil

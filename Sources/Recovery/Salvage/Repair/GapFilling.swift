@@ -17,122 +17,183 @@ internal import MVCC
 internal import RaftMessages
 internal import WriteAheadLog
 
+/// Rows that other sources have and the image being repaired doesn't.
+private struct DonatedRows {
+    /// The rows that the image seems to have lost.
+    var missing: [Row] = []
+    /// The revisions of those missing rows that are in a gap and known to have survived the image's compaction.
+    var survivedCompaction: Set<KeyRevision> = []
+    /// The rows that the image presumably compacted away. They still show that their keys' earlier rows are outdated.
+    var compacted: [Row] = []
+}
+
 extension StoreImage {
-    /// Replaces the beginning of the history by that of a verified image (Salvage-S3).
-    mutating func rebase(_ sure: StoreImage) {
-        let end = KeyRevision(first: sure.revision + 1)
-        let early = rows.prefix { $0.revision < end }
-        let newest = sure.newestRowIndexes()
-        let later = rows.dropFirst(early.count)
-        for row in early where row.isPut && !row.isSuspect && newest[row.key] == nil {
-            if sure.rowIndex(of: row.revision) == nil { warnings.add(.lost, row.key) }
+    /// Replaces the start of this image's history with that of a checksummed image (Salvage-S3).
+    mutating func rebase(onto verified: StoreImage) {
+        let verifiedEnd = KeyRevision(first: verified.revision + 1)
+        let earlierRows = rows.prefix { $0.revision < verifiedEnd }
+        let laterRows = rows.dropFirst(earlierRows.count)
+        let newestVerified = verified.newestRowIndexes()
+
+        // Warn about any put that we're about to discard if the verified image has neither its key nor its revision.
+        for row in earlierRows where row.isPut && !row.isSuspect && newestVerified[row.key] == nil {
+            if verified.rowIndex(of: row.revision) == nil { warnings.add(.lost, row.key) }
         }
-        guard sure.revision >= completeAfter else {
-            // A compaction since then has deleted rows without a trace, so only this image knows which keys are left.
-            let kept = early.compactMap { sure.rowIndex(of: $0.revision) }.filter { newest[sure.rows[$0].key] == $0 }
-            return rows = kept.map { sure.rows[$0] } + later
+
+        // If this image was compacted past the verified one, keys may have been deleted without a trace in between.
+        // Only this image knows which are left, so we just take the verified copies of those keys' newest rows.
+        guard verified.revision >= completeAfter else {
+            let sharedIndexes = earlierRows.compactMap { verified.rowIndex(of: $0.revision) }
+            let keptIndexes = sharedIndexes.filter { index in newestVerified[verified.rows[index].key] == index }
+            rows = keptIndexes.map { verified.rows[$0] } + laterRows
+            return
         }
-        rows = sure.rows + later
-        gaps = gaps.filter { $0.upperBound > end }.map { max($0.lowerBound, end)..<$0.upperBound }
-        completeAfter = sure.completeAfter
-        revision = max(revision, sure.revision)
+
+        rows = verified.rows + laterRows
+        gaps = gaps.filter { $0.upperBound > verifiedEnd }.map { max($0.lowerBound, verifiedEnd)..<$0.upperBound }
+        completeAfter = verified.completeAfter
+        revision = max(revision, verified.revision)
     }
 
-    mutating func fillGaps(from others: [StoreImage], strays: [[Row]], until limit: Int64?) {
-        var (borrowed, unneeded): ([Row], [Row]) = ([], [])
-        var (open, certain): ([Gap], Set<KeyRevision>) = (gaps, [])
-        for other in others {
-            let hasSeenCompaction = other.finishedCompaction >= completeAfter
-            for row in other.rows where row.main <= revision || row.revision < gaps.last?.upperBound ?? .start {
-                guard !compare(with: row), row.main <= max(revision, reach(of: other)) else { continue }
-                if gap(at: row.revision) != nil {
-                    borrowed.append(row)
-                    if hasSeenCompaction { certain.insert(row.revision) }
-                } else if hasSeenCompaction, row.isPut {
-                    // No compaction explains why this image lacks it.
-                    borrowed.append(row)
-                } else {
-                    unneeded.append(row)
-                }
-            }
-            open.removeAll { other.hasAllRows(in: $0, of: self) }
+    /// Copies in missing rows, cross-checks the existing ones, and removes the gaps that are now known to be complete.
+    mutating func fillGaps(from donors: [StoreImage], orphanLeaves: [[Row]], until limit: Int64?) {
+        var donated = DonatedRows()
+        var openGaps = gaps
+        for donor in donors {
+            collectRows(from: donor, into: &donated)
+            openGaps.removeAll { donor.hasAllRows(in: $0, of: self) }
         }
-        for run in strays {
-            for row in run where row.main <= revision && !compare(with: row) {
-                if gap(at: row.revision) == nil { unneeded.append(row) } else { borrowed.append(row) }
+
+        // We don't know how old an orphan leaf is, so we only take its rows where the image has a gap.
+        for row in orphanLeaves.joined() where row.main <= revision {
+            if let index = rowIndex(of: row.revision) {
+                reconcileRow(at: index, with: row)
+            } else if gap(at: row.revision) != nil {
+                donated.missing.append(row)
+            } else {
+                donated.compacted.append(row)
             }
         }
-        let leaves = LeafSpans(strays)
-        // Later than the compaction, a leaf has all rows from its first to its last.
-        open.removeAll {
-            $0.lowerBound.main.rawValue > completeAfter && $0.upperBound.main.rawValue <= revision && leaves.cover($0)
+
+        // After the compaction revision, a leaf has every row between its first and last, so it can close a gap.
+        let coverage = LeafCoverage(orphanLeaves)
+        openGaps.removeAll { gap in
+            gap.lowerBound.main.rawValue > completeAfter && gap.upperBound.main.rawValue <= revision
+                && coverage.covers(gap)
         }
-        take(borrowed, certain: certain, laterRows: unneeded, until: limit)
-        gaps = open
+
+        insert(donated, until: limit)
+        gaps = openGaps
     }
 
-    /// The last revision of the other image that is certainly not after this image's entry.
-    private func reach(of other: StoreImage) -> Int64 { other.position.index <= position.index ? other.revision : 0 }
+    /// Cross-checks the rows that both images have, and classifies the ones that only the donor has.
+    private mutating func collectRows(from donor: StoreImage, into donated: inout DonatedRows) {
+        let hasSeenCompaction = donor.finishedCompaction >= completeAfter
+        let endOfGaps = gaps.last?.upperBound ?? .start
+
+        // A donor can only extend this image if it isn't further along in the log. Otherwise its later rows may come
+        // from entries that we have yet to replay.
+        let maxRevision = donor.position.index <= position.index ? max(revision, donor.revision) : revision
+
+        for row in donor.rows where row.main <= revision || row.revision < endOfGaps {
+            if let index = rowIndex(of: row.revision) {
+                reconcileRow(at: index, with: row)
+                continue
+            }
+            guard row.main <= maxRevision else { continue }
+            if gap(at: row.revision) != nil {
+                donated.missing.append(row)
+                if hasSeenCompaction { donated.survivedCompaction.insert(row.revision) }
+            } else if hasSeenCompaction, row.isPut {
+                // We didn't know of a gap here, but the compaction doesn't explain the row's absence either.
+                donated.missing.append(row)
+            } else {
+                donated.compacted.append(row)
+            }
+        }
+    }
 
     private func hasAllRows(in gap: Gap, of image: StoreImage) -> Bool {
-        let isFarEnough =
-            gap.upperBound == .end
-            ? position.index == image.position.index : gap.upperBound <= KeyRevision(first: revision + 1)
-        return isFarEnough && warnings.isEmpty && staleRows.isEmpty && completeAfter <= image.completeAfter
-            && !hasGap(in: gap)
+        if gap.upperBound == .end {
+            // Only an image of the same log entry can tell us where an open-ended gap stops.
+            guard position.index == image.position.index else { return false }
+        } else {
+            guard gap.upperBound <= KeyRevision(first: revision + 1) else { return false }
+        }
+        let isHealthy = warnings.isEmpty && staleRows.isEmpty
+        return isHealthy && completeAfter <= image.completeAfter && !hasGap(in: gap)
     }
 
-    /// Returns false if this image has no row with that revision.
-    private mutating func compare(with other: Row) -> Bool {
-        guard let index = rowIndex(of: other.revision) else { return false }
-        let own = rows[index]
-        guard !own.isVerified, !other.isSuspect else { return true }
-        if other.isVerified || (own.isSuspect && own.bytes.count == other.bytes.count) {
-            rows[index] = other
-            // A third copy does not decide between two that differ.
-            if !other.isVerified { rows[index].isSuspect = !own.looksZeroed(comparedTo: other) }
-        } else if !own.isSame(as: other) {
+    /// Compares a row with another copy of it. Keeps the more trustworthy one, and marks it as suspect if in doubt.
+    private mutating func reconcileRow(at index: Int, with donorRow: Row) {
+        let existing = rows[index]
+        guard !existing.isVerified, !donorRow.isSuspect else { return }
+
+        if donorRow.isVerified {
+            rows[index] = donorRow
+        } else if existing.isSuspect, existing.bytes.count == donorRow.bytes.count {
+            // The row stays suspect unless zeroed bytes explain the difference. In particular, once two copies have
+            // disagreed, a third doesn't settle which was right.
+            rows[index] = donorRow
+            rows[index].isSuspect = !existing.looksZeroed(comparedTo: donorRow)
+        } else if !existing.isSame(as: donorRow) {
             rows[index].isSuspect = true
         }
-        return true
     }
 
-    /// `laterRows` are those that this image has lost to a compaction, or should have.
-    private mutating func take(_ borrowed: [Row], certain: Set<KeyRevision>, laterRows: [Row], until limit: Int64?) {
-        var last: [ByteView: KeyRevision] = [:]
-        for row in laterRows { last[row.key] = max(last[row.key] ?? .start, row.revision) }
-        let current = borrowed.filter { $0.revision > last[$0.key] ?? .start || $0.main > completeAfter }
-        guard !current.isEmpty || !last.isEmpty else { return }
-        let new = Set(current.map(\.revision))
-        let old = self
-        add(rows: current.sorted { !$0.isSuspect && $1.isSuspect })
+    /// Adds the missing rows, and flags the keys that may be outdated. `gaps` must still include the filled gaps.
+    private mutating func insert(_ donated: DonatedRows, until limit: Int64?) {
+        var lastCompacted: [ByteView: KeyRevision] = [:]
+        for row in donated.compacted {
+            lastCompacted[row.key] = max(lastCompacted[row.key, default: .start], row.revision)
+        }
+
+        // If the compaction removed a later row for the same key, it must have removed this one too.
+        let newRows = donated.missing.filter { row in
+            row.revision > lastCompacted[row.key, default: .start] || row.main > completeAfter
+        }
+        guard !newRows.isEmpty || !lastCompacted.isEmpty else { return }
+        let newRevisions = Set(newRows.map(\.revision))
+        add(rows: newRows.withSuspectRowsLast())
+
         // A row that is replaced only after the limit is still the last word about its key.
         for row in truncated(to: limit).newestRows() where row.isPut {
-            let isExpected = old.gap(at: row.revision) != nil
-            let isCertain = isExpected && (row.main > completeAfter || certain.contains(row.revision))
-            if (new.contains(row.revision) && !isCertain) || row.revision < last[row.key] ?? .start {
-                warnings.add(.outdated, row.key)
-            }
+            let fillsGap = gap(at: row.revision) != nil
+            let survivedCompaction = row.main > completeAfter || donated.survivedCompaction.contains(row.revision)
+            let mayHaveBeenDeleted = newRevisions.contains(row.revision) && !(fillsGap && survivedCompaction)
+            let isSuperseded = row.revision < lastCompacted[row.key, default: .start]
+            if mayHaveBeenDeleted || isSuperseded { warnings.add(.outdated, row.key) }
         }
     }
 }
 
-/// The revisions from which to which the stray leaves reach.
-private struct LeafSpans {
-    /// By their first revisions. `last` is the highest one so far.
-    private var spans: [(first: KeyRevision, last: KeyRevision)] = []
+/// An index of the revision ranges that orphan leaves cover.
+private struct LeafCoverage {
+    private struct Span {
+        /// The leaf's first revision.
+        let start: KeyRevision
+        /// The last revision in this leaf or any that starts before it, which lets one binary search answer a query.
+        let maxEnd: KeyRevision
+    }
+
+    /// One span per leaf, sorted by `start`.
+    private var spans: [Span] = []
 
     init(_ leaves: [[Row]]) {
+        var maxEnd = KeyRevision.start
         for leaf in leaves.sorted(by: { $0[0].revision < $1[0].revision }) {
-            spans.append((leaf[0].revision, max(spans.last?.last ?? .start, leaf[leaf.count - 1].revision)))
+            maxEnd = max(maxEnd, leaf[leaf.count - 1].revision)
+            spans.append(Span(start: leaf[0].revision, maxEnd: maxEnd))
         }
     }
 
-    /// Whether a single leaf covers the gap.
-    func cover(_ gap: Gap) -> Bool {
-        let count = spans.partitionPoint { $0.first <= gap.lowerBound }
-        guard count > 0, case let last = spans[count - 1].last, last >= gap.lowerBound else { return false }
-        return last >= gap.upperBound || gap.upperBound.follows(last)
+    /// Whether a single leaf covers the whole gap.
+    func covers(_ gap: Gap) -> Bool {
+        let candidateCount = spans.partitionPoint { $0.start <= gap.lowerBound }
+        guard candidateCount > 0 else { return false }
+        let end = spans[candidateCount - 1].maxEnd
+        guard end >= gap.lowerBound else { return false }
+        return end >= gap.upperBound || gap.upperBound.follows(end)
     }
 }
 
@@ -143,26 +204,45 @@ extension Row {
     }
 }
 
+// MARK: - Leases, auth data and alarms
+
 extension Salvage {
-    /// Leases, users and roles come from the newest image that has all of them, if this one does not.
-    func repairBuckets(for image: inout StoreImage, from others: [StoreImage]) {
-        let lenders = others.filter { $0.position.index <= image.position.index }
-            .sorted { $0.position.index > $1.position.index }
-        for group in [[.lease], StoreImage.userBuckets + [.alarm]] where !image.corruptBuckets.isDisjoint(with: group) {
-            let lender = lenders.first { $0.corruptBuckets.isDisjoint(with: group) }
-            for bucket in group where image.corruptBuckets.contains(bucket) {
-                image[bucket].merge(lender?[bucket] ?? [:]) { own, _ in own }
-            }
-            let between = (lender?.position.index ?? .zero).next
-            let isCurrent = lender != nil && log.isIntact(from: between, to: image.position.index)
-            // The audit adds what the log says about leases.
-            if group == [.lease] {
-                if !isCurrent { image.warnings.hasLostLeases = true }
-            } else if !isCurrent
-                || logSummary.authOrAlarmChanges.contains(where: { $0 >= between && $0 <= image.position.index })
-            {
-                image.warnings.hasLostUsers = true
-            }
+    /// Fills in corrupt lease, auth and alarm buckets from a donor, and warns if the result may be out of date.
+    func repairBuckets(for image: inout StoreImage, from donors: [StoreImage]) {
+        let lastIndex = image.position.index
+        let candidates = donors.filter { $0.position.index <= lastIndex }.sorted {
+            $0.position.index > $1.position.index
         }
+
+        // The lease audit will apply the grants and revocations since the donor, as long as the log has all of them.
+        if image.corruptBuckets.contains(.lease) {
+            let donorIndex = image.fillBuckets([.lease], from: candidates)
+            let canCatchUp = donorIndex.map { log.isIntact(from: $0.next, to: lastIndex) } ?? false
+            if !canCatchUp { image.warnings.hasLostLeases = true }
+        }
+
+        // Nothing brings auth data and alarms up to date, so the log has to show that they haven't changed since.
+        let authAndAlarms = StoreImage.authBuckets + [.alarm]
+        if !image.corruptBuckets.isDisjoint(with: authAndAlarms) {
+            let donorIndex = image.fillBuckets(authAndAlarms, from: candidates)
+            let isCurrent = donorIndex.map { areAuthAndAlarmsUnchanged(from: $0.next, to: lastIndex) } ?? false
+            if !isCurrent { image.warnings.hasLostUsers = true }
+        }
+    }
+
+    private func areAuthAndAlarmsUnchanged(from first: LogIndex, to last: LogIndex) -> Bool {
+        log.isIntact(from: first, to: last) && !logSummary.authOrAlarmChanges.contains { $0 >= first && $0 <= last }
+    }
+}
+
+extension StoreImage {
+    /// Adds what's missing from the corrupt buckets in `group`, using the first donor in which the whole group is
+    /// intact. Returns that donor's log index, or nil if there's no such donor.
+    fileprivate mutating func fillBuckets(_ group: [BackendBucket], from donors: [StoreImage]) -> LogIndex? {
+        guard let donor = donors.first(where: { $0.corruptBuckets.isDisjoint(with: group) }) else { return nil }
+        for bucket in group where corruptBuckets.contains(bucket) {
+            self[bucket].merge(donor[bucket]) { existing, _ in existing }
+        }
+        return donor.position.index
     }
 }

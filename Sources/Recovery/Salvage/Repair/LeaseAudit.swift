@@ -8,15 +8,24 @@
 //
 // READ NEXT  UserAudit.swift
 
+internal import Backend
+internal import Bytes
 internal import EtcdAPI
 internal import Identifiers
+internal import Protobuf
 internal import RaftMessages
 internal import WriteAheadLog
 
 /// What the log says about one lease.
 struct LeaseHistory {
-    /// A grant, or without a TTL a revocation.
-    typealias Event = (index: LogIndex, ttl: Int64?)
+    /// An entry that grants or revokes the lease.
+    struct Event {
+        let index: LogIndex
+        /// The requested TTL in seconds, or nil for a revocation.
+        let ttl: Int64?
+
+        var isGrant: Bool { ttl != nil }
+    }
 
     var events: [Event] = []
     /// The last put that uses the lease where no event decides whether it exists.
@@ -24,50 +33,103 @@ struct LeaseHistory {
 
     /// The event that decides whether the lease exists after this entry.
     func decidingEvent(at index: LogIndex, in log: SalvagedLog) -> Event? {
-        guard let last = events.last(where: { $0.index <= index }) else { return nil }
-        return log.isIntact(from: last.index, to: index) ? last : nil
+        guard let event = events.last(where: { $0.index <= index }) else { return nil }
+        return log.isIntact(from: event.index, to: index) ? event : nil
     }
 }
 
 extension Salvage {
-    /// Undoes the grants and revocations between `past` and `image`. The rows of the image cannot confirm the result of
-    /// the entries from `unconfirmed` on.
-    func rewindLeases(of past: inout StoreImage, from image: StoreImage, unconfirmed: LogIndex) {
-        let index = past.position.index
-        let attached = Set(past.newestRows().map(\.keyValue.lease))
-        let used = Set(image.rows.lazy.map(\.keyValue.lease))
+    /// The TTL, in seconds, that a lease gets if no source has its real one.
+    package static let defaultTTL: Int64 = 3600
+
+    /// Undoes the grants and revocations between `past` and `image`. From entry `firstUnconfirmed` on, the image's rows
+    /// can't confirm the replay's results, so a wrong guess about a lease could go unnoticed there.
+    func rewindLeases(of past: inout StoreImage, from image: StoreImage, firstUnconfirmed: LogIndex) {
+        let pastIndex = past.position.index
+        let attachedLeases = Set(past.newestRows().map(\.keyValue.lease))
+        let everUsedLeases = Set(image.rows.lazy.map(\.keyValue.lease))
         for (lease, history) in logSummary.leases {
-            guard let next = history.events.first(where: { $0.index > index }), next.index <= image.position.index
-            else { continue }
-            let isRevokedNext = next.ttl == nil
-            let exists: Bool
-            if attached.contains(lease) {
-                exists = true
-            } else if let event = history.decidingEvent(at: index, in: log) {
-                exists = event.ttl != nil
-            } else if isRevokedNext, used.contains(lease) {
-                exists = true
+            guard let nextEvent = history.events.first(where: { $0.index > pastIndex }) else { continue }
+            guard nextEvent.index <= image.position.index else { continue }
+
+            // Use the strongest evidence that we have: a key that was attached to the lease at the time, an earlier
+            // grant or revocation, or a later revocation of a lease that some key has used.
+            let isRevokedNext = !nextEvent.isGrant
+            let existed: Bool
+            if attachedLeases.contains(lease) {
+                existed = true
+            } else if let event = history.decidingEvent(at: pastIndex, in: log) {
+                existed = event.isGrant
+            } else if isRevokedNext, everUsedLeases.contains(lease) {
+                existed = true
             } else {
-                // This is a guess, because the next event may have failed. It matters only if a put depends on it.
-                exists = isRevokedNext && !image.gaps.isEmpty
-                if history.lastUndecidedUse >= unconfirmed { past.warnings.hasLostLeases = true }
+                // We have to guess, because the next event may have failed. That only matters if a put depends on it.
+                existed = isRevokedNext && !image.gaps.isEmpty
+                if history.lastUndecidedUse >= firstUnconfirmed { past.warnings.hasLostLeases = true }
             }
-            past.setLease(lease, ttl: exists ? ttl(of: lease) : nil)
+            if existed { past.addLease(lease, ttl: ttl(of: lease)) } else { past.removeLease(lease) }
         }
     }
 
     /// Corrects the leases that the log decides. `mayReject`: permissions or alarms may have rejected a revocation.
     func auditLeases(of image: inout StoreImage, mayReject: Bool) {
         for (lease, history) in logSummary.leases {
-            guard let last = history.decidingEvent(at: image.position.index, in: log), last.ttl != nil || !mayReject
-            else { continue }
-            // The stored TTL may differ because this grant was a second one, and failed. We only restore a lost bit.
-            if history.events.count == 1, let logged = last.ttl, let stored = image.ttl(of: lease), stored < logged,
-                (logged ^ stored).nonzeroBitCount == 1
-            {
-                image.setLease(lease, ttl: nil)
+            guard let event = history.decidingEvent(at: image.position.index, in: log) else { continue }
+            guard let loggedTTL = event.ttl else {
+                if !mayReject { image.removeLease(lease) }
+                continue
             }
-            image.setLease(lease, ttl: last.ttl)
+
+            // A different stored TTL isn't necessarily corrupt, since this grant may have failed as a duplicate. So we
+            // only replace it if it looks like the logged TTL with one bit cleared.
+            if history.events.count == 1, let storedTTL = image.ttl(of: lease) {
+                let hasLostOneBit = storedTTL < loggedTTL && (loggedTTL ^ storedTTL).nonzeroBitCount == 1
+                if hasLostOneBit { image.removeLease(lease) }
+            }
+            image.addLease(lease, ttl: loggedTTL)
         }
+    }
+
+    /// Recreates any missing leases that these rows refer to. Without its lease, a key would never expire.
+    func restoreLeases(of rows: [Row], in image: inout StoreImage) {
+        for lease in Set(rows.lazy.map(\.keyValue.lease)) where lease != .none && !image.hasLease(lease) {
+            image.addLease(lease, ttl: ttl(of: lease))
+            image.warnings.restoredLeases.insert(lease)
+        }
+    }
+
+    /// Returns a lease's TTL in seconds from any database, or else from its last grant in the log, or else the default.
+    func ttl(of lease: LeaseID) -> Int64 {
+        for image in databases.lazy.flatMap(\.images) {
+            if let storedTTL = image.ttl(of: lease) { return storedTTL }
+        }
+        let lastGrant = logSummary.leases[lease]?.events.last(where: \.isGrant)
+        return lastGrant?.ttl ?? Self.defaultTTL
+    }
+}
+
+// MARK: - The lease bucket
+
+extension StoreImage {
+    /// The longest TTL that etcd allows, in seconds.
+    private static let maxTTL: Int64 = 9_000_000_000
+
+    func hasLease(_ lease: LeaseID) -> Bool { self[.lease][Self.bucketKey(of: lease)] != nil }
+
+    fileprivate func ttl(of lease: LeaseID) -> Int64? {
+        self[.lease][Self.bucketKey(of: lease)].flatMap { try? StoredLease(decoding: $0).ttl }
+    }
+
+    /// Adds a lease. If it already exists, it keeps its current TTL.
+    fileprivate mutating func addLease(_ lease: LeaseID, ttl: Int64) {
+        guard !hasLease(lease) else { return }
+        self[.lease][Self.bucketKey(of: lease)] = StoredLease(id: lease, ttl: min(ttl, Self.maxTTL)).encoded()
+    }
+
+    fileprivate mutating func removeLease(_ lease: LeaseID) { self[.lease][Self.bucketKey(of: lease)] = nil }
+
+    /// Encodes a lease ID as 8 big-endian bytes.
+    private static func bucketKey(of lease: LeaseID) -> ByteSlice {
+        ByteSlice((0..<8).reversed().map { UInt8(truncatingIfNeeded: lease.rawValue >> Int64(8 * $0)) })
     }
 }

@@ -22,82 +22,109 @@ internal import RaftMessages
 internal import WriteAheadLog
 
 extension Salvage {
-    /// Returns the image at the next hole in the log. `sure` is the result of step 1.
-    func repair(_ original: StoreImage, after sure: StoreImage?, until limit: Int64?) throws -> StoreImage {
+    /// Repairs an image and rolls it forward to the next hole in the log, or to revision `limit`. `verified` is the
+    /// furthest image that checksummed data alone could produce, if any.
+    func repair(_ original: StoreImage, verified: StoreImage?, until limit: Int64?) throws -> StoreImage {
         environment.progress("comparing \(original.source) with the other sources", 0, 1)
         var image = original
-        if let sure { image.rebase(sure) }
-        let others = [sure].compactMap { $0 } + databases.flatMap(\.images)
-        image.fillGaps(from: others, strays: databases.flatMap(\.orphanLeaves), until: limit)
-        repairBuckets(for: &image, from: others)
+        mergeOtherSources(into: &image, verified: verified, until: limit)
+
         auditUsers(of: &image)
         var alignment = LogAlignment(image, logSummary)
         alignment.dropFalseAnchors(in: image, log, logSummary)
         correctValues(of: &image, alignment)
         image.findBrokenVersionChains()
 
-        var contradicted: Anchor?
+        // Rewind and replay. We accept the result if it agrees with the image and gets at least as far.
+        var contradictedAnchor: Anchor?
         if let anchor = rewindAnchor(in: image, alignment, until: limit) {
-            let again = try replay(rewind(image, to: anchor, alignment), until: limit)
-            let differs = image.rows.contains { row in
-                anchor.revision...max(anchor.revision, again.revision) ~= row.main && !row.isSuspect
-                    && again.row(at: row.revision)?.hasEffect(of: row) != true
+            let replayed = try replay(rewind(image, to: anchor, alignment), until: limit)
+            let agrees = replayed.reproducesRows(of: image, from: anchor.revision)
+            let reachedLastEntry = replayed.position.index >= image.position.index
+            let caughtUp = reachedLastEntry && replayed.revision == image.revision
+            if agrees, caughtUp || replayed.revision > image.revision || replayed.revision == limit {
+                return replayed.flaggingVersions(thatDifferIn: image, from: anchor.revision)
             }
-            let isPast = again.position.index >= image.position.index
-            let isFurther = again.revision > image.revision || again.revision == limit
-            if !differs, isFurther || (isPast && again.revision == image.revision) {
-                return again.flaggingVersions(thatDifferIn: image, from: anchor.revision)
-            }
-            if differs || isPast { contradicted = anchor }
+
+            // A replay that merely stopped early proves nothing. Different rows or too few revisions are a
+            // contradiction.
+            if !agrees || reachedLastEntry { contradictedAnchor = anchor }
         }
-        let isCut = limit.map { $0 < image.revision } ?? false
+
+        // Otherwise keep the image's own rows, and turn its remaining gaps into warnings.
+        let isTruncated = (limit ?? .max) < image.revision
         var result = image.truncated(to: limit)
-        audit(&result, alignment, isCut: isCut, checksEnd: true)
-        if let contradicted {
+        audit(&result, alignment, ending: isTruncated ? .truncated : .unconfirmed)
+        if let contradictedAnchor {
             result.warnings.recordHole(nil, at: result.revision)
-            result.warnings.losses.append(LostRevisions(after: contradicted.revision - 1))
+            result.warnings.losses.append(LostRevisions(after: contradictedAnchor.revision - 1))
         }
         return try replay(result, until: limit)
     }
 
+    private func mergeOtherSources(into image: inout StoreImage, verified: StoreImage?, until limit: Int64?) {
+        var donors = databases.flatMap(\.images)
+        if let verified {
+            image.rebase(onto: verified)
+            donors.insert(verified, at: 0)
+        }
+        image.fillGaps(from: donors, orphanLeaves: databases.flatMap(\.orphanLeaves), until: limit)
+        repairBuckets(for: &image, from: donors)
+    }
+
+    // MARK: - Rewinding
+
     /// The last anchor before as many gaps as possible, from which the log can be applied again.
     private func rewindAnchor(in image: StoreImage, _ alignment: LogAlignment, until limit: Int64?) -> Anchor? {
-        let end = min(image.position.index, log.lastIndex)
-        // Users and roles have no history, so the way cannot lead through a change of them.
-        let first = logSummary.authOrAlarmChanges.last { $0 <= end } ?? .zero
-        let possible = alignment.anchors.filter {
-            $0.revision > image.completeAfter && $0.revision <= limit ?? .max && $0.index > first
-                && log.isIntact(from: $0.index, to: end)
+        // We can't rewind past a compaction, or past a change to auth data or alarms, which have no history. We also
+        // need every entry from the anchor on.
+        let lastIndex = min(image.position.index, log.lastIndex)
+        let lastAuthOrAlarmChange = logSummary.authOrAlarmChanges.last { $0 <= lastIndex } ?? .zero
+        let usableAnchors = alignment.anchors.filter { anchor in
+            guard anchor.revision > image.completeAfter, anchor.revision <= (limit ?? .max) else { return false }
+            return anchor.index > lastAuthOrAlarmChange && log.isIntact(from: anchor.index, to: lastIndex)
         }
-        guard let earliest = possible.first else { return nil }
-        let gap = image.gaps.first { $0.lowerBound.main.rawValue >= earliest.revision }
-        return possible.last { $0.revision <= gap?.lowerBound.main.rawValue ?? .max }
+        guard let earliest = usableAnchors.first else { return nil }
+
+        // Go back just far enough to replay every gap that's within reach.
+        let firstReachableGap = image.gaps.first { $0.lowerBound.main.rawValue >= earliest.revision }
+        guard let firstReachableGap else { return usableAnchors.last }
+        return usableAnchors.last { $0.revision <= firstReachableGap.lowerBound.main.rawValue }
     }
 
     /// The image before the entry of the anchor.
     private func rewind(_ image: StoreImage, to anchor: Anchor, _ alignment: LogAlignment) -> StoreImage {
         var past = image.truncated(to: anchor.revision - 1)
         past.position.index = anchor.index.previous
-        let unconfirmed = (image.gaps.isEmpty ? alignment.anchors.last ?? anchor : anchor).index
-        rewindLeases(of: &past, from: image, unconfirmed: unconfirmed)
-        audit(&past, alignment, isCut: false, checksEnd: false)
+
+        // If the image has no gaps, its rows will confirm the replay as far as the last anchor.
+        var firstUnconfirmed = anchor.index
+        if image.gaps.isEmpty, let lastAnchor = alignment.anchors.last { firstUnconfirmed = lastAnchor.index }
+        rewindLeases(of: &past, from: image, firstUnconfirmed: firstUnconfirmed)
+        audit(&past, alignment, ending: .anchored)
         return past
     }
+
+    // MARK: - Rows that no tree reaches
 
     /// For a file without a usable root. All its leaves are strays, and any row may be missing.
     func imageFromOrphanLeaves(in database: SalvagedDatabase) -> StoreImage? {
         var image = StoreImage(source: database.source)
-        image.add(rows: database.orphanLeaves.flatMap { $0 }.sorted { !$0.isSuspect && $1.isSuspect })
+        image.add(rows: Array(database.orphanLeaves.joined()).withSuspectRowsLast())
         guard !image.rows.isEmpty else { return nil }
+
         image.gaps = [.all]
         image.completeAfter = image.revision - 1
         image.corruptBuckets = Set(BackendBucket.allCases)
+
         image.position.index = log.lastIndex
-        let last = LogAlignment(image, logSummary).anchors.last
-        // Later entries are applied again, so their rows must go.
-        if let last { image = image.truncated(to: last.revision) }
+        if let lastAnchor = LogAlignment(image, logSummary).anchors.last {
+            image = image.truncated(to: lastAnchor.revision)
+            image.position.index = lastAnchor.index
+        } else {
+            image.position.index = log.entries.first?.index.previous ?? .zero
+        }
         image.completeAfter = image.revision
-        image.position.index = last?.index ?? log.entries.first?.index.previous ?? .zero
         return image
     }
 
@@ -106,24 +133,35 @@ extension Salvage {
         let revision = image.revision
         var later = StoreImage(source: image.source, completeAfter: revision)
         for database in databases {
-            let all = database.orphanLeaves + database.images.map(\.rows)
-            later.add(rows: all.flatMap { $0.reversed().prefix { $0.main > revision } })
+            let rowLists = database.orphanLeaves + database.images.map(\.rows)
+            later.add(rows: rowLists.flatMap { rows in rows.reversed().prefix { $0.main > revision } })
         }
         for row in later.rows { image.warnings.add(row.isSuspect ? .corrupt : .stray, row.key) }
+
         // A saved snapshot has free pages from after its revision, which a restored cluster does not continue.
         guard image.warnings.renumberedAfter == nil, !log.mayBeRestored else { return }
-        let end = later.missingRevisions().first?.lowerBound ?? .end
-        image.rows += later.rows.prefix { $0.revision < end }
+        let firstMissing = later.missingRevisions().first?.lowerBound ?? .end
+        image.rows += later.rows.prefix { $0.revision < firstMissing }
     }
 }
 
 extension StoreImage {
-    /// The replay derives a version from the key's previous row. If that row is borrowed, a deletion may be missing.
-    fileprivate func flaggingVersions(thatDifferIn original: StoreImage, from first: Int64) -> StoreImage {
+    /// Whether this replayed image made the same changes as `original`, as far as it got. Ignores suspect rows.
+    fileprivate func reproducesRows(of original: StoreImage, from firstRevision: Int64) -> Bool {
+        let replayedRevisions = firstRevision...max(firstRevision, revision)
+        for expected in original.rows where replayedRevisions.contains(expected.main) && !expected.isSuspect {
+            guard let actual = row(at: expected.revision), actual.makesSameChange(as: expected) else { return false }
+        }
+        return true
+    }
+
+    /// Flags the keys whose replayed rows aren't identical to the originals. The replay derives a key's version from
+    /// its previous row, and if that row came from another source, we may have missed a deletion after it.
+    fileprivate func flaggingVersions(thatDifferIn original: StoreImage, from firstRevision: Int64) -> StoreImage {
         var image = self
-        for row in original.rows where row.main >= first && !row.isSuspect {
-            if let own = rowIndex(of: row.revision), !rows[own].isSame(as: row) {
-                image.warnings.add(.recounted, row.key)
+        for expected in original.rows where expected.main >= firstRevision && !expected.isSuspect {
+            if let actual = row(at: expected.revision), !actual.isSame(as: expected) {
+                image.warnings.add(.recounted, expected.key)
             }
         }
         return image
@@ -131,8 +169,9 @@ extension StoreImage {
 }
 
 extension Row {
-    fileprivate func hasEffect(of other: Row) -> Bool {
-        stored == other.stored && key == other.key && keyValue.value == other.keyValue.value
-            && keyValue.lease == other.keyValue.lease
+    /// Whether the rows are equal apart from their version and creation revision.
+    fileprivate func makesSameChange(as other: Row) -> Bool {
+        guard stored == other.stored, key == other.key else { return false }
+        return keyValue.value == other.keyValue.value && keyValue.lease == other.keyValue.lease
     }
 }

@@ -21,16 +21,19 @@ internal import WriteAheadLog
 
 extension Salvage {
     func auditUsers(of image: inout StoreImage) {
-        let end = image.position.index
+        let lastIndex = image.position.index
         var audit = UserAudit(image: image)
-        for index in logSummary.authOrAlarmChanges where index <= end && log.isIntact(from: index, to: end) {
-            for slot in log.entries(from: index, to: index) {
-                if let request = try? InternalRaftRequest(decoding: slot.entry.data) { audit.take(request) }
+
+        // Skip the changes that are followed by a hole in the log, since a missing entry may have undone them.
+        for index in logSummary.authOrAlarmChanges where index <= lastIndex && log.isIntact(from: index, to: lastIndex)
+        {
+            for salvaged in log.entries(from: index, to: index) {
+                if let request = try? InternalRaftRequest(decoding: salvaged.entry.data) { audit.check(request) }
             }
         }
-        if !audit.differences.isEmpty || (!image.hasAuth && logSummary.showsAuth(at: end)) {
-            image.warnings.hasLostUsers = true
-        }
+
+        let hasLostAuthSetting = !image.isAuthEnabled && logSummary.showsAuthEnabled(at: lastIndex)
+        if !audit.mismatches.isEmpty || hasLostAuthSetting { image.warnings.hasLostUsers = true }
     }
 }
 
@@ -40,59 +43,90 @@ private struct UserAudit {
         var user: String?
         var role: String?
         var keys: KeySpan?
+
+        /// The setting that turns auth on or off.
+        static var authSetting: Subject { Subject() }
     }
 
     let image: StoreImage
-    /// Those in which the image differs from the last entry so far. Whether auth is on has neither user nor role.
-    var differences: Set<Subject> = []
+    /// The subjects on which the image disagrees with the latest request so far.
+    var mismatches: Set<Subject> = []
 
-    mutating func take(_ request: InternalRaftRequest) {
+    /// Two password hashes that differ in this many bytes are considered unrelated. A new salt changes most of a bcrypt
+    /// hash's 60 bytes, whereas flipped bits change only a few.
+    private static let minUnrelatedHashDifference = 16
+
+    mutating func check(_ request: InternalRaftRequest) {
         switch request.command {
-        case .authEnable: note(Subject(), agrees: image.hasAuth)
-        case .authDisable: note(Subject(), agrees: !image.hasAuth)
-        case .authUserAdd(let new):
-            // Scripts often add a user again, which is rejected. Such a hash has another salt, and differs everywhere.
-            let wrong = wrongBytes(inHashOf: new.name, new.hashedPassword)
-            if wrong ?? 0 < 16 { begin(Subject(user: new.name), agrees: wrong == 0) }
-        case .authUserChangePassword(let new):
-            note(Subject(user: new.name), agrees: wrongBytes(inHashOf: new.name, new.hashedPassword) ?? 0 == 0)
-        case .authUserDelete(let old): begin(Subject(user: old.name), agrees: image.user(old.name) == nil)
-        case .authUserGrantRole(let new):
-            let isPossible = image.user(new.user) != nil && (new.role == "root" || permissions(of: new.role) != nil)
-            note(Subject(user: new.user, role: new.role), agrees: !isPossible || image.user(new.user, has: new.role))
-        case .authUserRevokeRole(let old):
-            note(Subject(user: old.name, role: old.role), agrees: !image.user(old.name, has: old.role))
-        case .authRoleAdd(let new): begin(Subject(role: new.name), agrees: permissions(of: new.name) != nil)
-        case .authRoleDelete(let old): begin(Subject(role: old.role), agrees: permissions(of: old.role) == nil)
-        case .authRoleGrantPermission(let new):
-            guard let granted = new.perm else { return }
-            note(
-                Subject(role: new.name, keys: granted.keys),
-                agrees: permissions(of: new.name)?.contains(granted) != false)
-        case .authRoleRevokePermission(let old):
-            let keys = KeySpan(key: old.key, end: old.rangeEnd)
-            note(
-                Subject(role: old.role, keys: keys),
-                agrees: permissions(of: old.role)?.map(\.keys).contains(keys) != true)
+        case .authEnable:
+            record(.authSetting, matches: image.isAuthEnabled)
+        case .authDisable:
+            record(.authSetting, matches: !image.isAuthEnabled)
+
+        case .authUserAdd(let addition):
+            // Scripts often add a user that already exists. That's rejected, and shows up here as an unrelated hash.
+            let difference = hashDifference(forUser: addition.name, loggedHash: addition.hashedPassword)
+            if let difference, difference >= Self.minUnrelatedHashDifference { return }
+            reset(user: addition.name, matches: difference == 0)
+        case .authUserChangePassword(let change):
+            let difference = hashDifference(forUser: change.name, loggedHash: change.hashedPassword)
+            record(Subject(user: change.name), matches: difference == nil || difference == 0)
+        case .authUserDelete(let deletion):
+            reset(user: deletion.name, matches: image.user(deletion.name) == nil)
+
+        case .authUserGrantRole(let grant):
+            // We only expect to see the grant if the user and role exist. The root role can be granted regardless.
+            let isExpected = image.user(grant.user) != nil && (grant.role == "root" || hasRole(grant.role))
+            let matches = !isExpected || image.user(grant.user, hasRole: grant.role)
+            record(Subject(user: grant.user, role: grant.role), matches: matches)
+        case .authUserRevokeRole(let revocation):
+            let isStillGranted = image.user(revocation.name, hasRole: revocation.role)
+            record(Subject(user: revocation.name, role: revocation.role), matches: !isStillGranted)
+
+        case .authRoleAdd(let addition):
+            reset(role: addition.name, matches: hasRole(addition.name))
+        case .authRoleDelete(let deletion):
+            reset(role: deletion.role, matches: !hasRole(deletion.role))
+
+        case .authRoleGrantPermission(let grant):
+            // Likewise, we only expect to see the permission if the role exists.
+            guard let permission = grant.perm else { return }
+            let matches = permissions(of: grant.name)?.contains(permission) ?? true
+            record(Subject(role: grant.name, keys: permission.keys), matches: matches)
+        case .authRoleRevokePermission(let revocation):
+            let keys = KeySpan(key: revocation.key, end: revocation.rangeEnd)
+            let isStillGranted = permissions(of: revocation.role)?.contains { $0.keys == keys } ?? false
+            record(Subject(role: revocation.role, keys: keys), matches: !isStillGranted)
+
         default: break
         }
     }
 
-    private mutating func note(_ subject: Subject, agrees: Bool) {
-        if agrees { differences.remove(subject) } else { differences.insert(subject) }
+    private mutating func record(_ subject: Subject, matches: Bool) {
+        if matches { mismatches.remove(subject) } else { mismatches.insert(subject) }
     }
 
-    /// After a user or a role was added or deleted, earlier entries about it no longer count.
-    private mutating func begin(_ subject: Subject, agrees: Bool) {
-        differences = differences.filter { subject.user == nil ? $0.role != subject.role : $0.user != subject.user }
-        note(subject, agrees: agrees)
+    /// Records that a user was added or deleted, which makes all earlier requests about that user irrelevant.
+    private mutating func reset(user: String, matches: Bool) {
+        mismatches = mismatches.filter { $0.user != user }
+        record(Subject(user: user), matches: matches)
     }
 
-    /// Nil if the user does not exist. The entries of etcd 3.4 have no hash.
-    private func wrongBytes(inHashOf name: String, _ base64: String) -> Int? {
-        let logged = (try? Base64.decode(ByteSlice(wire: base64))) ?? ByteSlice()
-        return image.user(name).map { zip($0.password.view.array, logged.view.array).count { $0 != $1 } }
+    /// Records that a role was added or deleted, which makes all earlier requests about that role irrelevant.
+    private mutating func reset(role: String, matches: Bool) {
+        mismatches = mismatches.filter { $0.role != role }
+        record(Subject(role: role), matches: matches)
     }
+
+    /// Counts the bytes in which a user's stored password hash differs from a Base64-encoded one from the log. Returns
+    /// nil if the image has no such user. Entries written by etcd 3.4 have no hash, so for those the count is 0.
+    private func hashDifference(forUser name: String, loggedHash: String) -> Int? {
+        guard let user = image.user(name) else { return nil }
+        let decodedHash = (try? Base64.decode(ByteSlice(wire: loggedHash))) ?? ByteSlice()
+        return zip(user.password.array, decodedHash.array).count { stored, logged in stored != logged }
+    }
+
+    private func hasRole(_ role: String) -> Bool { permissions(of: role) != nil }
 
     private func permissions(of role: String) -> [AuthPermission]? {
         image[.authRoles][ByteSlice(wire: role)].flatMap { try? AuthRole(decoding: $0).keyPermission }
@@ -108,5 +142,5 @@ extension StoreImage {
         self[.authUsers][ByteSlice(wire: name)].flatMap { try? AuthUser(decoding: $0) }
     }
 
-    func user(_ name: String, has role: String) -> Bool { user(name)?.roles.contains(role) == true }
+    func user(_ name: String, hasRole role: String) -> Bool { user(name)?.roles.contains(role) == true }
 }

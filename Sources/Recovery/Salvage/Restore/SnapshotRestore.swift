@@ -51,14 +51,14 @@ package struct FoundingMember {
         sha1: (ByteView) -> ByteSlice
     ) throws(InitialMembersError) {
         let members = try Bootstrap.InitialMember.list(cluster)
-        let own = try Bootstrap.InitialMember.find(name, in: members)
-        if let advertisedURLs { try own.checkAdvertised(advertisedURLs) { $0.exact == $1.exact } }
+        let member = try Bootstrap.InitialMember.find(name, in: members)
+        if let advertisedURLs { try member.checkAdvertised(advertisedURLs) { $0.exact == $1.exact } }
         try Bootstrap.InitialMember.checkDistinct(members)
         guard let bootstrap = Bootstrap(own: name, cluster: members, token: token, sha1: sha1) else {
             preconditionFailure("this member is missing in its own cluster")
         }
         self.bootstrap = bootstrap
-        urls = own.peerURLs
+        urls = member.peerURLs
     }
 
     package var members: Membership { bootstrap.membership.after(bootstrap.entries) }
@@ -73,59 +73,64 @@ package struct FoundingMember {
             database = try files.openUnusedDatabase()
             backend = try database.backend()
         } catch { throw RestoreError(description: error.description) }
+
         try Self.preserveClusterVersion(in: &backend)
-        var restored = RestoredData(members: members, revision: revision, isRaised: bump > 0)
-        do throws(BoltError) { restored.keepsIdentity = try adopt(&backend) } catch {
-            throw RestoreError(description: error.description)
-        }
+        var restored = RestoredData(members: members, revision: revision, isRevisionBumped: bump > 0)
+        do throws(BoltError) {
+            restored.reusesMemberID = try members.isStored(in: backend)
+            try replaceCluster(in: &backend)
+        } catch { throw RestoreError(description: error.description) }
         do throws(StoreError) {
             if bump > 0 { restored.revision = try Store.bumpRevision(by: bump, in: &backend) }
         } catch { throw RestoreError(description: error.description) }
+
         do throws(StorageError) {
             try database.commit(&backend)
-            try writeLog(in: files, database)
+            try createWAL(in: files, database)
         } catch { throw RestoreError(description: error.description) }
         return restored
     }
 
     /// The new cluster gets the version of the old one.
     private static func preserveClusterVersion(in backend: inout Backend) throws(RestoreError) {
-        let newest = ClusterVersion.supported.upperBound
+        let newestSupported = ClusterVersion.supported.upperBound
         let version: ClusterVersion?
         do throws(BoltError) {
             version = try Membership.storedVersion(in: backend)
-            if let version, version <= newest { try Membership.setVersionOfNewCluster(version, in: &backend) }
+            if let version, version <= newestSupported { try Membership.setVersionOfNewCluster(version, in: &backend) }
         } catch { throw RestoreError(description: error.description) }
-        guard let version, version > newest else { return }
+
+        guard let version, version > newestSupported else { return }
         throw RestoreError(
-            description: "the snapshot is from a cluster of version \(version), which etcd \(newest) cannot read",
+            description:
+                "the snapshot is from a cluster of version \(version), which etcd \(newestSupported) cannot read",
             hint: "Use the tools of that version.")
     }
 
-    /// Changes the database, so that it belongs to the new cluster. Returns whether it knew this member's ID before.
-    private func adopt(_ backend: inout Backend) throws(BoltError) -> Bool {
+    /// Replaces the database's members and log position with the new cluster's.
+    private func replaceCluster(in backend: inout Backend) throws(BoltError) {
         var members = members
-        let wasKnown = try members.isStored(in: backend)
         try members.replaceMembers(in: &backend)
+
         var state = AppliedState()
         state.index = bootstrap.hardState.commit
         state.term = bootstrap.hardState.term
         state.confState = members.confState
         backend.beginNewLog(at: state)
-        return wasKnown
     }
 
-    /// Creates the log, which begins with the members and a snapshot after them.
-    private func writeLog<Files: Disk>(
+    /// Creates a WAL with one entry per member, followed by a Raft snapshot that covers those entries.
+    private func createWAL<Files: Disk>(
         in files: DataDirectory<Files>, _ database: DatabaseFile<Files>
     ) throws(StorageError) {
         let members = members
-        let first = FirstEntries(of: members.ownID, in: members.clusterID, bootstrap.entries, bootstrap.hardState)
+        let entries = FirstEntries(of: members.ownID, in: members.clusterID, bootstrap.entries, bootstrap.hardState)
         var snapshot = Snapshot()
         snapshot.data = members.snapshotData
         snapshot.metadata = SnapshotMetadata(
             confState: members.confState, index: bootstrap.hardState.commit, term: bootstrap.hardState.term)
-        var storage = try files.open(database, beginningWith: first, acceptsAnyDatabase: true)
+
+        var storage = try files.open(database, beginningWith: entries, acceptsAnyDatabase: true)
         storage.append(snapshot, [], leadingTo: storage.persistentState)
         _ = try storage.beginWriting()
     }
@@ -136,38 +141,39 @@ package struct RestoredData {
     /// The new cluster.
     package let members: Membership
     package fileprivate(set) var revision: Revision
-    let isRaised: Bool
+    /// Whether `revision` was bumped past the snapshot's.
+    let isRevisionBumped: Bool
     /// Whether the snapshot's cluster had a member with the same ID.
-    var keepsIdentity = false
+    var reusesMemberID = false
 
     /// What was done, and what to do next. `start` is the command that starts the member.
     package func report(directory: String, start: String) -> [String] {
+        let name = members.own?.name ?? ""
         var lines = [
-            "Restored revision \(revision) to \(directory), and added member \(members.own?.name ?? "") to a new cluster. Start "
-                + "it with:",
+            "Restored revision \(revision) to \(directory), and added member \(name) to a new cluster. Start it with:",
             "  " + start,
         ]
         let others = members.peers.filter { $0.id != members.ownID }.map(\.name)
         if !others.isEmpty {
             lines.append("Restore the other members (\(others.joined(separator: ", "))) from the same file, too.")
         }
-        if keepsIdentity {
+        if reusesMemberID {
             lines.append(
-                "This member has the same ID as a member of the old cluster. If any old member is still running, restore "
-                    + "again with another --initial-cluster-token.")
+                "This member has the same ID as a member of the old cluster. If any old member is still running, "
+                    + "restore again with another --initial-cluster-token.")
         }
-        if !isRaised {
+        if !isRevisionBumped {
             lines.append(
-                "Clients may have seen later revisions of the old cluster. If they watch keys, as Kubernetes does, restore "
-                    + "with --bump-revision 1000000000 --mark-compacted, so that they miss no changes.")
+                "Clients may have seen later revisions of the old cluster. If they watch keys, as Kubernetes does, "
+                    + "restore with --bump-revision 1000000000 --mark-compacted, so that they miss no changes.")
         }
         return lines
     }
 
     /// Why `--bump-revision` and `--mark-compacted` do not fit together. Nil if they do.
     package static func validationError(toBump bump: Int64, marksCompacted: Bool) -> String? {
-        if bump < 0 || (bump > 0) == marksCompacted { return nil }
-        return bump > 0
-            ? "--mark-compacted required if --revision-bump > 0" : "--mark-compacted requires --bump-revision"
+        if bump > 0, !marksCompacted { return "--mark-compacted required if --revision-bump > 0" }
+        if bump == 0, marksCompacted { return "--mark-compacted requires --bump-revision" }
+        return nil
     }
 }

@@ -23,19 +23,20 @@ package struct SnapshotStatus {
     /// Both arguments read the same file, whose tree must be correct.
     package init(of version: FrozenVersion, _ backend: borrowing Backend) throws(RestoreError) {
         do throws(BoltError) {
-            var whole = try DatabaseHash(of: version, .file)
-            try whole.finish()
-            hash = whole.hash
-            revision = whole.revision
-            keys = whole.keyCount
+            var hasher = try DatabaseHash(of: version, .file)
+            try hasher.finish()
+            hash = hasher.hash
+            revision = hasher.revision
+            keys = hasher.keyCount
             bytes = version.byteCount
             let key: ByteSlice = "storageVersion"
             storageVersion = try backend.get(key.view, in: .meta)?.lossyText
         } catch { throw RestoreError(description: error.description) }
+
         guard storageVersion != nil else { return }
-        do throws(StoreError) { keys = try Store(restoring: backend, seed: 0).existingKeyCount } catch {
-            throw RestoreError(description: error.description)
-        }
+        do throws(StoreError) {
+            keys = try Store(restoring: backend, seed: 0).existingKeyCount
+        } catch { throw RestoreError(description: error.description) }
     }
 
     /// The columns of the formats `simple` and `table`.
