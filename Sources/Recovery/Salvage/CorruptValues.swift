@@ -1,8 +1,11 @@
-// CorruptValues.swift: keeping values that are proven wrong out of the result.
+// CorruptValues.swift: keeps values that are proven corrupt out of the salvaged database.
 //
-// One object that Kubernetes cannot decode makes every list of its kind fail, and kubectl cannot even delete it. An older
-// version does less harm, and so does a missing key. But that takes a proof, from the log or from the value's own format.
-// A value that only looks damaged stays, because a client may have written those zeros.
+// A corrupt value can be worse than a missing one. If Kubernetes can't decode a single object, every request to list
+// that kind of object fails, and kubectl can't even delete it. So as a last step, salvage replaces such a value with
+// the key's newest intact version, or drops the key if there isn't one.
+//
+// Discarding data requires proof, either from the write-ahead log (WAL) or from the value's own format. A value that
+// merely looks corrupt, say because it contains a run of zeros, is kept, since a client may have written it that way.
 //
 // READ NEXT  SourceConsistency.swift
 
@@ -12,7 +15,7 @@ internal import Identifiers
 internal import MVCC
 
 extension Salvage {
-    /// Gives each key with a wrong value its newest intact version, or removes it. Returns the wrong rows.
+    /// Reverts or removes each key whose current value is proven corrupt, and flags it. Returns the corrupt rows.
     func replaceCorruptValues(in image: inout StoreImage) -> [Row] {
         let corruptRows = image.newestRows().filter(isProvenCorrupt)
         guard !corruptRows.isEmpty else { return [] }

@@ -1,48 +1,52 @@
-// DataLossWarnings.swift: everything in which an image may differ from the store that the cluster had (Salvage-S2).
+// DataLossWarnings.swift: the ways in which salvaged data may differ from what the cluster had (Salvage-S2).
 //
-// Where we know the key, the doubt is about this key. Where we do not, it is about a range of revisions, and then any
-// key that was last written before them may be outdated.
+// A salvaged store looks just like a healthy one, so the operator has to be told about everything that was lost or
+// guessed. Each `StoreImage` collects these warnings as it's repaired and replayed. If we know which key is affected,
+// we flag that key. Otherwise we record a range of lost revisions, and any key last written before them may be
+// outdated.
 //
-// Most doubts only say that a key cannot be checked: one lost entry may have changed any of a thousand keys, but has
-// probably changed one. The report counts those keys, and lists the few against which there is evidence.
+// Most warnings only mean that a key can't be checked: one lost log entry could have changed any of a thousand keys,
+// but probably changed just one. The report counts those keys, and lists the few with actual evidence of a problem.
 //
 // READ NEXT  CorruptValues.swift
 
 internal import Bytes
 package import Identifiers
 
-/// Why a key may be wrong, the most serious reason first.
+/// Why a key may be wrong. More serious warnings sort first.
 package enum KeyWarning: Comparable, CaseIterable, Sendable {
-    /// Its value is proven wrong, so the result has an earlier one, or none.
+    /// The value was proven corrupt, so the result has an earlier value or omits the key.
     case refuted
-    /// A source shows a change of it that cannot be used.
+    /// A source shows a change to the key that we couldn't recover.
     case lost
-    /// Its value looks overwritten, or two sources differ, and nothing decides.
+    /// The value looks overwritten, or two copies differ and we can't tell which is right.
     case corrupt
-    /// A free page has a change of it after the last revision that is complete.
+    /// A free page holds a change to the key that's newer than the last fully recovered revision.
     case stray
-    /// A later change or deletion may be lost.
+    /// A later put or deletion may have been lost.
     case outdated
-    /// The log has a write of it, but it is not known whether that has taken effect.
+    /// The log has a write to the key, but we don't know whether it took effect.
     case guessed
-    /// Its last change is not known to be committed.
+    /// The key's last change isn't known to be committed.
     case uncommitted
-    /// Its value is right, but an earlier change may be missing in its version.
+    /// The value is right, but the key's version number may not count every earlier change.
     case recounted
 
-    /// Whether a source shows that something is wrong with this very key. Otherwise we only cannot check it.
+    /// Whether a source shows a problem with this particular key, as opposed to our being unable to check it.
     package var hasEvidence: Bool { self <= .stray }
 }
 
-/// Changes of unknown keys are missing.
+/// A range of revisions in which changes to unknown keys were lost.
 package struct LostRevisions: Sendable {
-    /// They have revisions after the first number, up to the second one. Nil if any later revision may be affected.
+    /// The last revision before the range.
     package let after: Int64
+    /// The last revision in the range, or nil if any later revision may be affected.
     package var upTo: Int64?
-    /// The entries, if the loss is a hole in the log.
+    /// The missing log entries, if a hole in the log caused the loss.
     package var entries: ClosedRange<LogIndex>?
 }
 
+/// Everything that may be wrong with one `StoreImage`.
 struct DataLossWarnings {
     /// Log entries that we replayed without knowing whether they were committed.
     struct Uncommitted {
@@ -51,20 +55,26 @@ struct DataLossWarnings {
         let revisionBefore: Int64
     }
 
+    /// The most serious warning for each flagged key.
     private(set) var keys: [ByteSlice: KeyWarning] = [:]
     var losses: [LostRevisions] = []
-    /// Any key whose last row is not later than this may be outdated.
+    /// Any key last written at or before this revision may be outdated.
     var outdatedUpTo: Int64 = 0
-    /// Later changes may have other revisions than they had in the cluster.
+    /// Changes after this revision may be numbered differently than in the cluster. Nil if all the numbers are right.
     private(set) var renumberedAfter: Int64?
-    /// The revisions for which we cannot tell which key has them.
+    /// Revisions that we can't attribute to a key.
     var unknownRevisions: [ClosedRange<Int64>] = []
+    /// Whether leases may be missing or wrong.
     var hasLostLeases = false
+    /// Whether users, roles or the auth setting may be missing or wrong.
     var hasLostUsers = false
 
     private(set) var uncommitted: Uncommitted?
+    /// Leases that were missing but in use, so we granted them again.
     var restoredLeases: Set<LeaseID> = []
 
+    /// Whether a replay can rely on the image. This ignores `uncommitted` and `restoredLeases`, which are reported but
+    /// don't make later entries uncertain.
     var isEmpty: Bool { keys.isEmpty && losses.isEmpty && renumberedAfter == nil && !hasLostLeases && !hasLostUsers }
 
     /// Ranks two images' warnings, looking first at the kinds that can affect the most keys.
@@ -81,7 +91,8 @@ struct DataLossWarnings {
         keys[key] = min(keys[key] ?? warning, warning)
     }
 
-    /// For a write that has certainly taken effect.
+    /// Relaxes a key's warning after a write that definitely took effect. A deletion clears it, while a put leaves only
+    /// the version number uncertain.
     mutating func recordOverwrite(_ key: ByteSlice, isDeleted: Bool) {
         guard keys[key] != nil else { return }
         keys[key] = isDeleted ? nil : .recounted
@@ -89,7 +100,7 @@ struct DataLossWarnings {
 
     mutating func markRenumbered(after revision: Int64) { renumberedAfter = min(renumberedAfter ?? revision, revision) }
 
-    /// Entries are missing after this revision, and may have done anything.
+    /// Records that log entries are missing after the store reached `revision`. Pass nil if their indexes are unknown.
     mutating func recordHole(_ entries: ClosedRange<LogIndex>?, at revision: Int64) {
         // Report adjacent holes as one loss.
         if let entries, let previous = losses.last?.entries, previous.upperBound.next == entries.lowerBound {
@@ -99,6 +110,8 @@ struct DataLossWarnings {
             losses.append(LostRevisions(after: lastReliableRevision, entries: entries))
         }
 
+        // The missing entries could have changed any key, lease or user, and we don't know how many revisions they
+        // used.
         outdatedUpTo = max(outdatedUpTo, revision)
         let isAlreadyUnknown = unknownRevisions.contains { $0.contains(revision + 1) && $0.upperBound == .max }
         if !isAlreadyUnknown { unknownRevisions.append((revision + 1)...Int64.max) }
@@ -107,6 +120,7 @@ struct DataLossWarnings {
         hasLostUsers = true
     }
 
+    /// Extends `uncommitted` to entry `index`, which is about to be applied to a store at `revision`.
     mutating func recordUncommitted(_ index: LogIndex, at revision: Int64) {
         let firstIndex = uncommitted?.entries.lowerBound ?? index
         let revisionBefore = uncommitted?.revisionBefore ?? revision

@@ -44,10 +44,11 @@ package struct SalvageSource {
 
     package init(_ name: String) { self.name = name }
 
+    /// Returns how the report refers to one of the files.
     func label(of file: String) -> String { name.hasSuffix(file) ? name : "\(name), \(file)" }
 }
 
-/// A new database file.
+/// A new, empty database file for salvage to write to.
 package protocol DatabaseOutput {
     func backend(_ limits: Backend.Limits) throws(StorageError) -> Backend
     func commit(_ backend: inout Backend) throws
@@ -56,12 +57,15 @@ package protocol DatabaseOutput {
 extension DatabaseFile: DatabaseOutput {}
 
 package enum SalvageError: Error {
+    /// The sources contain neither a usable database nor any log entries.
     case nothingFound
+    /// The two named sources can't come from the same cluster history, so they mustn't be combined.
     case differentHistories(String, String, because: String)
-    /// The nearest revisions that can be reached, and the earliest one.
+    /// The requested revision can't be recovered. Suggests the nearest ones that can, and the earliest one.
     case unreachable(before: Revision?, after: Revision?, earliest: Revision?)
 }
 
+/// One recovery attempt. The initializer scans the sources, and `run` combines what it found.
 package final class Salvage {
     /// Operations that the caller provides, because this module is pure and does no I/O.
     package struct Environment {
@@ -130,8 +134,10 @@ package final class Salvage {
         return SalvageResult(past, tail: .chosen, unmatchedBackups: unmatchedBackups, by: self)
     }
 
-    /// Steps 1 and 2.
+    /// Returns the furthest image we can reach without replaying across a hole, or nil if there's nothing to start
+    /// from.
     private func bestImage(until limit: Int64?) throws -> StoreImage? {
+        // List the candidates, newest first. One that was compacted past the limit can't be rewound to it.
         var images = databases.flatMap(\.images)
         images += databases.filter(\.images.isEmpty).compactMap(imageFromOrphanLeaves)
         if let limit { images.removeAll { $0.completeAfter > limit } }
@@ -161,7 +167,8 @@ package final class Salvage {
         guard !log.entries.isEmpty else { throw .nothingFound }
         var image = StoreImage.empty
 
-        // If the first entries are missing, the replay reports them.
+        // If the first entries are missing, the replay reports the loss. But a restored member's log starts at entry 1
+        // even though its store already had keys, so that loss has to be recorded here.
         if log.entries[0].index == 1 { image.warnings.recordHole(nil, at: image.revision) }
         return image
     }
@@ -199,6 +206,7 @@ extension StoreImage {
         return warnings.isEmpty && (isAsRecent || revision == limit)
     }
 
+    /// Prefers the image that gets further, and then the one with less severe warnings.
     fileprivate func isBetter(than other: StoreImage, until limit: Int64?) -> Bool {
         if limit != nil, revision != other.revision { return revision > other.revision }
         if limit == nil, position.index != other.position.index { return position.index > other.position.index }

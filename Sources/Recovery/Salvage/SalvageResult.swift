@@ -1,11 +1,13 @@
-// SalvageResult.swift: the result: what to tell the operator, and the new database.
+// SalvageResult.swift: turns the final salvaged image into findings for the operator and a new database.
 //
-// The new database has only the newest row of each key. Its revision is raised and marked as compacted, as after
-// `snapshot restore --bump-revision`, because clients may have seen changes that it lacks.
+// First we make the image safe to run: corrupt values are removed, missing leases are recreated, and auth is disabled
+// if nobody could administer it. Then we collect the `SalvageFindings`. The result isn't saved until the caller
+// (OfflineData/SalvageCommand.swift) calls `write`, so a dry run can stop at the findings.
 //
-// OfflineData/SalvageCommand.swift gives it real files.
+// The new database normally holds only each key's current value. Clients may have seen changes that it lacks, so we
+// bump its revision and mark the earlier ones as compacted, as `snapshot restore --bump-revision` does.
 //
-// READ NEXT  SnapshotRestore.swift: how this database, or an intact snapshot, becomes a member.
+// READ NEXT  ImageWriting.swift
 
 internal import Backend
 internal import BoltFile
@@ -66,6 +68,7 @@ package struct SalvageResult {
         findings.hasDisabledAuth = true
     }
 
+    // MARK: - Collecting the findings
 
     private mutating func listLosses() {
         findings.losses = image.warnings.losses

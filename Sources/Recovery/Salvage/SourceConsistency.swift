@@ -1,12 +1,18 @@
-// SourceConsistency.swift: refusing sources that do not belong together.
+// SourceConsistency.swift: refuses to salvage from sources that belong to different cluster histories.
 //
-// The backup of one cluster and the log of another would give a store that has never existed. IDs do not prevent that:
-// two clusters with the same flags have the same ones, and a backup contains no cluster ID at all. So we compare the
-// content. Damage changes a row here and there, but once two histories have parted, their revisions differ to the end.
+// Combining one cluster's backup with another's write-ahead log (WAL) would produce a store that never existed. IDs
+// aren't enough to prevent that: two clusters started with the same flags get the same IDs, and a backup has no cluster
+// ID at all. So we compare the contents, allowing for the fact that they may be corrupt:
 //
-// A backup and a log have no revisions in common, but the backup must contain what the entries before it have put.
+//     Two databases          Their rows (stored changes to keys) should match revision by revision. Corruption changes
+//                            a row here and there, but once two histories diverge, they differ all the way to the end.
+//     A database and a WAL   The database should contain what the entries up to its log position wrote.
+//     Two WALs               Their committed entries must match. SalvagedLog.swift checks this while merging them.
 //
-// READ NEXT  SalvageResult.swift
+// The thresholds below are judgment calls. Lowering them would refuse more sources that are merely corrupt, and raising
+// them would let more unrelated sources through.
+//
+// READ NEXT  SalvageFindings.swift
 
 internal import Backend
 internal import Bytes
@@ -42,7 +48,8 @@ extension Salvage {
         static let unverifiedThreshold = 8
     }
 
-    /// The logs were compared with each other when they were merged. Returns the backups that stay in doubt.
+    /// Throws if two sources conflict. Returns the names of the backups that we could neither match to the WAL that
+    /// continues from them nor rule out.
     func checkSourcesShareHistory() throws(SalvageError) -> [String] {
         var unmatchedBackups: [String] = []
         let images = databases.compactMap(\.images.first)
@@ -60,7 +67,8 @@ extension Salvage {
             }
             guard match == .inconclusive else { continue }
 
-            // `checkDatabases` compares a backup with a log that is whole, and with a member's later database.
+            // `checkDatabases` will still catch a mismatch if we can replay up to the backup from an empty store, or if
+            // the WAL came with a later database.
             let index = image.position.index
             let canReplayToBackup = log.startsFromEmptyStore && log.isIntact(from: 1, to: index)
             let hasLaterDatabase = images.contains { $0.source == logSource && $0.position.index > index }
@@ -214,8 +222,7 @@ extension StoreImage {
         source != other.source && source != StoreImage.empty.source
     }
 
-    /// Nil if damage can explain the rows that differ. It can change any number of them, but rarely their lengths, and
-    /// the rows after them agree again.
+    /// Returns the first revision at which the images differ, or nil if corruption can explain all the differences.
     private func divergenceRevision(from other: StoreImage) -> Int64? {
         var firstDifference: Int64?
         var lengthMismatches = 0
@@ -258,7 +265,7 @@ extension Row {
     /// A stale sector's first few bytes may match by chance, so we accept a difference within this many.
     private static let sectorStartToleranceBytes = 4
 
-    /// Whether the difference begins with a sector of this row's file. The first bytes there may be equal by chance.
+    /// Whether this row starts to differ from the other at a disk sector boundary, which suggests a lost write.
     fileprivate func hasStaleSector(comparedTo other: Row) -> Bool {
         guard !isVerified, key == other.key, bytes.count == other.bytes.count else { return false }
         guard let offset = (0..<bytes.count).first(where: { bytes[$0] != other.bytes[$0] }) else { return false }

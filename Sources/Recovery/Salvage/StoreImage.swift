@@ -1,16 +1,17 @@
-// StoreImage.swift: the store after one entry of the log, as far as the sources show it.
+// StoreImage.swift: the contents of the store as of one log entry, as far as salvage can reconstruct them.
 //
-// The bucket `key` is a list of ROWS, one for each change, in the order of their revisions. A row never changes once it
-// is written, so wherever we find one, it tells the truth about its revision. The danger is the row that we do not
-// find. Without 6_0 below, a would seem to be 1, and without 7_0, b would come back:
+// The database's `key` bucket holds one row per change, in revision order (6_0 is the first change in revision 6). A
+// row never changes once it's written, so any intact copy of it is as good as the original. The danger lies in the rows
+// that we don't find. Without 6_0 below, key a would seem to still be 1, and without 7_0, key b would come back:
 //
 //     2_0 a=1    3_0 b=1    | 6_0 a=2    7_0 delete b |    8_0 c=1
 //                           '---------- a gap --------'
 //
-// An image therefore lists its GAPS, the ranges of revisions in which rows may be missing. After the last compaction
-// they are easy to find, because each revision has a row. Before it, only the tree can tell that a page is missing.
+// An image therefore tracks its gaps, the revision ranges in which rows may be missing. After the last compaction
+// they're easy to spot, because every revision should have a row. Before it, rows have been deleted on purpose, so we
+// depend on the structure of the B+tree to tell us that a page is missing.
 //
-// READ NEXT  WALScanner.swift
+// READ NEXT  Row.swift
 
 internal import Backend
 internal import Bytes
@@ -22,35 +23,45 @@ internal import Protobuf
 internal import RaftMessages
 internal import WriteAheadLog
 
+/// A range of revisions whose rows may be missing.
 typealias Gap = Range<KeyRevision>
-/// The content of a bucket other than `key`.
+/// The key-value pairs in a bucket other than `key`.
 typealias BucketContents = [ByteSlice: ByteSlice]
 
+/// An in-memory model of a database, along with what may be wrong with it.
 struct StoreImage {
+    /// The name of the source that the image came from.
     var source: String
-    /// The last entry that it contains. A database of etcd 3.4 has no term.
+    /// The last log entry applied to the image. The term is zero for etcd 3.4, whose databases don't store it.
     var position = LogPosition()
+    /// The store's current revision.
     var revision: Int64 = 1
-    /// In ascending order.
+    /// Sorted by revision.
     var rows: [Row] = []
+    /// Sorted by revision, without overlaps.
     var gaps: [Gap] = []
-    /// The rows of pages from before the compaction, which may have deleted them.
+    /// Rows read from pages that predate the last compaction, which may have deleted them.
     var staleRows: Set<KeyRevision> = []
-    /// The revision of the last compaction, and of the last one that has deleted all its rows.
+    /// The revision of the last compaction that was requested, or -1 if there's none.
     var scheduledCompaction: Int64 = -1
+    /// The revision of the last compaction that finished deleting rows, or -1 if there's none.
     var finishedCompaction: Int64 = -1
-    /// Each later revision has its rows, except in the gaps.
+    /// The image has every row after this revision, except in its gaps.
     var completeAfter: Int64 = -1
+    /// The state that has no revisions: leases, auth data, alarms and members.
     var buckets: [BackendBucket: BucketContents] = [:]
+    /// The buckets that may be incomplete.
     var corruptBuckets: Set<BackendBucket> = []
     var version: ClusterVersion?
-    /// Whether checksums cover all of it.
+    /// Whether checksums cover the whole image.
     var isVerified = false
     var warnings = DataLossWarnings()
 
+    /// The store before the first log entry.
     static var empty: StoreImage { StoreImage(source: "the WAL", isVerified: true) }
     static let authBuckets: [BackendBucket] = [.auth, .authUsers, .authRoles]
 
+    // MARK: - Buckets
 
     subscript(bucket: BackendBucket) -> BucketContents {
         get { buckets[bucket] ?? [:] }
@@ -59,6 +70,7 @@ struct StoreImage {
 
     var isAuthEnabled: Bool { self[.auth]["authEnabled"] == [1] }
 
+    /// The cluster's members, sorted by ID. Omits any that can't be decoded.
     var peers: [ClusterPeer] {
         self[.members].values.compactMap { try? ClusterPeer(json: $0.view) }.sorted { $0.id < $1.id }
     }
@@ -74,14 +86,14 @@ struct StoreImage {
 
     // MARK: - Rows
 
-    /// For each key, the position of its newest row.
+    /// Maps each key to the index of its newest row in `rows`.
     func newestRowIndexes() -> [ByteView: Int] {
         var indexes: [ByteView: Int] = [:]
         for index in rows.indices { indexes[rows[index].key] = index }
         return indexes
     }
 
-    /// The newest row of each key, in the order of their revisions.
+    /// Returns each key's newest row, which may be a deletion, in revision order.
     func newestRows() -> [Row] { newestRowIndexes().values.sorted().map { rows[$0] } }
 
     func rowIndex(of revision: KeyRevision) -> Int? {
@@ -100,7 +112,8 @@ struct StoreImage {
         revision = max(revision, rows[rows.count - 1].main)
     }
 
-    /// The image without the changes after a revision. It keeps its position, which no longer fits.
+    /// Returns the image without the changes after revision `limit`, if there's a limit. This doesn't adjust
+    /// `position`, which may then be ahead of the rows.
     func truncated(to limit: Int64?) -> StoreImage {
         guard let limit, limit < revision || gaps.last?.upperBound == .end else { return self }
         var image = self
@@ -160,7 +173,7 @@ extension Gap {
 }
 
 extension Array {
-    /// A binary search. `isBefore` must be true for the first elements, and false for all others.
+    /// Counts the leading elements that satisfy `isBefore`, by binary search. No later element may satisfy it.
     func partitionPoint(where isBefore: (Element) -> Bool) -> Int {
         var low = 0
         var high = count

@@ -1,20 +1,21 @@
-// WALReplay.swift: moving an image forward, by applying entries with the state machine of a member.
+// WALReplay.swift: rolls a salvaged image forward by replaying entries from the write-ahead log (WAL).
 //
-// Nothing here knows what a put or a transaction does. The image is written to a temporary database, and
-// `StateMachine.apply` does the rest, exactly as in the cluster.
+// Salvage has no implementation of puts or transactions of its own. It writes the image to a temporary database and
+// calls `StateMachine.apply`, just as a member does. Most of this file deals with images that may be wrong.
 //
-// DOUBT SPREADS. If the image may be wrong about a key, a transaction that compares this key may take the other branch.
-// Then its writes are in doubt, too. And if it makes one revision more or less, all later revisions get other numbers,
-// so that every later comparison of a revision is in doubt:
+// Uncertainty propagates. If a transaction compares a key that may be wrong, it may take a different branch than it did
+// in the cluster, so the keys that it writes become uncertain too. And if we create one revision more or fewer than the
+// cluster did, all later revisions are renumbered, which affects every later comparison with a revision:
 //
 //     the cluster    hole: put a (rev 8)    put b (rev 9)    if b has revision 9, put b=2      succeeds
 //     the replay                            put b (rev 8)    if b has revision 9, put b=2      would fail
 //
-// Kubernetes makes each write in this way, so one lost entry would undo all later ones. We therefore leave out the
-// comparisons with revisions that we do not know, because a client expects its comparison to be true.
+// Kubernetes makes all its updates this way, so one lost entry could undo everything after it. We therefore drop
+// comparisons with revisions that we don't know, on the grounds that a client expects its comparison to succeed.
 //
-// A DISPUTED ENTRY is one that the replay rejects, although the cluster may have executed it. A replay stops there, as
-// at a hole, because a database may know the result. Only the replay of step 3 continues, and doubts the entry's keys.
+// An entry is disputed if the replay rejects it even though the cluster may have executed it. We normally stop there,
+// as we do at a hole (missing entries), because a database may have the real outcome. Only the final replay, step 3 in
+// Salvage.swift, carries on and flags the entry's keys.
 //
 // READ NEXT  DataLossWarnings.swift
 
@@ -36,7 +37,8 @@ internal import WriteAheadLog
 extension Salvage {
     private static let entriesPerProgressReport = 1024
 
-    /// Applies the entries after the image, up to the first hole or disputed entry, or across all of them.
+    /// Applies the entries that follow `start`, up to revision `limit` if given. Stops at the first hole or disputed
+    /// entry unless `crossingHoles` is set.
     func replay(_ start: StoreImage, crossingHoles: Bool = false, until limit: Int64? = nil) throws -> StoreImage {
         let firstIndex = start.position.index.next
         let lastIntactIndex = log.intactRange(at: firstIndex)?.upperBound ?? .zero
@@ -44,6 +46,7 @@ extension Salvage {
         let maxRevision = limit ?? .max
         guard !entries.isEmpty, start.revision < maxRevision else { return start }
 
+        // Load the image into a temporary database. The new rows will point into it, so it has to stay alive.
         var start = start
         let rows = start.newestRows()
         if start.warnings.hasLostLeases { restoreLeases(of: rows, in: &start) }
@@ -77,6 +80,7 @@ private struct Replayer: ~Copyable {
     }
 
     var machine: StateMachine
+    /// The position, warnings and members are kept up to date as we go, and `finish` fills in the rest.
     private var image: StoreImage
     private unowned let salvage: Salvage
     /// The keys that existed at the start. Only filled in if the image had warnings, since keys may then be missing.
@@ -141,8 +145,9 @@ private struct Replayer: ~Copyable {
         image.position = LogPosition(term: term, index: salvaged.index)
     }
 
-    /// Returns why the entry was rejected. The temporary database counts its own entries, as we skip some and add others.
+    /// Runs an entry through the state machine. Returns the reason if it was rejected, and otherwise nil.
     private mutating func apply(_ entry: Entry) throws -> APIError? {
+        // We skip some entries and insert others, so the temporary database has its own consecutive numbering.
         var entry = entry
         entry.index = machine.backend.applied.index.next
         var response = ByteBuffer()
@@ -203,7 +208,7 @@ private struct Replayer: ~Copyable {
         }
     }
 
-    // MARK: Doubts
+    // MARK: - Replaying onto an uncertain image
 
     /// Like `apply`, for an image that has warnings. Also returns nil if it skips the entry.
     private mutating func applyToUncertainImage(_ salvaged: SalvagedEntry) throws -> APIError? {
@@ -280,6 +285,7 @@ private struct Replayer: ~Copyable {
         return image.warnings.renumberedAfter != nil || effects.comparedKeys.contains { isUncertain($0) }
     }
 
+    /// Whether the image may be wrong about any of these keys. For a range, we always assume so.
     private func isUncertain(_ span: KeySpan) -> Bool {
         guard span.isSingleKey, image.warnings.outdatedUpTo == 0 else { return true }
         if image.warnings.keys[span.key] != nil { return true }
@@ -288,7 +294,7 @@ private struct Replayer: ~Copyable {
         return !image.warnings.losses.isEmpty && !initialKeys.contains(span.key.view)
     }
 
-    /// A client has used these leases, so their grants are probably among what is lost.
+    /// Grants those of an entry's leases that don't exist. A client was using them, so we probably lost their grants.
     private mutating func grantMissingLeases(_ leases: [LeaseID]) throws {
         for lease in leases where !machine.leases.contains(lease) && !revokedLeases.contains(lease) {
             let grant = LeaseGrantRequest(ttl: salvage.ttl(of: lease), id: lease)
@@ -297,6 +303,7 @@ private struct Replayer: ~Copyable {
         }
     }
 
+    /// Replaces the revision comparisons that we can't evaluate with their likely results, as the file header explains.
     private mutating func rewriteUnknownRevisionComparisons(in entry: inout Entry) {
         guard var request = try? InternalRaftRequest(decoding: entry.data) else { return }
         guard case .txn(var txn) = request.command else { return }
@@ -327,7 +334,6 @@ private struct Replayer: ~Copyable {
         guard image.warnings.unknownRevisions.contains(where: { $0.contains(expected.rawValue) }) else { return nil }
         return isUncertain(KeySpan(key: comparison.key, end: comparison.rangeEnd)) ? expected : nil
     }
-    // MARK: The result
 
     // MARK: - The result
 
@@ -369,7 +375,7 @@ private struct Replayer: ~Copyable {
 }
 
 extension Command.Kind {
-    /// The members are not among the data, because the new cluster has others.
+    /// Whether the command needs replaying. Membership changes don't, because the recovered cluster gets new members.
     fileprivate var changesData: Bool {
         [.put, .deleteRange, .txn, .compaction, .leaseGrant, .leaseRevoke, .leaseCheckpoint, .alarm].contains(self)
             || changesAuth

@@ -1,16 +1,17 @@
-// SalvagedDatabase.swift: everything that can be read from one database file.
+// SalvagedDatabase.swift: extracts everything that's still readable from one database file.
 //
-// A commit never overwrites a page that is in use, so the file contains more than its newest tree:
+// The database is a copy-on-write B+tree. A commit writes new pages instead of overwriting the ones in use, and then
+// points one of two meta pages at the new root. As a result, the file holds more than just its newest tree:
 //
 //     meta 0 ---> root 24      the newest tree
-//     meta 1 ---> root 31      the tree of the commit before. It shares most of its pages with the newest one
-//                 root 9       an older root on a free page. It begins with the bucket `alarm`, which gives it away
-//                 leaf 12      a STRAY: a leaf that the newest tree does not reach, because it is free or its branch is lost
+//     meta 1 ---> root 31      the previous commit's tree, which shares most of its pages with the newest
+//                 root 9       an older root, left on a free page
+//                 leaf 12      an orphan leaf: the newest tree doesn't reach it, as it's free or its parent is lost
 //
-// Each usable root gives an image, and says itself to which entry of the log it belongs. If both meta pages are lost,
-// the newest root is simply the one with the highest entry.
+// Each usable root yields a `StoreImage`. A tree records the last log entry applied to it, so even if both meta pages
+// are lost, we can tell which root is the newest. The orphan leaves are used later to fill gaps (GapFilling.swift).
 //
-// READ NEXT  TreeWalker.swift
+// READ NEXT  PageIndex.swift
 
 internal import BoltFile
 internal import Bytes
@@ -19,15 +20,19 @@ internal import MVCC
 internal import RaftMessages
 internal import WriteAheadLog
 
+/// The trees and leftover rows found in a member's database or a backup.
 struct SalvagedDatabase {
     let source: String
+    /// Whether the file is a backup with a valid checksum.
     let isVerified: Bool
-    /// The newest first.
+    /// One image per usable root, newest first.
     private(set) var images: [StoreImage] = []
-    /// The rows of each stray leaf, in pieces without an invalid row between them.
+    /// The rows in each orphan leaf. A leaf with invalid rows is split into the runs of valid rows between them.
     private(set) var orphanLeaves: [[Row]] = []
+    /// Descriptions of the corruption found, for the report.
     private(set) var corruption: [String] = []
 
+    /// Reads `file`. `log` is the Raft log from the same source.
     init(
         _ file: ByteView, named name: String, in source: SalvageSource, log: MemberLog,
         _ environment: Salvage.Environment

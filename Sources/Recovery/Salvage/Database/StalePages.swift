@@ -1,17 +1,19 @@
-// StalePages.swift: finding pages that look right, but belong to another time.
+// StalePages.swift: detects database pages that are well formed, but older or newer than the tree that refers to them.
 //
-// If a disk loses a write, the page keeps a valid older node. An old root has the opposite problem: its pages were
-// freed, and may contain newer nodes by now. No checksum helps, so we look for rows that cannot all be true:
+// If a disk loses a write, the page keeps the valid but stale node that it held before. Reading from an old root has
+// the opposite problem: its pages have been freed, and may hold newer nodes by now. Such a page looks fine on its own,
+// so we look for combinations of rows (stored changes to keys) that a healthy database wouldn't have:
 //
-//     a key has two rows before a finished compaction        their page is from before the compaction
-//     a deletion has no put before it                        the put is missing, or the deletion is for another key
-//     a key has version 5, but no earlier row                a page before the compaction is missing
-//     free pages have many keys outside of the tree's range  the "root" is only a branch or a leaf of the real tree
-//     an old root's tree ends before its compaction          probably the same, because its first page was reused
-//     an old root's tree has gaps                            its end may be missing, too
+//     Symptom                                               Likely cause
+//     A key has two rows before a finished compaction       The earlier row's page predates the compaction
+//     A deletion has no put before it                       The put is missing, or the deletion's key is corrupt
+//     A key is at version 5, but has no earlier row         A page from before the compaction is missing
+//     Free pages have many keys outside the tree's range    The supposed root is only a branch or leaf of the real tree
+//     An old tree's rows end before its compaction          The same, because the bucket's root page was reused
+//     An old tree has gaps                                  Its pages are being reused, so its end may be missing too
 //
-// A stale page that shows none of this, and whose rows are older than the log, cannot be found. Its keys are among
-// those that the findings call unverified.
+// We can't detect a stale page that shows none of these symptoms and whose rows are older than the write-ahead log. The
+// report counts its keys as unverified.
 //
 // READ NEXT  Repair.swift
 
@@ -21,7 +23,7 @@ internal import Identifiers
 internal import MVCC
 
 extension StoreImage {
-    /// A finished compaction leaves one row for each key, and no deletion before its own revision.
+    /// Finds the leaves that missed a compaction, adds their rows to `staleRows` and records the gaps they may leave.
     mutating func findPagesFromBeforeCompaction() {
         // Up to its revision, a finished compaction leaves at most one row per key. It also removes earlier deletions.
         var pageByKey: [ByteView: UInt32] = [:]
@@ -49,7 +51,7 @@ extension StoreImage {
         add(gaps: newGaps)
     }
 
-    /// After the compaction, each change continues the row before it. Call it when the gaps are filled.
+    /// Finds updates and deletions of keys that the image never created. Call this after filling the gaps.
     mutating func findBrokenVersionChains() {
         var keyExists: [ByteView: Bool] = [:]
         var newGaps = missingRevisions()
@@ -61,11 +63,13 @@ extension StoreImage {
             // A compaction, a corrupt row or a known gap would already explain why there's no earlier put.
             guard row.main > completeAfter, !row.isSuspect, !hasGap(in: .start..<row.revision) else { continue }
 
+            // Deleting a key that doesn't exist writes no row, so this one may really have deleted a different key.
             if !row.isPut {
                 rows[index].isSuspect = true
                 newGaps.append(row.revision..<row.revision.successor)
             }
 
+            // If the missing put predates the compaction, we can't tell what else was lost along with it.
             let keyValue = row.keyValue
             let needsEarlierPut = !row.isPut || keyValue.version > 1
             if needsEarlierPut, keyValue.createRevision.rawValue <= completeAfter { hasLostPut = true }

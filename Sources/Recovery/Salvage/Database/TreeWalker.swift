@@ -1,15 +1,18 @@
-// TreeWalker.swift: reading the tree below one root, and noting what is missing in it.
+// TreeWalker.swift: reads a possibly corrupt B+tree into a `StoreImage`, keeping track of what's missing.
 //
-// A branch stores the first key of each child. That tells us whether a page is the one that the branch means, and if it
-// is not, which revisions are missing:
+// A database's root lists its buckets, each of which is a tree of its own. The `key` bucket holds one row per change,
+// stored under its revision (40_0 is the first change in revision 40). The others hold leases, users and so on.
+//
+// A branch stores each child's first key. That lets us check that a page still holds the node that the branch refers
+// to. If it doesn't, we know exactly which revisions are affected, and record them as a gap:
 //
 //                     [ 2_0 -> 7 | 40_0 -> 12 | 75_0 -> 9 ]
 //
 //     page 7   2_0 ... 39_0       page 12   zeros, or an older node       page 9   75_0 ...
 //                                           the gap 40_0 ..< 75_0
 //
-// An older version of the same leaf passes this test. It may lack the last rows, or still have rows that a compaction
-// has deleted. And nothing vouches for the first page of a bucket.
+// This check has two blind spots, which StalePages.swift deals with. An older version of the same leaf passes it,
+// though it may lack the last rows or still have compacted ones. And a bucket's root has no parent to check it against.
 //
 // READ NEXT  StalePages.swift
 
@@ -24,6 +27,7 @@ internal import Protobuf
 internal import RaftMessages
 internal import WriteAheadLog
 
+/// The state of one walk over one tree. Use a new walker for each root.
 struct TreeWalker {
     private struct Element {
         let key: ByteView
@@ -36,9 +40,9 @@ struct TreeWalker {
     /// We read each page at most once, because corrupt references can form a cycle.
     private var visitedPages = Set<Int>()
     private var pageLimit = Int.max
-    /// Corrupt elements can overlap, so that a small file seems to contain gigabytes.
+    /// How much more data we'll accept. Corrupt elements can overlap, making a small file seem to contain gigabytes.
     private var bytesLeft: Int
-    /// The leaves whose rows were all taken.
+    /// The leaves in the `key` bucket whose rows were all valid.
     private(set) var intactLeaves = Set<Int>()
     private(set) var corruptBuckets: Set<BackendBucket> = []
     private var rows: [Row] = []
@@ -58,6 +62,7 @@ struct TreeWalker {
         bytesLeft = 2 * pages.file.count
     }
 
+    /// Returns the last log entry applied to the tree at `root` without reading its rows, or nil if that's unreadable.
     static func position(of root: UInt64, in pages: PageIndex) -> LogPosition? {
         var walker = TreeWalker(pages)
         walker.pageLimit = maxPagesForPosition
@@ -75,6 +80,7 @@ struct TreeWalker {
         image.version = image[.cluster]["clusterVersion"].flatMap { ClusterVersion($0.lossyText) }
         if let keyBucket = buckets[.key] { visit(keyBucket, bounds: .all, depth: 0) } else { gaps = [.all] }
 
+        // Only an empty store can have applied no entries.
         guard image.position.index > .zero || (rows.isEmpty && gaps.isEmpty) else { return nil }
         addRowsAndGaps(to: &image)
         image.corruptBuckets = corruptBuckets
@@ -82,7 +88,7 @@ struct TreeWalker {
         return image
     }
 
-    // MARK: The bucket `key`
+    // MARK: - The key bucket
 
     /// Completes the image with the walk's results, and with the gaps that only the revision numbers reveal.
     private mutating func addRowsAndGaps(to image: inout StoreImage) {
@@ -167,7 +173,6 @@ struct TreeWalker {
         guard let revision = StoredKey(element.key)?.revision.main.rawValue else { return nil }
         return revision < Row.maxPlausibleNumber ? revision : nil
     }
-    // MARK: The other buckets
 
     // MARK: - The other buckets
 
@@ -220,7 +225,7 @@ struct TreeWalker {
         return contents
     }
 
-    /// Returns false if elements are missing.
+    /// Appends the elements of a subtree that should start with `firstKey`, if given. Returns false if any are missing.
     private mutating func collect(
         _ root: RawNode.BucketRoot, firstKey: ByteView?, depth: Int, into elements: inout [Element]
     ) -> Bool {

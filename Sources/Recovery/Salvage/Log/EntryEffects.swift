@@ -1,9 +1,11 @@
-// EntryEffects.swift: what an entry may have done, without knowing the store.
+// EntryEffects.swift: what a log entry may have read and changed, judging only by its request.
 //
-// The log contains requests, not results. It does not say which branch a transaction has taken, or which revision a put
-// has got. Where we cannot apply an entry, we can still list the keys that it may have changed.
+// The Raft log contains requests rather than results. It doesn't say which branch a transaction took, or which revision
+// a put received. Finding that out takes a replay against the store as it was at the time, which salvage may not have.
+// But the request alone tells us which keys and leases could be affected, and that's enough to cross-check a database
+// and to warn about the right keys.
 //
-// READ NEXT  LogAlignment.swift
+// READ NEXT  LogSummary.swift
 
 internal import Bytes
 internal import EtcdAPI
@@ -12,9 +14,10 @@ internal import Protobuf
 internal import RaftMessages
 internal import StateMachine
 
-/// The keys of a request.
+/// A single key or a range of keys, as given in a request.
 struct KeySpan: Hashable {
     let key: ByteSlice
+    /// The exclusive end of the range. It's empty for a single key, and one zero byte for a range with no upper bound.
     var end = ByteSlice()
 
     var isSingleKey: Bool { end.isEmpty }
@@ -25,28 +28,31 @@ struct KeySpan: Hashable {
     }
 }
 
+/// The possible effects of one log entry, and what they depend on.
 struct EntryEffects {
+    /// A put or deletion that the entry may have executed.
     struct Write {
         let keys: KeySpan
         /// Nil for a deletion.
         let put: PutRequest?
-        /// Whether it is executed if the comparisons of the outermost transaction are true, and only then.
+        /// Whether the write stands alone or is directly in the outermost transaction's success branch.
         let isInSuccessBranch: Bool
     }
 
     let index: LogIndex
     let kind: Command.Kind
+    /// Whether the request came from an authenticated user.
     let hasUser: Bool
-    /// Those of all branches.
+    /// The writes in every branch, including those in nested transactions.
     private(set) var writes: [Write] = []
-    /// Including the keys that a put reads to keep their value or lease.
+    /// The keys that the outcome depends on: those in comparisons, and those whose value or lease a put keeps.
     private(set) var comparedKeys: [KeySpan] = []
     private(set) var comparisons: [Compare] = []
-    /// Whether it reads at a revision, which fails if that is compacted or in the future.
+    /// Whether the entry reads at a specific revision, which fails if that revision is compacted or in the future.
     private(set) var readsRevision = false
     private(set) var leaseGrant: LeaseGrantRequest?
     private(set) var revokedLease: LeaseID?
-    /// Whether it changes users, roles or alarms, which decide whether later entries are rejected.
+    /// Whether the entry changes auth data or alarms, which determine whether later entries are rejected.
     private(set) var changesAuthOrAlarms = false
 
     var puts: [PutRequest] { writes.compactMap(\.put) }
@@ -57,7 +63,9 @@ struct EntryEffects {
     /// Whether the outcome depends on the store's keys or revisions.
     var isConditional: Bool { !comparedKeys.isEmpty || readsRevision }
 
+    /// Returns nil if the entry's request can't be decoded.
     init?(_ entry: Entry) {
+        // The command points into the entry's bytes.
         defer { withExtendedLifetime(entry) {} }
         guard let command = try? Command(entry) else { return nil }
         index = entry.index
@@ -78,6 +86,7 @@ struct EntryEffects {
         } catch { return nil }
     }
 
+    /// Adds both of a transaction's branches, since we can't tell which one ran.
     private mutating func add(_ txn: TxnRequest, isOutermost: Bool) {
         comparisons += txn.compare
         comparedKeys += txn.compare.map { KeySpan(key: $0.key, end: $0.rangeEnd) }
@@ -103,6 +112,7 @@ struct EntryEffects {
 }
 
 extension PutRequest {
+    /// Whether this is a partial put, which reuses the key's current value or lease instead of supplying its own.
     var keepsValueOrLease: Bool { ignoreValue || ignoreLease }
 }
 

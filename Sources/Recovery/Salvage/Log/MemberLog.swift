@@ -1,12 +1,16 @@
-// MemberLog.swift: the entries of one member's log, and how far each of them can be trusted.
+// MemberLog.swift: rebuilds one member's Raft log from what's left of its write-ahead log (WAL).
 //
-// An intact record can still be the wrong one. A new leader replaces entries by appending others with the same indexes,
-// and a hole can swallow just those:
+// `WALScanner` finds the records and verifies their checksums. This file turns them into log entries, and works out
+// which entries are committed and how far each can be trusted.
+//
+// A valid checksum isn't enough, because an entry may have been replaced later. A new leader overwrites uncommitted
+// entries by appending others with the same indexes, and a hole can wipe out exactly those replacements. Here, 11@2 is
+// entry 11 from term 2:
 //
 //     written    10@2  11@2  12@2  commit 10   11@3  12@3   13@3  commit 13
 //     read       10@2  11@2  12@2  commit 10   0000000000   13@3  commit 13       no index is missing
 //
-// So if the term has changed across a hole, the entries before it that were not committed yet are only `unchecked`.
+// So if the term changes across a hole, we downgrade the entries before it that weren't yet committed to `unchecked`.
 //
 // READ NEXT  SalvagedLog.swift
 
@@ -18,18 +22,22 @@ internal import RaftMessages
 internal import StateMachine
 internal import WriteAheadLog
 
-/// An entry of the log. It refers to the bytes of its source.
+/// A Raft log entry found in a WAL.
 struct SalvagedEntry {
     let index: LogIndex
     let term: Term
+    /// The encoded entry. It points into the source file, or into the scanner's corrected copy.
     let record: ByteView
     var integrity: RecordIntegrity
+    /// Whether the entry is known to be committed. `SalvagedLog` sets this when it merges the members' logs.
     var isCommitted = false
 
     var position: LogPosition { LogPosition(term: term, index: index) }
+    /// The entry, decoded on each access.
     var entry: Entry { (try? Entry(decoding: record)) ?? Entry() }
 }
 
+/// Everything that one source's WAL segments and snapshot file names tell us.
 struct MemberLog {
     /// A place where a power failure may have interrupted a write.
     struct Interruption {
@@ -40,26 +48,30 @@ struct MemberLog {
     }
 
     let source: String
+    /// The member and cluster that wrote the WAL, or nil if no metadata record survived.
     private(set) var owner: Metadata?
-    /// In ascending order.
+    /// Sorted by index. Some indexes may be missing.
     private(set) var entries: [SalvagedEntry] = []
+    /// The index up to which this log is known to be committed.
     private(set) var commit = LogIndex.zero
-    /// Whether there is corruption after the last intact entry.
+    /// Whether there's corruption after the last intact entry.
     private(set) var isTorn = false
     /// The first corruption in the newest segment, if a restarting member would treat it as a torn write.
     private(set) var interruption: Interruption?
-    /// Whether the keys of a restored snapshot may come before the first command.
+    /// Whether the member may have been restored from a backup, in which case it already had keys before entry 1.
     private(set) var mayBeRestored = false
-    /// The positions in the names of snapshot files.
+    /// The log positions in the names of the Raft snapshot files.
     private(set) var snapshots: [LogPosition] = []
+    /// Descriptions of the corruption found, for the report.
     private(set) var corruption: [String] = []
 
     /// Kept because it owns the bytes of corrected records.
     private var scanner = WALScanner()
     /// Where the intact entries are in `entries`, so that we don't repeatedly search past the others.
     private var intactOffsets: [Int] = []
+    /// Whether we've passed a hole and haven't yet seen which term comes after it.
     private var isAfterHole = false
-    /// `commit` when the last entry was written.
+    /// What `commit` was when the last entry was written.
     private var commitAtLastEntry = LogIndex.zero
 
     /// The term of a new cluster's initial entries, one per member. A restore follows them with a snapshot in this
@@ -71,7 +83,9 @@ struct MemberLog {
 
     private var nextIndex: LogIndex { (entries.last?.index ?? .zero).next }
 
+    // MARK: - Reading the files
 
+    /// Whether a file is a WAL segment or a Raft snapshot, rather than a database.
     static func isLogFile(_ name: String) -> Bool {
         name.hasSuffix(".wal") || name.hasSuffix(".wal.broken") || SnapshotFiles.position(named: name) != nil
     }
@@ -122,7 +136,7 @@ struct MemberLog {
         if !isMidSegment || !Frame.mayBeTorn(at: offset, in: segment) { interruption = nil }
     }
 
-    // MARK: Records
+    // MARK: - Interpreting records
 
     private mutating func handle(_ event: WALScanner.ScanEvent, at offset: Int, in file: String) throws(SalvageError) {
         switch event {
@@ -139,6 +153,8 @@ struct MemberLog {
             if !isValid { recordHole(at: offset, in: file) }
 
         case .record(let type, let data, let integrity):
+            // An unverified entry counts as a hole, but can still tell us which keys were affected. Its index may be
+            // wrong, so it never replaces other entries, and a corrupt one must have exactly the index we expect.
             recordHole(at: offset, in: file)
             guard type == .entry, let entry = try? Entry(decoding: data), Self.isPlausible(entry) else { return }
             if entry.index == nextIndex || (entry.index > nextIndex && integrity == .unchecked) {
@@ -188,6 +204,7 @@ struct MemberLog {
         if entry.index > nextIndex { isAfterHole = true }
         observeTerm(entry.term)
 
+        // The entry replaces everything from its index on. If we don't recognize its command, we can't replay it.
         while let last = entries.last, last.index >= entry.index { removeLastEntry() }
         let kind = (try? Command(entry))?.kind ?? .unrecognized
         let integrity: RecordIntegrity = kind == .unrecognized ? .corrupt : .intact
@@ -202,7 +219,6 @@ struct MemberLog {
         if removed.integrity == .intact { intactOffsets.removeLast() }
     }
 
-    /// A snapshot from the leader replaces a log that does not contain its last entry.
     private mutating func addSnapshot(_ snapshot: LogPosition) {
         if snapshot.term == Self.bootstrapTerm { mayBeRestored = true }
 
@@ -243,10 +259,13 @@ struct MemberLog {
         }
     }
 
-    // MARK: What other files say about it
+    // MARK: - Using evidence from other files
 
-    /// Up to 3.5, a lone etcd writes entries together with their commit index, which then does not prove a sync. Any
-    /// other member commits only what is durable somewhere, so a client may have seen it.
+    /// Lowers the commit index if it may have been part of a torn write.
+    ///
+    /// Up to etcd 3.5, a single-member cluster saves entries and their commit index in the same write, so the commit
+    /// index doesn't prove that they were fsynced. Any other member only commits entries that are durable somewhere, so
+    /// a client may have seen them.
     mutating func ignoreUnsyncedCommit(newest image: StoreImage) {
         guard let interruption, commit == entries.last?.index else { return }
         guard let version = image.version, version < .v3_6 else { return }
@@ -257,7 +276,7 @@ struct MemberLog {
         commit = min(commit, max(interruption.lastIntactIndex, image.position.index))
     }
 
-    /// Removes an interrupted write as a start would, but keeps what is committed. Returns the removed entries.
+    /// Drops a torn write as a restarting member would, but keeps committed entries. Returns the dropped entries.
     mutating func dropInterruptedWrite(keeping committed: LogIndex) -> [SalvagedEntry] {
         guard let interruption else { return [] }
         let dropped = entries.filter { $0.index > max(interruption.lastIntactIndex, committed) }
@@ -266,13 +285,15 @@ struct MemberLog {
         return dropped
     }
 
-    /// If an entry is committed, so are the earlier entries of its term, and all before them.
+    /// Advances `commit`, given that the entry at `position` is committed. This log needn't have that entry, because
+    /// the earlier entries from its term are committed too, and so is everything before them.
     mutating func markCommitted(_ position: LogPosition) {
         let match = entries.last { $0.index <= position.index && $0.term == position.term && $0.integrity == .intact }
         if let match { commit = max(commit, match.index) }
     }
 
-    /// For a database of this member. That of etcd 3.4 has no term, but it has applied the entries of this log.
+    /// Advances `commit` to the position of this member's own database, if that's from etcd 3.4. Such a database has no
+    /// term for `markCommitted` to match, but we know that the entries it applied came from this log.
     mutating func markApplied(_ position: LogPosition) {
         guard position.term == .zero, !isTorn, position.index <= lastIntact.index else { return }
         commit = max(commit, position.index)

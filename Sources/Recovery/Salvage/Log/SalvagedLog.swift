@@ -1,9 +1,12 @@
-// SalvagedLog.swift: one log from the logs of several members.
+// SalvagedLog.swift: merges the Raft logs salvaged from several members into one.
 //
-// All members have the same committed entries, so one log can fill the holes of another, and two that differ belong to
-// different histories. The entries after those come from the log that would win an election.
+// Raft guarantees that all members agree on the committed entries. So one member's log can fill the holes in another's,
+// and if two logs disagree about a committed entry, they must come from different cluster histories. Uncommitted
+// entries can legitimately differ, so we only take those from the most up-to-date log, which would win an election.
 //
-//     m1        ... 40  41  --  43 | 44@5              before the bar: known to be committed
+// Here, 44@5 is entry 44 from term 5, and the entries before the bar are known to be committed:
+//
+//     m1        ... 40  41  --  43 | 44@5
 //     m2        ... 40  41  42 | 43  44@4  45@4
 //     result    ... 40  41  42  43 | 44@5
 //
@@ -14,14 +17,15 @@ internal import Identifiers
 internal import RaftMessages
 internal import WriteAheadLog
 
+/// The best available copy of each log entry. There can still be holes, where no source has an intact copy.
 struct SalvagedLog {
-    /// In ascending order.
+    /// Sorted by index.
     private(set) var entries: [SalvagedEntry] = []
     /// The last entry that any source knows to be committed.
     let highestCommitIndex: LogIndex
-    /// The newest first.
+    /// The logs that were merged, with the most up-to-date one first.
     let memberLogs: [MemberLog]
-    /// What is left of the writes that a power failure has interrupted. Nil if there were none.
+    /// The entries dropped from writes that a power failure interrupted, or nil if there were no such writes.
     private(set) var interruptedEntries: [SalvagedEntry]?
     /// The ranges of consecutive intact entries, sorted by index.
     private var intactRanges: [ClosedRange<LogIndex>] = []
@@ -113,13 +117,15 @@ struct SalvagedLog {
         }
     }
 
+    // MARK: - Queries
 
     var lastIndex: LogIndex { entries.last?.index ?? .zero }
+    /// Whether the cluster may have been restored from a backup, in which case it already had keys before entry 1.
     var mayBeRestored: Bool { memberLogs.contains(where: \.mayBeRestored) }
     /// Whether replaying the log into an empty store reproduces the cluster's history.
     var startsFromEmptyStore: Bool { intactRanges.first?.lowerBound == 1 && !mayBeRestored }
 
-    /// Whether damage may hide entries after the last one. A single intact log may be that of a member that has lagged.
+    /// Whether corruption may be hiding entries after the last one.
     var isTorn: Bool {
         // We only disregard a torn log if the merged log gets further and at least two logs end cleanly. A single clean
         // log could belong to a member that was lagging behind.
@@ -127,24 +133,25 @@ struct SalvagedLog {
         return memberLogs.contains { $0.isTorn && ($0.lastIntact.index >= lastIndex || cleanLogCount < 2) }
     }
 
-    /// Whether all entries from `first` to `last` are intact.
+    /// Whether every entry from `first` through `last` is intact. True if the range is empty.
     func isIntact(from first: LogIndex, to last: LogIndex) -> Bool {
         first > last || intactRange(at: first)?.contains(last) == true
     }
 
-    /// The intact entries around this one, up to the nearest holes. Nil if it is not intact.
+    /// Returns the range of consecutive intact entries around `index`, or nil if that entry isn't intact.
     func intactRange(at index: LogIndex) -> ClosedRange<LogIndex>? {
         let offset = intactRanges.partitionPoint { $0.upperBound < index }
         return offset < intactRanges.count && intactRanges[offset].contains(index) ? intactRanges[offset] : nil
     }
 
+    /// Returns the entries that we have from `first` through `last`, whatever their integrity.
     func entries(from first: LogIndex, to last: LogIndex) -> ArraySlice<SalvagedEntry> {
         let start = entries.partitionPoint { $0.index < first }
         let end = entries.partitionPoint { $0.index <= last }
         return entries[start..<max(start, end)]
     }
 
-    /// What the intact entries in a range may have done.
+    /// Returns the possible effects of each intact entry from `first` through `last`.
     func effects(from first: LogIndex, to last: LogIndex) -> some Sequence<EntryEffects> {
         entries(from: first, to: last).lazy.compactMap { $0.integrity == .intact ? EntryEffects($0.entry) : nil }
     }

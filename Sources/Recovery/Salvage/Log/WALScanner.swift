@@ -1,18 +1,16 @@
-// WALScanner.swift: reading the records of a log, also those after damage.
+// WALScanner.swift: reads the records in a write-ahead log (WAL), including those that come after corruption.
 //
-// A member stops at the first invalid record. We continue, which three properties of the format allow (Frame.swift):
+// A member stops reading at the first invalid record, but salvage keeps going. Each record is stored in a frame
+// (Frame.swift), and three properties of that format make this possible:
 //
-//     a frame begins at a multiple of 8, and states its length twice      the next frame can be found after a hole
-//     a record stores the checksum from which the next one continues      the chain can be checked from there on
-//     a CRC changes in another way for each bit of the data               a single flipped bit can be located
+//     A frame starts at a multiple of 8 and encodes its length twice,   so we can search for the next frame.
+//     Each checksum continues from the one in the previous record,      so verification can resume after a hole.
+//     Each bit of the data affects the checksum differently,            so we can locate a single flipped bit.
 //
 //     ... | entry 6 | entry 7 000000000000 | entry 9 | entry 10 | ...
-//           intact    damaged     (8 is gone)  unchecked   intact
+//           intact    corrupt   (8 is gone)  unchecked   intact
 //
-// Entry 9 is probably right, but the checksum from which it continues was in the hole.
-//
-// A client's value can contain frames, too, and after a hole we cannot see that we are inside one. Frames that we have
-// found by searching are therefore unchecked if their chain breaks within the length of a request, and more follow.
+// Entry 9 is probably fine, but we can't verify it, because the checksum that it continues from was in the hole.
 //
 // READ NEXT  MemberLog.swift
 
@@ -21,6 +19,7 @@ internal import Protobuf
 internal import RaftMessages
 internal import WriteAheadLog
 
+/// How far a WAL record can be trusted, from least to most.
 enum RecordIntegrity: Comparable {
     /// The record is known to be invalid.
     case corrupt
@@ -29,17 +28,17 @@ enum RecordIntegrity: Comparable {
     case intact
 }
 
-/// Reads the files of one log, oldest first.
+/// Scans one member's WAL. Pass it the segment files oldest first, since the checksum chain runs through all of them.
 struct WALScanner {
     enum ScanEvent {
         case record(RecordType, ByteView, RecordIntegrity)
         /// Records may be missing here.
         case hole
-        /// The next record had a flipped bit.
+        /// The next record had a flipped bit, which we corrected.
         case correction
     }
 
-    /// The running checksum. Nil after a hole.
+    /// The checksum that the next record continues from, or nil after a hole.
     private var checksum: UInt32? = 0
     /// Whether `checksum` came from an intact record.
     private var isChecksumConfirmed = true
@@ -48,7 +47,7 @@ struct WALScanner {
     /// The memory that corrected records point into, so the scanner must outlive them.
     private var correctedCopies: [StableBytes] = []
 
-    /// The length of the first frame of a file, which contains only a checksum.
+    /// The size of a segment's first frame, which holds only a checksum.
     static let firstFrameBytes = 16
     /// Frames start at multiples of this many bytes.
     private static let frameAlignment = 8
@@ -62,7 +61,7 @@ struct WALScanner {
     /// The CRC-32C polynomial, in reversed bit order.
     private static let crcPolynomial: UInt32 = 0x82F6_3B78
 
-    /// Returns where the last record ends.
+    /// Calls `visit` for everything found in one segment. Returns the offset at which the last record ends.
     @discardableResult
     mutating func read(_ file: ByteView, visit: (ScanEvent, _ offset: Int) throws -> Void) rethrows -> Int {
         if !continuesChain(file) { try visit(.hole, 0) }
@@ -93,6 +92,7 @@ struct WALScanner {
                 try visit(.record(header.type, header.data, integrity), offset)
                 offset += header.frameBytes
             } else {
+                // There's no recognizable frame here, so search for the next one.
                 checksum = nil
                 isChecksumConfirmed = false
                 try visit(.hole, offset)
@@ -106,7 +106,7 @@ struct WALScanner {
 
     // MARK: - Verifying checksums
 
-    /// Whether nothing is missing between the previous file and this one.
+    /// Returns whether this segment directly follows the previous one. If not, restarts the chain from its first frame.
     private mutating func continuesChain(_ file: ByteView) -> Bool {
         var storedChecksum: UInt32?
         if file.count >= Self.firstFrameBytes {
@@ -138,6 +138,7 @@ struct WALScanner {
 
     // MARK: - Resuming after a hole
 
+    /// Returns the offset of the next thing that looks like a frame, skipping zeros a sector's length at a time.
     private static func nextFrame(in file: ByteView, after offset: Int) -> Int? {
         var candidate = offset + frameAlignment
         while candidate + Frame.wordBytes < file.count {
@@ -202,7 +203,7 @@ struct WALScanner {
         return nil
     }
 
-    /// Such a sector is the likelier damage, even if one bit would explain the checksum.
+    /// Whether any disk sector that overlaps `frame` is entirely zeros.
     private static func hasZeroedSector(_ file: ByteView, in frame: Range<Int>) -> Bool {
         let firstSector = frame.lowerBound / Frame.sectorBytes * Frame.sectorBytes
         return stride(from: firstSector, to: frame.upperBound, by: Frame.sectorBytes).contains { sector in
@@ -210,9 +211,10 @@ struct WALScanner {
         }
     }
 
-    /// A CRC is the remainder of a division. What one flipped bit adds to it does not depend on the data, only on the
-    /// bit's distance from the end. So we compute that remainder for each distance, and look for the one that we have.
+    /// Returns the bit that has to be flipped for `data` to match its stored checksum, if there is one.
     private static func flippedBit(in data: ByteView, from previous: UInt32, to stored: UInt32) -> Int? {
+        // A CRC is the remainder of a division. How a flipped bit changes it depends only on the bit's distance from
+        // the end, not on the data. So we compute the change for each distance until we find the one that we observed.
         let difference = CRC32C.checksum(data, continuing: previous) ^ stored
         var remainder: UInt32 = 1
         for bit in (0..<8 * data.count).reversed() {

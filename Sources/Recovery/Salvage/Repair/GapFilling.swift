@@ -1,12 +1,17 @@
-// GapFilling.swift: filling the gaps of an image from other images and from free pages.
+// GapFilling.swift: replaces an image's missing or corrupt data with copies from other images and from free pages.
 //
-// A row from anywhere is true for its revision, but it may not be the last word about its key:
+// A row (one stored change to a key) never changes once it's written. So if an image has a gap, a range of revisions
+// whose rows may be missing, we can fill it from a donor: an older tree, another member's database or a backup. We can
+// also use orphan leaves, the pages that are no longer part of the tree.
+//
+// The catch is that a copied row may not be the key's latest change. Here, 5_0 is the first change in revision 5:
 //
 //     a free page      5_0 b=1   6_0 c=1                    written before the compaction
-//     the tree         [ gap ]             20_0 ...         compacted at 15; "9_0 delete b" is gone for good
+//     the tree         [ gap ]             20_0 ...         compacted at 15, which removed "9_0 delete b"
 //
-// Taking 5_0 brings b back, although it was deleted. A borrowed row from before the compaction is therefore in doubt,
-// unless the lender has seen the same compaction. And a gap is closed only if the lender had all rows in it.
+// Copying 5_0 brings key b back, even though it was deleted. So we flag a key that's recovered from before the
+// compaction, unless the donor has been through that compaction too. And we only consider a gap closed if one donor or
+// leaf had all of its rows.
 //
 // READ NEXT  EntryEffects.swift
 
@@ -113,6 +118,7 @@ extension StoreImage {
         }
     }
 
+    /// Whether this donor is certain to have every row that `image` lost in `gap`.
     private func hasAllRows(in gap: Gap, of image: StoreImage) -> Bool {
         if gap.upperBound == .end {
             // Only an image of the same log entry can tell us where an open-ended gap stops.
@@ -156,7 +162,7 @@ extension StoreImage {
         let newRevisions = Set(newRows.map(\.revision))
         add(rows: newRows.withSuspectRowsLast())
 
-        // A row that is replaced only after the limit is still the last word about its key.
+        // Check each key's current row. For point-in-time recovery, that's its newest row as of the limit.
         for row in truncated(to: limit).newestRows() where row.isPut {
             let fillsGap = gap(at: row.revision) != nil
             let survivedCompaction = row.main > completeAfter || donated.survivedCompaction.contains(row.revision)
@@ -198,7 +204,7 @@ private struct LeafCoverage {
 }
 
 extension Row {
-    /// Whether the two differ only where this one has zeros.
+    /// Whether two equally long rows differ, but only where this one has zeros.
     fileprivate func looksZeroed(comparedTo other: Row) -> Bool {
         bytes != other.bytes && (0..<bytes.count).allSatisfy { bytes[$0] == 0 || bytes[$0] == other.bytes[$0] }
     }

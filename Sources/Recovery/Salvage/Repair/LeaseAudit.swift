@@ -1,7 +1,11 @@
-// LeaseAudit.swift: which leases existed at an entry of the log.
+// LeaseAudit.swift: reconstructs which leases existed as of a given log entry.
 //
-// A database has only the newest state of its leases. But a lease exists after a grant, even after one that has failed
-// as a duplicate, and it is gone after a revocation. The last such entry therefore decides, unless a hole follows it:
+// A lease deletes the keys attached to it when its time to live (TTL) runs out. Salvage has to get leases right before
+// it replays the log, because a put fails if its lease doesn't exist. But unlike keys, leases have no history in the
+// database, so we use the log to rewind and repair them.
+//
+// A lease exists after a grant, even one that failed as a duplicate, and it's gone after a revocation. So the last such
+// entry decides the question, unless a hole in the log follows it:
 //
 //     entry      ...  40 grant  ...  70 revoke  ...  hole  ...
 //     the lease   ?   exists         is gone         ?
@@ -27,11 +31,13 @@ struct LeaseHistory {
         var isGrant: Bool { ttl != nil }
     }
 
+    /// In log order.
     var events: [Event] = []
-    /// The last put that uses the lease where no event decides whether it exists.
+    /// The last put that used the lease at a point where the log can't tell whether it existed, or zero if there's
+    /// none.
     var lastUndecidedUse = LogIndex.zero
 
-    /// The event that decides whether the lease exists after this entry.
+    /// Returns the event that decides whether the lease exists after entry `index`, or nil if the log can't tell.
     func decidingEvent(at index: LogIndex, in log: SalvagedLog) -> Event? {
         guard let event = events.last(where: { $0.index <= index }) else { return nil }
         return log.isIntact(from: event.index, to: index) ? event : nil
@@ -71,7 +77,8 @@ extension Salvage {
         }
     }
 
-    /// Corrects the leases that the log decides. `mayReject`: permissions or alarms may have rejected a revocation.
+    /// Makes the image's leases match the log wherever the log is conclusive. If `mayReject` is set, permissions or
+    /// alarms may have rejected a revocation, so we don't act on those.
     func auditLeases(of image: inout StoreImage, mayReject: Bool) {
         for (lease, history) in logSummary.leases {
             guard let event = history.decidingEvent(at: image.position.index, in: log) else { continue }

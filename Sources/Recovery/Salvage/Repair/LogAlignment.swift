@@ -1,19 +1,21 @@
-// LogAlignment.swift: finding out which entry of the log has written which row.
+// LogAlignment.swift: works out which log entry wrote which database row.
 //
-// An entry does not know its revision, and a row does not know its entry. But both contain the key and the value. If
-// only one entry puts this key-value pair, it is an ANCHOR, which ties an index to a revision:
+// To repair a database from the Raft log, salvage has to line the two up. Entries don't include a revision, and rows
+// (stored changes to keys) don't include a log index, but both include the key and value. If exactly one entry puts a
+// row's key-value pair, we have an anchor, which ties a log index to a revision:
 //
 //     entry    51 put a=x     52 put b=y     53 txn, fails     54 put a=z
 //                 |              :                                |
 //     row      20_0 a=x       21_0 b=?                         22_0 a=z
 //
-// Row 21_0 must come from an entry between 51 and 54, so its value is y, whatever the page says (Salvage-S3).
+// The row at revision 21 must come from an entry between 51 and 54, so its value is y whatever the page says
+// (Salvage-S3).
 //
-// A key-value pair can also match by chance, for example if the same put is older than the log. True anchors have an
-// order: an entry makes at most one revision, so the index minus the revision never decreases. We keep the longest such
-// chain, without a beginning that the rows around it contradict.
+// A match can also be a coincidence, for example if a client made the same put before the start of the log. We filter
+// out such false anchors in two ways: `longestChain` keeps only anchors that are consistent with each other, and
+// `dropFalseAnchors` removes the leading ones if the rows around them don't appear in the log.
 //
-// READ NEXT  LogAudit.swift
+// READ NEXT  RowCorrection.swift
 
 internal import Bytes
 internal import EtcdAPI
@@ -22,6 +24,7 @@ internal import MVCC
 internal import RaftMessages
 internal import WriteAheadLog
 
+/// A log entry and the revision that it created.
 struct Anchor {
     let revision: Int64
     let index: LogIndex
@@ -31,8 +34,9 @@ struct Anchor {
     fileprivate var indexOffset: Int64 { Int64(index.rawValue) - revision }
 }
 
+/// A partial mapping between one image's revisions and the log's indexes.
 struct LogAlignment {
-    /// In ascending order.
+    /// Sorted by revision, and therefore by index too.
     private(set) var anchors: [Anchor]
     /// For each of the image's rows, the first through the last entry that puts its key-value pair, or nil if none
     /// does.
@@ -59,6 +63,8 @@ struct LogAlignment {
         anchors = Self.longestChain(in: candidates)
     }
 
+    /// Returns the longest subsequence in which `indexOffset` never decreases. This is the standard O(n log n)
+    /// algorithm for the longest increasing subsequence.
     private static func longestChain(in candidates: [Anchor]) -> [Anchor] {
         // For each chain length, remember the candidate with the lowest offset that ends such a chain, since that's the
         // easiest one to extend. Each new candidate extends the longest chain that it can.
@@ -129,6 +135,7 @@ struct LogAlignment {
         return revisions
     }
 
+    // MARK: - Queries
 
     func anchor(atOrBefore revision: Int64) -> Anchor? {
         let count = anchors.partitionPoint { $0.revision <= revision }

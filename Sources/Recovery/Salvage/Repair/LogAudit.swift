@@ -1,19 +1,14 @@
-// LogAudit.swift: checking an image against the entries that it should contain, but that cannot be applied again.
+// LogAudit.swift: checks an image against log entries that it has applied but that we can't replay.
 //
-// Before the last compaction, the store that an entry has seen is gone, so its comparisons cannot be repeated. The
-// entries still name their keys. We follow each key through the log, and look at its last write:
+// Replaying an entry requires the store as it was at the time, which a compaction destroys. So some of an image's gaps
+// (revisions whose rows may be missing) can't be rebuilt. The audit turns them into warnings that are as specific as
+// possible, using anchors: rows that LogAlignment.swift has traced to their log entries.
 //
-//     the write                                       the image             result
-//     any                                             agrees                fine
-//     may have had its row in a gap                   differs               take the write; the key is in doubt
-//     has certainly taken effect                      differs               the same: a page is stale or corrupt
-//     can have failed only through auth or an alarm   differs, is corrupt   the key is in doubt
-//     may have failed, and no gap is near             differs               fine: it has failed
+// If the log has every entry between the anchors around a gap, those entries name all the keys that the gap can affect.
+// KeyAudit.swift then works out which of those keys to flag, and which writes to take from the log. If entries are
+// missing too, unknown keys may have changed, and we have to report the gap as lost revisions.
 //
-// If the log has all entries between the anchors around a gap, this names every key that the gap can have changed.
-// Otherwise the gap is a LOSS: changes of unknown keys are missing.
-//
-// READ NEXT  LeaseAudit.swift
+// READ NEXT  KeyAudit.swift
 
 internal import Bytes
 internal import EtcdAPI
@@ -45,6 +40,7 @@ extension Salvage {
         let lastAnchor = alignment.anchor(atOrBefore: image.revision)
         let lastIncluded = isTruncated ? (lastAnchor?.index ?? .zero) : image.position.index
 
+        // Find the entries that could have written each gap's rows.
         for gap in image.gaps {
             let anchorBefore = alignment.anchor(atOrBefore: gap.lowerBound.main.rawValue)
             let anchorAfter = alignment.anchor(atOrAfter: gap.upperBound.main.rawValue)
@@ -130,7 +126,8 @@ extension StoreImage {
         guard !areKeysKnown else { return }
         warnings.losses.append(LostRevisions(after: max(1, first - 1), upTo: isOpenEnded ? nil : last))
 
-        // Up to a finished compaction each key has one row, so a lost row cannot belong to a key that we have.
+        // The lost rows may have superseded any older ones. That can't be the case up to a finished compaction, though,
+        // where each key has only one row.
         if last > finishedCompaction { warnings.outdatedUpTo = max(warnings.outdatedUpTo, min(last, revision)) }
     }
 

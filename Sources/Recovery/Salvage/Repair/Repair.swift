@@ -1,15 +1,20 @@
-// Repair.swift: step 2, which makes the best of a database that has no checksums.
+// Repair.swift: repairs an image of a database that has no checksums (step 2 in Salvage.swift).
 //
-//     GapFilling.swift    rows from other images and from free pages fill its gaps
-//     LogAlignment.swift    its rows are matched with the puts in the log, which confirms or corrects their values
-//     this file          it goes back to before its gaps, and the state machine applies the log again from there
-//     LogAudit.swift     the older entries, which cannot be applied again, say which keys are in doubt
-//     LeaseAudit.swift   they also say which leases exist
-//     UserAudit.swift    and whether its users and roles can be right
+// Such an image may have corrupt rows (stored changes to keys) and gaps (revisions whose rows are missing). We fix what
+// we can from the other sources, and warn about the rest:
 //
-// GOING BACK is possible because the store keeps its history: without the rows after revision 70, it is the store of
-// revision 70. We go back by at least one revision even if nothing seems to be missing, because a page that has lost
-// its last write, or a wrong `consistent_index`, leaves no other trace. The result must repeat the rows that we have.
+//     GapFilling.swift      Fills the gaps with rows from other images and from free pages.
+//     UserAudit.swift       Checks the users and roles against the log.
+//     LogAlignment.swift    Finds anchors: rows that we can trace to the log entry that wrote them.
+//     RowCorrection.swift   Confirms or corrects the values between the anchors.
+//     This file             Rewinds the image to an anchor before its gaps, and replays the log from there.
+//     LogAudit.swift        Uses the entries that are too old to replay to find out which keys are uncertain.
+//     LeaseAudit.swift      Uses those entries to find out which leases exist.
+//
+// Rewinding works because the store keeps its history: dropping the rows after revision 70 gives us the store as of
+// revision 70. We try to rewind by at least one revision even if nothing seems to be missing, since a page that lost
+// its last write, or a wrong `consistent_index`, leaves no other trace. The replay has to reproduce the rows that we
+// had.
 //
 // READ NEXT  GapFilling.swift
 
@@ -29,6 +34,7 @@ extension Salvage {
         var image = original
         mergeOtherSources(into: &image, verified: verified, until: limit)
 
+        // Check the image against the log.
         auditUsers(of: &image)
         var alignment = LogAlignment(image, logSummary)
         alignment.dropFalseAnchors(in: image, log, logSummary)
@@ -74,7 +80,7 @@ extension Salvage {
 
     // MARK: - Rewinding
 
-    /// The last anchor before as many gaps as possible, from which the log can be applied again.
+    /// Chooses the anchor to replay from, or returns nil if there's no usable one.
     private func rewindAnchor(in image: StoreImage, _ alignment: LogAlignment, until limit: Int64?) -> Anchor? {
         // We can't rewind past a compaction, or past a change to auth data or alarms, which have no history. We also
         // need every entry from the anchor on.
@@ -92,7 +98,7 @@ extension Salvage {
         return usableAnchors.last { $0.revision <= firstReachableGap.lowerBound.main.rawValue }
     }
 
-    /// The image before the entry of the anchor.
+    /// Returns the image as it was just before the anchor's entry.
     private func rewind(_ image: StoreImage, to anchor: Anchor, _ alignment: LogAlignment) -> StoreImage {
         var past = image.truncated(to: anchor.revision - 1)
         past.position.index = anchor.index.previous
@@ -107,16 +113,19 @@ extension Salvage {
 
     // MARK: - Rows that no tree reaches
 
-    /// For a file without a usable root. All its leaves are strays, and any row may be missing.
+    /// Builds an image from the leaves of a database that has no usable root. Returns nil if they hold no rows.
     func imageFromOrphanLeaves(in database: SalvagedDatabase) -> StoreImage? {
         var image = StoreImage(source: database.source)
         image.add(rows: Array(database.orphanLeaves.joined()).withSuspectRowsLast())
         guard !image.rows.isEmpty else { return nil }
 
+        // Without a tree, any row may be missing, and so are all the other buckets.
         image.gaps = [.all]
         image.completeAfter = image.revision - 1
         image.corruptBuckets = Set(BackendBucket.allCases)
 
+        // We don't know the log position either, so search the whole log for the last anchor. The entries after it will
+        // be replayed, so we drop their rows. Without an anchor, we assume that all the rows predate the log.
         image.position.index = log.lastIndex
         if let lastAnchor = LogAlignment(image, logSummary).anchors.last {
             image = image.truncated(to: lastAnchor.revision)
@@ -128,7 +137,8 @@ extension Salvage {
         return image
     }
 
-    /// Free pages can show that the store was further than any usable tree or log.
+    /// Flags any rows that are newer than the fully replayed image, and appends those that directly continue it. Free
+    /// pages can hold such rows if the store got further than any surviving tree or log.
     func addLaterRows(to image: inout StoreImage) {
         let revision = image.revision
         var later = StoreImage(source: image.source, completeAfter: revision)
@@ -138,7 +148,8 @@ extension Salvage {
         }
         for row in later.rows { image.warnings.add(row.isSuspect ? .corrupt : .stray, row.key) }
 
-        // A saved snapshot has free pages from after its revision, which a restored cluster does not continue.
+        // The rows only fit if our revision numbers match the cluster's. In a restored cluster they may not belong at
+        // all, because a backup's free pages can hold changes that the old cluster made after the backup's revision.
         guard image.warnings.renumberedAfter == nil, !log.mayBeRestored else { return }
         let firstMissing = later.missingRevisions().first?.lowerBound ?? .end
         image.rows += later.rows.prefix { $0.revision < firstMissing }

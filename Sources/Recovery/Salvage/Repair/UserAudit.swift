@@ -1,13 +1,14 @@
-// UserAudit.swift: checking the users and roles of an image against the entries that have changed them.
+// UserAudit.swift: checks a salvaged database's users and roles against the log entries that changed them.
 //
-// Users and roles have no history, so there is no earlier state to which these entries could be applied again. But the
-// last entry about each of them says what the image should contain:
+// Corrupt auth data could lock clients out, or make the replay reject writes that the cluster accepted. Users and roles
+// have no history in the database, so we can't rewind them and replay their changes as we do for keys. But the last
+// entry about each user, role or permission tells us what the database should contain:
 //
-//     entry 40   add the user bob
-//     entry 41   grant the role root to bob
-//     entry 97   delete the user bob              an image that has bob is wrong, or the entry was rejected
+//     entry 40   add user bob
+//     entry 41   grant role root to bob
+//     entry 97   delete user bob              if the database has bob, it's wrong or this entry was rejected
 //
-// The log does not tell these two cases apart, so a difference only puts the users in doubt.
+// The log doesn't record whether an entry was rejected, so a mismatch only produces a warning. We don't correct it.
 //
 // READ NEXT  WALReplay.swift
 
@@ -20,6 +21,7 @@ internal import RaftMessages
 internal import WriteAheadLog
 
 extension Salvage {
+    /// Adds a warning to the image if its auth data disagrees with the log.
     func auditUsers(of image: inout StoreImage) {
         let lastIndex = image.position.index
         var audit = UserAudit(image: image)
@@ -37,8 +39,10 @@ extension Salvage {
     }
 }
 
+/// Compares a sequence of auth requests with an image. Each request overrides the earlier ones on the same subject.
 private struct UserAudit {
-    /// What an entry changes.
+    /// The piece of auth data that a request changes: a user, a role, a user's role, or a role's permission for some
+    /// keys.
     struct Subject: Hashable {
         var user: String?
         var role: String?
@@ -128,6 +132,7 @@ private struct UserAudit {
 
     private func hasRole(_ role: String) -> Bool { permissions(of: role) != nil }
 
+    /// Returns a role's permissions, or nil if the image has no such role.
     private func permissions(of role: String) -> [AuthPermission]? {
         image[.authRoles][ByteSlice(wire: role)].flatMap { try? AuthRole(decoding: $0).keyPermission }
     }

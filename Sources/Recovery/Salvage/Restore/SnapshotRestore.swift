@@ -1,22 +1,23 @@
-// SnapshotRestore.swift: turns a copy of a database into the files of a new cluster's member.
+// SnapshotRestore.swift: turns a saved snapshot into the data directory for a member of a new cluster.
 //
-// Each member of the new cluster is restored from the same snapshot. It gets the keys, users and leases of the old
-// cluster, but a new log and a new list of members:
+// A snapshot is just a copy of the database, and a member also needs a write-ahead log (WAL) to start. Each member of
+// the new cluster is restored from the same snapshot. It keeps the old keys, users and leases, but gets a new WAL and a
+// new member list. With N members:
 //
 //     snapshot ---copy---> member/snap/db          members replaced; the last applied entry is N
 //     --initial-cluster--> member/wal/...          entries 1 to N: one per member, as in any new cluster
-//                          member/snap/1-N.snap    a snapshot at N, so that the log does not have to be applied
+//                          member/snap/1-N.snap    a Raft snapshot at N, so those entries needn't be applied
 //
-// THE IDS are computed from the URLs in `--initial-cluster` and from `--initial-cluster-token`. If a member of the old
-// cluster may still be running, use a new token. Otherwise, a new member could have the ID of an old one.
+// All members must agree on those first entries. etcd's own tools write the same ones, so members restored with
+// different tools can form one cluster.
 //
-// The members of a cluster must agree on the first entries of the log. etcd's own tools write the same ones, so members
-// that were restored with different tools can form one cluster.
+// Member IDs are derived from the URLs in `--initial-cluster` and from `--initial-cluster-token`. If an old member may
+// still be running, use a new token, or a new member could end up with the same ID.
 //
-// THE REVISION GOES BACK to that of the snapshot. Programs that have seen later revisions, such as the controllers of
-// Kubernetes, would then miss changes. `--bump-revision` prevents that (MVCC/Index/IndexRestore.swift).
+// Restoring takes the revision back to the snapshot's. Clients that have seen later revisions, such as Kubernetes
+// controllers, would then miss changes. `--bump-revision` prevents that (MVCC/Index/IndexRestore.swift).
 //
-// `etcdutl` runs this code on a real disk (OfflineData/Restore.swift), and the page in the browser on a simulated one.
+// `etcdutl` runs this code on a real disk (OfflineData/Restore.swift), and the browser sandbox on a simulated one.
 //
 // READ NEXT  SnapshotStatus.swift
 // SHOWN BY   OfflineDataTests, and test_backup_and_restore.py with etcd's own tools
@@ -32,20 +33,22 @@ package import Membership
 internal import Raft
 internal import RaftMessages
 
-/// Why a snapshot cannot be read or restored.
+/// Why a snapshot can't be read or restored.
 package struct RestoreError: Error, CustomStringConvertible {
     package let description: String
-    /// What the user can do.
+    /// What the user can do about it, if we have a suggestion.
     package var hint: String?
 }
 
-/// One of the first members of the cluster that a restore creates.
+/// One of the initial members of the new cluster that a restore creates.
 package struct FoundingMember {
+    /// The new cluster's IDs and initial log entries.
     package let bootstrap: Bootstrap
-    /// Where the other members reach this one.
+    /// The peer URLs at which the other members reach this one.
     package let urls: [String]
 
-    /// `cluster` is the value of `--initial-cluster`. If there are `advertisedURLs`, they must agree with it.
+    /// Looks up the member called `name` in `cluster`, the value of `--initial-cluster`. If `advertisedURLs` are given,
+    /// they must match the URLs listed there.
     package init(
         _ name: String, of cluster: String, token: String, advertisedURLs: [String]? = nil,
         sha1: (ByteView) -> ByteSlice
@@ -61,9 +64,11 @@ package struct FoundingMember {
         urls = member.peerURLs
     }
 
+    /// The new cluster's membership once its initial entries have been applied.
     package var members: Membership { bootstrap.membership.after(bootstrap.entries) }
 
-    /// `files` must contain the copied database, which has this revision, and no log. `bump` is added to the revision.
+    /// Turns `files` into this member's data directory. It must already contain a copy of the snapshot, whose revision
+    /// is `revision`, and no WAL. A positive `bump` is added to the revision.
     package func restore<Files: Disk>(
         in files: DataDirectory<Files>, at revision: Revision, bump: Int64
     ) throws(RestoreError) -> RestoredData {
@@ -74,6 +79,7 @@ package struct FoundingMember {
             backend = try database.backend()
         } catch { throw RestoreError(description: error.description) }
 
+        // Rewrite the database for the new cluster.
         try Self.preserveClusterVersion(in: &backend)
         var restored = RestoredData(members: members, revision: revision, isRevisionBumped: bump > 0)
         do throws(BoltError) {
@@ -84,6 +90,7 @@ package struct FoundingMember {
             if bump > 0 { restored.revision = try Store.bumpRevision(by: bump, in: &backend) }
         } catch { throw RestoreError(description: error.description) }
 
+        // Save it, and create a WAL that ends at the same log entry.
         do throws(StorageError) {
             try database.commit(&backend)
             try createWAL(in: files, database)
@@ -91,7 +98,7 @@ package struct FoundingMember {
         return restored
     }
 
-    /// The new cluster gets the version of the old one.
+    /// Gives the new cluster the old one's version. Throws if that's newer than this binary supports.
     private static func preserveClusterVersion(in backend: inout Backend) throws(RestoreError) {
         let newestSupported = ClusterVersion.supported.upperBound
         let version: ClusterVersion?
@@ -112,6 +119,7 @@ package struct FoundingMember {
         var members = members
         try members.replaceMembers(in: &backend)
 
+        // The database now reflects the initial entries, so mark them as applied.
         var state = AppliedState()
         state.index = bootstrap.hardState.commit
         state.term = bootstrap.hardState.term
@@ -136,7 +144,7 @@ package struct FoundingMember {
     }
 }
 
-/// What a restore has written.
+/// The outcome of a restore.
 package struct RestoredData {
     /// The new cluster.
     package let members: Membership
@@ -146,7 +154,8 @@ package struct RestoredData {
     /// Whether the snapshot's cluster had a member with the same ID.
     var reusesMemberID = false
 
-    /// What was done, and what to do next. `start` is the command that starts the member.
+    /// Returns lines that tell the user what was restored and what to do next. `start` is the command that starts the
+    /// member.
     package func report(directory: String, start: String) -> [String] {
         let name = members.own?.name ?? ""
         var lines = [
@@ -170,7 +179,7 @@ package struct RestoredData {
         return lines
     }
 
-    /// Why `--bump-revision` and `--mark-compacted` do not fit together. Nil if they do.
+    /// Returns an error message if only one of `--bump-revision` and `--mark-compacted` is given, and otherwise nil.
     package static func validationError(toBump bump: Int64, marksCompacted: Bool) -> String? {
         if bump > 0, !marksCompacted { return "--mark-compacted required if --revision-bump > 0" }
         if bump == 0, marksCompacted { return "--mark-compacted requires --bump-revision" }
