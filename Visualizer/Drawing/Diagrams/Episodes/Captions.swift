@@ -17,24 +17,22 @@ struct Caption {
     /// A rule or a definition. A diagram only includes it the first time.
     let explanation: String
 
-    init(_ mark: String, _ sentence: String, lesson: String = "") {
-        self.shortLabel = mark
+    init(_ shortLabel: String, _ sentence: String, explanation: String = "") {
+        self.shortLabel = shortLabel
         self.sentence = sentence
-        self.explanation = lesson
+        self.explanation = explanation
     }
 }
 
 extension CaptionFormatter {
     func caption(of step: EpisodeStep) -> Caption {
         let name = names[step.member]
-        let fsyncTime = history.hasTimes ? step.fsync?.nanoseconds.map(Self.duration) : nil
-        let fsync = step.fsync.map(label) ?? ""
-        let queueing =
-            step.fsync?.ownNanoseconds.map { " It had to queue, and its own fsync took \(Self.duration($0))." } ?? ""
+        let fsyncLabel = step.fsync.map(label) ?? ""
+
         switch step.kind {
         case .change(let change):
             return Caption(
-                shortLabel(of: change), sentence(about: change), lesson: explanation(about: change))
+                shortLabel(of: change), sentence(about: change), explanation: explanation(about: change))
 
         // A client's request.
         case .request: return Caption("", "The client's request reached \(name).")
@@ -57,37 +55,19 @@ extension CaptionFormatter {
                     "\(name) added it to its log (the list of all writes) as entry \(index).",
                     or: "The leader \(name) appended it to its log at index \(index), in term \(term)."))
         case .resend(let index, let follower): return Caption("", "\(name) sent entry \(index) to \(names[follower]).")
-        case .fsync: return Caption(fsync, "\(name) saved it to disk.\(queueing)", lesson: fsyncLesson)
+        case .fsync:
+            return Caption(
+                fsyncLabel, "\(name) saved it to disk.\(queueingNote(for: step))", explanation: fsyncExplanation)
         case .fsyncStarted:
+            let fsyncTime = history.hasTimes ? step.fsync?.nanoseconds.map(Self.duration) : nil
             let end = fsyncTime.map { "which took \($0)" } ?? "with no end on record"
-            return Caption("saving", "\(name) began saving it to disk, \(end).", lesson: fsyncLesson)
-        case .commit(let index, let count) where count.isMajority:
-            return Caption(
-                wording("committed", or: "commit"),
-                wording(
-                    "\(name) knew of \(share(count)) copies, a majority, so it committed it (made it final).",
-                    or:
-                        "\(name) committed index \(index): a majority has it on disk (\(list(count.members))), and it's from \(name)'s own term (§5.3, §5.4.2)."
-                ), lesson: count.members.count == count.voters ? "" : wording("It didn't wait for more.", or: ""))
-        case .commit(let index, let count):
-            return Caption(
-                wording("committed", or: "commit"),
-                "\(name) committed entry \(index). Copies on disk in the traces: \(share(count)).")
-        case .lateCommit(let index, let term, let count) where count.isMajority:
-            return Caption(
-                wording("committed", or: "commit"),
-                "\(list(count.members)) had entry \(index) on disk (\(share(count))), and \(name) committed it along with one of its own term, \(term)\(section("5.4.2"))."
-            )
-        case .lateCommit(let index, let term, _):
-            return Caption(
-                wording("committed", or: "commit"),
-                "As leader of term \(term), \(name) committed entry \(index)\(section("5.4.2"))."
-            )
+            return Caption("saving", "\(name) began saving it to disk, \(end).", explanation: fsyncExplanation)
+        case .commit(let index, let copies): return commitCaption(index: index, copies: copies, leader: name)
+        case .lateCommit(let index, let term, let copies):
+            return lateCommitCaption(index: index, term: term, copies: copies, leader: name)
         case .commitLearned(let index):
-            return Caption(
-                "",
-                "\(name) learned from \(wording("a later message", or: "leaderCommit")) that entry \(index) is committed."
-            )
+            let source = wording("a later message", or: "leaderCommit")
+            return Caption("", "\(name) learned from \(source) that entry \(index) is committed.")
         case .apply(let index, let revision):
             let effect = revision.map { "creating revision \($0)" } ?? "with no key change on record"
             return Caption(
@@ -103,29 +83,30 @@ extension CaptionFormatter {
             return Caption(
                 "",
                 wording(
-                    "\(name) might be behind, so it asked \(names[leader]) how far the log (the list of all writes) is final.",
+                    "\(name) might be behind, "
+                        + "so it asked \(names[leader]) how far the log (the list of all writes) is final.",
                     or: "\(name) might be behind, so it asked its leader \(names[leader]) for a read index."))
         case .leadershipCheck(let index):
             return Caption(
                 wording("", or: "read index \(index)"),
                 wording(
                     "The others might have elected a new leader, so \(name) asked them.",
-                    or:
-                        "\(name) noted its commit index, \(index), as the read index, and sent heartbeats in case it had been deposed (§8)."
+                    or: "\(name) noted its commit index, \(index), as the read index, "
+                        + "and sent heartbeats in case it had been deposed (§8)."
                 ))
         case .leadershipRecheck: return Caption("", "\(name) asked again.")
         case .leadershipConfirmed(let count) where count.isMajority:
             return Caption(
-                "still leader", "A majority (\(share(count)), including itself) confirmed \(name) as leader.")
+                "still leader", "A majority (\(fraction(count)), including itself) confirmed \(name) as leader.")
         case .leadershipConfirmed(let count):
-            return Caption("went ahead", "\(name) went ahead. Confirmations in the traces: \(share(count)).")
+            return Caption("went ahead", "\(name) went ahead. Confirmations in the traces: \(fraction(count)).")
         case .readIndex(let index, let applied) where applied >= index:
             return Caption(
                 wording("up to date", or: "ready"),
                 wording(
                     "By now \(name) had every write up to that point: entry \(index), called the read index.",
-                    or:
-                        "At \(name), lastApplied (\(applied)) had reached the read index (\(index)), so it did not have to wait."
+                    or: "At \(name), lastApplied (\(applied)) had reached the read index (\(index)), "
+                        + "so it did not have to wait."
                 ))
         case .readIndex(let index, let applied):
             return Caption(
@@ -135,131 +116,211 @@ extension CaptionFormatter {
         case .read(let revision):
             return Caption(
                 "read", "\(name) read its own copy of the data, at revision \(revision).",
-                lesson: "A read adds nothing to the log.")
+                explanation: "A read adds nothing to the log.")
 
         // An election.
         case .lastContact(let leader):
             return Caption("", "\(name) last heard from \(names[leader]), and reset its election timer.")
-        case .repeatedTimeout: return Caption("timeout", "\(name)'s election timer ran out again.", lesson: timerLesson)
-        case .timeout(nil): return Caption("timeout", "\(name)'s election timer ran out.", lesson: timerLesson)
-        case .timeout(let silence?):
-            return Caption(
-                "timeout",
-                wording(
-                    "\(name) no longer heard from \(names[silence.leader]), so its election timer ran out.",
-                    or:
-                        "\(name)'s election timer ran out, \(Self.duration(silence.nanoseconds)) after \(names[silence.leader])'s last message."
-                ),
-                lesson: silence.isShortened
-                    ? "This server waits less when a connection closes." : wording("", or: timerLesson))
+        case .repeatedTimeout:
+            return Caption("timeout", "\(name)'s election timer ran out again.", explanation: timerExplanation)
+        case .timeout(nil):
+            return Caption("timeout", "\(name)'s election timer ran out.", explanation: timerExplanation)
+        case .timeout(let silence?): return timeoutCaption(after: silence, follower: name)
         case .preVote:
-            return Caption(wording("pre-vote", or: ""), "\(name) asked whether it could win.", lesson: preVoteLesson)
+            return Caption(
+                wording("pre-vote", or: ""), "\(name) asked whether it could win.", explanation: preVoteExplanation)
         case .preVoteFailed:
             return Caption(
-                "pre-vote fails", "\(name) asked whether it could win, and got no majority.", lesson: preVoteLesson)
+                "pre-vote fails", "\(name) asked whether it could win, and got no majority.",
+                explanation: preVoteExplanation)
         case .campaign(let term, isTransfer: true):
             return Caption(
                 "term \(term)", "At the leader's request, \(name) became a candidate for term \(term).",
-                lesson: campaignLesson)
+                explanation: campaignExplanation)
         case .campaign(let term, _):
-            return Caption("term \(term)", "\(name) became a candidate for term \(term).", lesson: campaignLesson)
+            return Caption(
+                "term \(term)", "\(name) became a candidate for term \(term).", explanation: campaignExplanation)
         case .vote(let candidate, _):
             return Caption(
                 "votes for \(names[candidate])", "\(name) voted for \(names[candidate]).",
-                lesson: wording(
+                explanation: wording(
                     "A member votes once per term.",
                     or: "A member votes once per term, for a log at least as up to date as its own (§5.4.1)."))
-        case .refusal(let candidate, let refusal):
-            return Caption("refuses \(names[candidate])", sentence(about: refusal, of: candidate, by: step.member))
-        case .voteSaved: return Caption(fsync, "\(name) had its vote on disk.\(queueing)", lesson: voteLesson)
-        case .voteUnsaved: return Caption("saving", "\(name) began saving its vote.", lesson: voteLesson)
+        case .refusal(let candidate, let rejection):
+            return Caption("refuses \(names[candidate])", sentence(about: rejection, of: candidate, by: step.member))
+        case .voteSaved:
+            return Caption(
+                fsyncLabel, "\(name) had its vote on disk.\(queueingNote(for: step))", explanation: voteExplanation)
+        case .voteUnsaved: return Caption("saving", "\(name) began saving its vote.", explanation: voteExplanation)
         case .won(let term, let count) where count.voters == nil: return Caption("wins", "\(name) won term \(term).")
         case .won(let term, let count):
             return Caption(
-                "wins, \(share(count))", "\(name) won term \(term) with \(share(count)) votes (\(list(count.members)))."
+                "wins, \(fraction(count))",
+                "\(name) won term \(term) with \(fraction(count)) votes (\(list(count.members)))."
             )
         case .firstCommit(let index, _):
             return Caption(
                 wording("first commit", or: "commit"),
                 wording(
                     "\(name) committed (made final) its first entry. Writes had to wait for that.",
-                    or:
-                        "\(name) committed index \(index), an entry of its own term, and with it all earlier ones (§5.4.2)."
+                    or: "\(name) committed index \(index), an entry of its own term, "
+                        + "and with it all earlier ones (§5.4.2)."
                 ))
-        case .stepDown(let motive): return Caption("steps down", "\(name) stepped down\(reason(motive)).")
-        case .transfer(let successor, let motive):
+        case .stepDown(let reason): return Caption("steps down", "\(name) stepped down\(reasonClause(reason)).")
+        case .transfer(let target, let reason):
             return Caption(
-                "hands over", "The leader \(name) started handing over to \(names[successor])\(reason(motive)).")
-        case .membership(let change, let configuration): return caption(of: change, to: configuration)
+                "hands over", "The leader \(name) started handing over to \(names[target])\(reasonClause(reason)).")
+        case .membership(let change, let configuration): return membershipCaption(change, resultingIn: configuration)
 
         // A log repair.
-        case .appendRejected(let append, let found):
-            let own = found.map { "it has term \($0) there" } ?? "it has no such entry"
+        case .appendRejected(let append, let followerTerm):
+            let mismatch = followerTerm.map { "it has term \($0) there" } ?? "it has no such entry"
             return Caption(
-                "no match", "\(name) rejected AppendEntries with \(Self.previousEntry(append)): \(own).",
-                lesson: "The leader lowers nextIndex and retries.")
+                "no match", "\(name) rejected AppendEntries with \(Self.previousEntry(append)): \(mismatch).",
+                explanation: "The leader lowers nextIndex and retries.")
         case .appendAccepted(let append) where append.index == .zero:
             return Caption("", "\(name) received \(names[append.from])'s log, starting with entry 1.")
         case .appendAccepted(let append):
             return Caption(
                 "last match",
                 wording(
-                    "Both logs agreed up to entry \(append.index), so \(name) accepted what \(names[append.from]) sent after that.",
-                    or:
-                        "\(name) accepted AppendEntries with \(Self.previousEntry(append)), which matches its log (§5.3)."
+                    "Both logs agreed up to entry \(append.index), "
+                        + "so \(name) accepted what \(names[append.from]) sent after that.",
+                    or: "\(name) accepted AppendEntries with \(Self.previousEntry(append)), "
+                        + "which matches its log (§5.3)."
                 ))
         case .truncate(let first, let last):
             let entries = first < last ? "entries \(first) to \(last)" : "entry \(first)"
             return Caption(
                 first < last ? "discarded →" : "discarded", "\(name) discarded its \(entries).",
-                lesson: "In a conflict, the new leader's log wins.")
+                explanation: "In a conflict, the new leader's log wins.")
         case .snapshot(let index):
             return Caption(
-                "", "\(name) installed a snapshot, a copy of the data up to entry \(index)\(section("7")).",
-                lesson: "A leader sends one when it no longer has the missing entries.")
+                "", "\(name) installed a snapshot, a copy of the data up to entry \(index)\(citation("7")).",
+                explanation: "A leader sends one when it no longer has the missing entries.")
         case .caughtUp(let index): return Caption("", "\(name) had everything up to entry \(index) on disk.")
         }
     }
 
     /// The sentences of consecutive steps, with each lesson added once.
     func sentences(of steps: [EpisodeStep]) -> [String] {
-        var taught: Set<String> = [""]
+        var givenExplanations: Set<String> = []
         return steps.map { step in
             let caption = caption(of: step)
-            return taught.insert(caption.explanation).inserted
-                ? "\(caption.sentence) \(caption.explanation)" : caption.sentence
+            guard !caption.explanation.isEmpty else { return caption.sentence }
+            let isFirstMention = givenExplanations.insert(caption.explanation).inserted
+            return isFirstMention ? "\(caption.sentence) \(caption.explanation)" : caption.sentence
         }
     }
 
-    private var fsyncLesson: String {
+    // MARK: Captions with several variants
+
+    /// Describes a leader committing its own entry. It only speaks of a majority if the traces show one.
+    private func commitCaption(index: LogIndex, copies: EpisodeStep.QuorumCount, leader: String) -> Caption {
+        let label = wording("committed", or: "commit")
+        guard copies.isMajority else {
+            return Caption(
+                label, "\(leader) committed entry \(index). Copies on disk in the traces: \(fraction(copies)).")
+        }
+
+        let sentence = wording(
+            "\(leader) knew of \(fraction(copies)) copies, a majority, so it committed it (made it final).",
+            or: "\(leader) committed index \(index): a majority has it on disk (\(list(copies.members))), "
+                + "and it's from \(leader)'s own term (§5.3, §5.4.2).")
+        if copies.members.count == copies.voters { return Caption(label, sentence) }
+        return Caption(label, sentence, explanation: wording("It didn't wait for more.", or: ""))
+    }
+
+    /// Describes the leader of `term` committing an entry that it inherited from an earlier term.
+    private func lateCommitCaption(index: LogIndex, term: Term, copies: EpisodeStep.QuorumCount, leader: String)
+        -> Caption
+    {
+        let label = wording("committed", or: "commit")
+        guard copies.isMajority else {
+            return Caption(label, "As leader of term \(term), \(leader) committed entry \(index)\(citation("5.4.2")).")
+        }
+        return Caption(
+            label,
+            "\(list(copies.members)) had entry \(index) on disk (\(fraction(copies))), "
+                + "and \(leader) committed it along with one of its own term, \(term)\(citation("5.4.2")).")
+    }
+
+    private func timeoutCaption(after silence: EpisodeStep.Silence, follower: String) -> Caption {
+        let leader = names[silence.leader]
+        let sentence = wording(
+            "\(follower) no longer heard from \(leader), so its election timer ran out.",
+            or: "\(follower)'s election timer ran out, "
+                + "\(Self.duration(silence.nanoseconds)) after \(leader)'s last message.")
+        let explanation =
+            silence.isShortened ? "This server waits less when a connection closes." : wording("", or: timerExplanation)
+        return Caption("timeout", sentence, explanation: explanation)
+    }
+
+    /// Describes a membership change. `change` is nil unless it affects exactly one member.
+    private func membershipCaption(_ change: MemberChange?, resultingIn configuration: TraceConfiguration) -> Caption {
+        let voterCount = Typography.pluralized(configuration.voters.count, "voter")
+        return switch change {
+        case .removal(let member):
+            Caption(
+                "removes \(names[member])", "\(names[member]) was removed.", explanation: "That left \(voterCount).")
+        case .newLearner(let member):
+            Caption(
+                "adds \(names[member])", "\(names[member]) was added as a learner.",
+                explanation: "A learner replicates the data but doesn't vote.")
+        case .newVoter(let member): Caption("\(names[member]) may vote", "\(names[member]) became a voting member.")
+        case nil where configuration.outgoing.isEmpty:
+            Caption(voterCount, "The voting members became \(list(configuration.voters)).")
+        case nil:
+            Caption(
+                "joint", "A joint configuration began.",
+                explanation:
+                    "Decisions now needed a majority of \(list(configuration.outgoing)), "
+                    + "and one of \(list(configuration.voters))."
+            )
+        }
+    }
+
+    // MARK: Explanations that several captions share
+
+    private var fsyncExplanation: String {
         wording(
             "Saving is an fsync of the write-ahead log (WAL).",
             or: "A copy counts only after an fsync of the write-ahead log (WAL).")
     }
 
-    private var timerLesson: String {
+    private var timerExplanation: String {
         wording("Timers are random, which breaks ties.", or: "Random timeouts break ties (§5.2).")
     }
 
-    private var preVoteLesson: String { "This pre-vote doesn't change the term." }
+    private var preVoteExplanation: String { "This pre-vote doesn't change the term." }
 
-    private var campaignLesson: String {
+    private var campaignExplanation: String {
         wording(
             "It voted for itself. Each election is a new term.",
             or: "A candidate votes for itself, and sends its last log index and term (§5.2).")
     }
 
-    private var voteLesson: String { "It can't tell the others until that fsync is done." }
+    private var voteExplanation: String { "It can't tell the others until that fsync is done." }
 
-    private func section(_ number: String) -> String { wording("", or: " (§\(number))") }
 
-    private func share(_ count: EpisodeStep.QuorumCount) -> String {
-        "\(count.members.count)" + (count.voters.map { " of \($0)" } ?? "")
+    /// Tells how long the fsync itself took, if the step's write had to wait before it. Empty otherwise.
+    private func queueingNote(for step: EpisodeStep) -> String {
+        guard let nanoseconds = step.fsync?.ownNanoseconds else { return "" }
+        return " It had to queue, and its own fsync took \(Self.duration(nanoseconds))."
     }
 
-    private func sentence(about refusal: VoteRejection, of candidate: MemberID, by voter: MemberID) -> String {
+    /// Cites a section of the Raft paper, except in the version for beginners.
+    private func citation(_ number: String) -> String { wording("", or: " (§\(number))") }
+
+    /// Returns "2 of 3", or just "2" if the traces don't show how many voters there are.
+    private func fraction(_ count: EpisodeStep.QuorumCount) -> String {
+        guard let voters = count.voters else { return "\(count.members.count)" }
+        return "\(count.members.count) of \(voters)"
+    }
+
+    private func sentence(about rejection: VoteRejection, of candidate: MemberID, by voter: MemberID) -> String {
         let start = "\(names[voter]) refused \(names[candidate])"
-        return switch refusal {
+        return switch rejection {
         case .votedFor(let other, _): "\(start), because it had voted for \(other == voter ? "itself" : names[other])."
         case .follows, .hearsLeader, .timerRestarted: "\(start), because it had not given up on its leader."
         case .staleLog: "\(start), because its own log was newer."
@@ -268,8 +329,9 @@ extension CaptionFormatter {
         }
     }
 
-    private func reason(_ motive: StepDownReason?) -> String {
-        switch motive {
+    /// The end of a sentence about why a leader stepped down or handed over. Empty if the reason is unknown.
+    private func reasonClause(_ reason: StepDownReason?) -> String {
+        switch reason {
         case .clientRequest: ", as a client had asked"
         case .stopping: ", before it stopped"
         case .overdueDisk: ", because its disk did not finish a write"
@@ -280,29 +342,12 @@ extension CaptionFormatter {
         }
     }
 
-    private func caption(of change: MemberChange?, to new: TraceConfiguration) -> Caption {
-        let voters = Typography.pluralized(new.voters.count, "voter")
-        return switch change {
-        case .removal(let member):
-            Caption("removes \(names[member])", "\(names[member]) was removed.", lesson: "That left \(voters).")
-        case .newLearner(let member):
-            Caption(
-                "adds \(names[member])", "\(names[member]) was added as a learner.",
-                lesson: "A learner replicates the data but doesn't vote.")
-        case .newVoter(let member): Caption("\(names[member]) may vote", "\(names[member]) became a voting member.")
-        case nil where new.outgoing.isEmpty: Caption(voters, "The voting members became \(list(new.voters)).")
-        case nil:
-            Caption(
-                "joint", "A joint configuration began.",
-                lesson: "Decisions now needed a majority of \(list(new.outgoing)), and one of \(list(new.voters)).")
-        }
-    }
-
     // MARK: Messages and waits
 
     func label(of fsync: EpisodeStep.Fsync) -> String {
-        (fsync.ownNanoseconds == nil ? "fsync" : "queue + fsync")
-            + (fsync.nanoseconds.map { time(" ", $0) } ?? ", no end on record")
+        let activity = fsync.ownNanoseconds == nil ? "fsync" : "queue + fsync"
+        guard let nanoseconds = fsync.nanoseconds else { return activity + ", no end on record" }
+        return activity + time(" ", nanoseconds)
     }
 
     /// What a message says, or its name in the Raft paper or etcd.
@@ -310,6 +355,7 @@ extension CaptionFormatter {
         if case .apply = step.kind { return wording("committed", or: "leaderCommit \(message.commit)") }
         if case .lastContact = step.kind { return message.type == .heartbeat ? "last heartbeat" : "last message" }
         if case .stepDown = step.kind { return "term \(message.term)" }
+
         return switch message.type {
         case .prop: wording("write", or: "Propose")
         case .app: wording("save this", or: "AppendEntries")
@@ -358,7 +404,7 @@ extension TraceMessage {
 
     /// Replies are dashed, and rejections are red.
     var arrowStyle: ArrowStyle {
-        let look = reject ? Palette.refusal : Palette.message
-        return isReply ? look.reply : look
+        let style = reject ? Palette.refusal : Palette.message
+        return isReply ? style.reply : style
     }
 }

@@ -38,13 +38,16 @@ struct EpisodeFigure {
 
     /// No slide has room for more steps than this.
     private static let stepLimit = 16
+    private static let preferredFontSize = 9.0
+    private static let smallestFontSize = 8.0
 
-    init(_ list: StepList, _ words: CaptionFormatter, answer: String) {
-        self.stepList = list
-        self.formatter = words
-        self.headline = answer
-        members = words.names.members.filter { member in
-            list.includes(member) || list.steps.contains { $0.member == member }
+    /// Creates a figure with a lane for each member that was in the cluster at the time or has a step.
+    init(_ stepList: StepList, _ formatter: CaptionFormatter, headline: String) {
+        self.stepList = stepList
+        self.formatter = formatter
+        self.headline = headline
+        members = formatter.names.members.filter { member in
+            stepList.includes(member) || stepList.steps.contains { $0.member == member }
         }
     }
 
@@ -54,55 +57,75 @@ struct EpisodeFigure {
         var figure = self
         if request.level == .plain { figure.stepList.steps.removeAll { $0.importance == .detail } }
         figure.shorten(upTo: .decisive) { $0.stepList.steps.count <= Self.stepLimit }
-        let slide = request.level == .lecture ? SpaceTimeSlide(fitting: figure, request) : nil
 
-        // We'd rather omit a minor step than use a small font, and use a small font than omit any other.
-        if slide == nil {
-            figure.shorten(upTo: .minor) { SequenceLayout($0).diagram.fitsSlide(request, size: 9) }
-            figure.shorten(upTo: .decisive) { SequenceLayout($0).diagram.fitsSlide(request, size: 8) }
+        // Make the image fit a slide. A space-time diagram does that by itself. In a sequence diagram we give up the
+        // minor steps first, then the preferred font size, and only then more important steps.
+        var spaceTimeSlide: SpaceTimeSlide?
+        if request.level == .lecture {
+            spaceTimeSlide = SpaceTimeSlide(fitting: figure, request)
+        } else {
+            figure.shorten(upTo: .minor) { SequenceLayout($0).diagram.fitsSlide(request, size: Self.preferredFontSize) }
+            figure.shorten(upTo: .decisive) {
+                SequenceLayout($0).diagram.fitsSlide(request, size: Self.smallestFontSize)
+            }
         }
+
         figure.shorten(upTo: .decisive) { SequenceLayout($0).diagram.fitsScreen(request) }
         var diagram = SequenceLayout(figure).diagram.diagram(request, width: width)
-        if let slide { diagram.canvas = slide.canvas }
+        if let spaceTimeSlide { diagram.canvas = spaceTimeSlide.canvas }
         return diagram
     }
 
     mutating func shorten(upTo importance: EpisodeStep.Importance, until fits: (EpisodeFigure) -> Bool) {
-        while !fits(self), stepList.omitStep(upTo: importance) { omitted += 1 }
+        while !fits(self) {
+            guard stepList.omitStep(upTo: importance) else { return }
+            omitted += 1
+        }
     }
 
     var allNotes: [String] {
-        let hasEstimate = stepList.steps.contains { $0.change?.isObserved == true }
-        return notes + (hasEstimate ? ["The start of a stall or silence is an estimate."] : [])
-            + (omitted > 0 ? ["Omitted: \(Typography.pluralized(omitted, "step"))."] : [])
+        var sentences = notes
+        let hasEstimatedTime = stepList.steps.contains { $0.change?.isObserved == true }
+        if hasEstimatedTime { sentences.append("The start of a stall or silence is an estimate.") }
+        if omitted > 0 { sentences.append("Omitted: \(Typography.pluralized(omitted, "step")).") }
+        return sentences
     }
 
     var waitSentence: [String] {
         guard let wait = stepList.longestWait, client != nil else { return [] }
-        return [
-            "Longest wait: \(wait.legs.count > 1 ? "a total of " : "")\(formatter.phrase(waiting: wait.nanoseconds, for: wait.reason))."
-        ]
+        let qualifier = wait.legs.count > 1 ? "a total of " : ""
+        return ["Longest wait: \(qualifier)\(formatter.phrase(waiting: wait.nanoseconds, for: wait.reason))."]
     }
 
     // MARK: Partitions
 
     /// Reorders members so that those who can reach each other are neighbors, and a partition can be drawn as a wall.
     func groupedBySide(_ order: [MemberID]) -> [MemberID] {
-        let phases =
-            [stepList.phases.phase(at: stepList.initialMoment)] + stepList.steps.compactMap { $0.change?.after.value }
-        let partitions = phases.compactMap { $0.sides(among: order) }.filter { $0.count > 1 }
-        let sides = { (member: MemberID) in partitions.map { $0.firstIndex { $0.contains(member) } ?? 0 } }
-        return order.sorted { sides($0).lexicographicallyPrecedes(sides($1)) }
+        let initialPhase = stepList.phases.phase(at: stepList.initialMoment)
+        let laterPhases = stepList.steps.compactMap { $0.change?.after.value }
+        let partitions = ([initialPhase] + laterPhases).compactMap { $0.sides(among: order) }.filter { $0.count > 1 }
+
+        // An episode can have several partitions. We sort by the side in the first one, and later ones break ties.
+        func sideIndexes(of member: MemberID) -> [Int] {
+            partitions.map { sides in sides.firstIndex { $0.contains(member) } ?? 0 }
+        }
+        return order.sorted { sideIndexes(of: $0).lexicographicallyPrecedes(sideIndexes(of: $1)) }
     }
 }
 
 extension Phase {
     /// The positions in `order` after which no link crosses to a later member.
     func partitionBoundaries(in order: [MemberID]) -> [Int] {
-        let present = order.indices.filter { members[order[$0]].map { $0.isUp || !$0.unreachable.isEmpty } == true }
-        return present.dropLast().filter { wall in
-            present.filter { $0 <= wall }.allSatisfy { one in
-                present.filter { $0 > wall }.allSatisfy { isCut(order[one], from: order[$0]) }
+        // A member that's down and has no cut links isn't on either side.
+        let positions = order.indices.filter { position in
+            guard let state = members[order[position]] else { return false }
+            return state.isUp || !state.unreachable.isEmpty
+        }
+        return positions.dropLast().filter { boundary in
+            let leftSide = positions.filter { $0 <= boundary }
+            let rightSide = positions.filter { $0 > boundary }
+            return leftSide.allSatisfy { left in
+                rightSide.allSatisfy { right in isCut(order[left], from: order[right]) }
             }
         }
     }

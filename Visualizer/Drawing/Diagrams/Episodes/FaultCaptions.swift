@@ -24,19 +24,21 @@ extension CaptionFormatter {
         case .resumed: "\(name) resumed."
         case .becameUnknown: "\(name)'s trace breaks off."
         case .becameKnown: "\(name)'s trace continues."
+
         case .impaired(.stalled): "\(subject) stalled."
         case .impaired(.waitingForDisk): "\(subject) began a long wait for its disk."
         case .impaired(.notApplying): "\(subject) stopped applying entries."
-
         case .impaired(.silent): sentence(aboutSilenceOf: subject, change)
         case .impaired(.unanswered): "\(subject) stopped getting replies."
         case .recovered(.stalled): "\(name) ran again."
         case .recovered(.waitingForDisk): "\(name)'s disk finished its write."
         case .recovered(.notApplying): "\(name) applied entries again."
         case .recovered(.silent), .recovered(.unanswered): "\(name) was back in contact."
+
         case .won(let term): "\(name) won the election for term \(term)."
         case .leads(let term): "\(name) was leader in term \(term)."
         case .steppedDown: "\(name) stepped down."
+
         case .diskSlowed(let milliseconds): "\(subject)'s disk slowed by \(milliseconds) ms."
         case .diskHung: "\(subject)'s disk started hanging."
         case .diskRecovered: "\(name)'s disk recovered."
@@ -61,38 +63,44 @@ extension CaptionFormatter {
         }
     }
 
-    private func sentence(aboutSilenceOf subject: String, _ change: PhaseChange) -> String {
-        let peers = history.peersOutOfContact(with: change.member, since: change.moment)
-        guard !peers.isEmpty, change.after.value.members[change.member]?.presence == .running else {
-            return "\(subject) went silent."
-        }
-        return "\(subject) \(change.isLateDiscovery ? "turned out to have no" : "lost") contact with \(list(peers))."
-    }
-
     func explanation(about change: PhaseChange) -> String {
         switch change.kind {
         case .impaired(.stalled), .paused: "Its process was frozen, but had not crashed."
-
         default: ""
         }
     }
 
+    /// Describes a member that its peers stopped hearing from. If it kept running, the sentence names those peers.
+    private func sentence(aboutSilenceOf subject: String, _ change: PhaseChange) -> String {
+        let peers = history.peersOutOfContact(with: change.member, since: change.moment)
+        let isRunning = change.after.value.members[change.member]?.presence == .running
+        guard !peers.isEmpty, isRunning else { return "\(subject) went silent." }
+
+        // Without a leader, a silence only shows once somebody campaigns, so it may have begun much earlier.
+        let verb = change.isLateDiscovery ? "turned out to have no" : "lost"
+        return "\(subject) \(verb) contact with \(list(peers))."
+    }
+
     private func sentence(aboutCutting links: [MemberLink], _ change: PhaseChange) -> String {
         let phase = change.after.value
-        let title = { (member: MemberID) in
+        func nameWithRole(_ member: MemberID) -> String {
             member == phase.newestLeader ? "\(names[member]) (the leader)" : names[member]
         }
+
         if let sender = history.onlySender(affectedBy: change) {
-            return
-                "The network began to drop messages from \(title(sender)) to \(list(change.members.filter { $0 != sender }))."
+            let receivers = change.members.filter { $0 != sender }
+            return "The network began to drop messages from \(nameWithRole(sender)) to \(list(receivers))."
         }
-        guard let sides = phase.sides(among: names.members)?.sorted(by: { $0.count < $1.count }), sides.count > 1 else {
+
+        // It's only a partition if the members fall into separate groups. We name the smallest group first.
+        guard var sides = phase.sides(among: names.members), sides.count > 1 else {
             return "The network lost the \(names.list(links))."
         }
+        sides.sort { $0.count < $1.count }
         guard sides.count == 2 else {
             return "The network split into \(sides.map(names.list).joined(separator: " | "))."
         }
-        return "The network partitioned \(Self.list(sides[0].map(title))) from \(list(sides[1]))."
+        return "The network partitioned \(Self.list(sides[0].map(nameWithRole))) from \(list(sides[1]))."
     }
 
     func sentence(about obstacle: Obstacle, of member: MemberID) -> String {

@@ -9,101 +9,129 @@ import Trace
 import TraceModel
 
 extension EpisodeFigure {
+    /// The longest key, in characters, that a headline shows in full.
+    private static let headlineKeyLimit = 48
+    /// A transaction can be huge, so even `--details` only lists this many of its comparisons and key changes.
+    private static let listedComparisonLimit = 20
+    private static let listedChangeLimit = 8
+
     /// The figure of the write or read that the user chose.
     static func ofRequest(_ kind: DiagramKind, _ request: DiagramRequest) throws(DiagramError) -> EpisodeFigure {
-        let words = CaptionFormatter(request)
+        let formatter = CaptionFormatter(request)
         let history = request.history
-        let (arrival, typed) = request.chosenRequest(kind)
+
+        // We may have the event in which a member received the request, the prompt's record of a request, or both.
+        let (arrival, promptRequest) = request.chosenRequest(kind)
         var figure: EpisodeFigure
         if kind == .write, let path = arrival.flatMap(history.writePath) {
-            figure = EpisodeFigure(WriteEpisode(path, in: history), words)
+            figure = EpisodeFigure(WriteEpisode(path, in: history), formatter)
         } else if let path = arrival.flatMap(history.readPath) {
-            figure = EpisodeFigure(ReadEpisode(path, in: history), words)
-        } else if let typed {
-            return EpisodeFigure(unrecorded: typed, words)
+            figure = EpisodeFigure(ReadEpisode(path, in: history), formatter)
+        } else if let promptRequest {
+            return EpisodeFigure(unrecorded: promptRequest, formatter)
         } else if history.requests(kind == .read ? [.range] : WriteEpisode.methods).isEmpty {
             throw DiagramError("these traces contain no \(kind.rawValue)")
         } else {
             throw DiagramError("no \(kind.rawValue) in these traces matches the filter")
         }
-        if let typed, arrival.flatMap(history.promptRequest) == nil {
+
+        // Someone at a prompt expects to see their own request, so tell them if this is a different one.
+        if let promptRequest, arrival.flatMap(history.promptRequest) == nil {
             figure.summary.append(
-                "Another client sent this \(kind.rawValue), after your `\(CaptionFormatter.command(typed))`.")
+                "Another client sent this \(kind.rawValue), after your `\(CaptionFormatter.command(promptRequest))`.")
         }
         return figure
     }
 
-    private init(unrecorded typed: PromptRequest, _ words: CaptionFormatter) {
-        let command = CaptionFormatter.command(typed)
+    /// Creates the figure for a request that was entered at a prompt but appears in no member's trace.
+    private init(unrecorded request: PromptRequest, _ formatter: CaptionFormatter) {
+        let command = CaptionFormatter.command(request)
         self.init(
-            words.history.stepList(ofUnrecorded: typed), words,
-            answer: "`\(command)` \(typed.reply.verb). No member recorded its arrival.")
+            formatter.history.stepList(ofUnrecorded: request), formatter,
+            headline: "`\(command)` \(request.reply.verb). No member recorded its arrival.")
         client = Client(command: command, result: "")
 
-        // A prompt knows the message of its own errors, but not of etcdctl's.
-        let tried = stepList.steps[0].member
-        if let obstacle = stepList.phases.phase(at: stepList.origin).obstacle(of: tried) {
-            summary = ["The client tried only \(words.names[tried]).", words.sentence(about: obstacle, of: tried)]
-        } else if case .failure(_?) = typed.reply {
+        // Explain why it didn't arrive. The prompt records the messages of its own errors but not etcdctl's, so a
+        // failure with a message came from the prompt itself.
+        let target = stepList.steps[0].member
+        if let obstacle = stepList.phases.phase(at: stepList.origin).obstacle(of: target) {
+            summary = [
+                "The client tried only \(formatter.names[target]).", formatter.sentence(about: obstacle, of: target),
+            ]
+        } else if case .failure(let message) = request.reply, message != nil {
             summary = ["The prompt sends a request only when it has found a leader."]
-        } else if typed.reply.isFailure {
+        } else if request.reply.isFailure {
             summary = ["A member serves clients only if it is up and has seen a leader since starting."]
         }
     }
 
     /// What a write and a read have in common.
     private init(
-        _ list: StepList, _ request: ClientRequest, _ involved: Participants, _ client: Client,
-        _ words: CaptionFormatter
+        _ steps: StepList, _ request: ClientRequest, _ participants: Participants, _ client: Client,
+        _ formatter: CaptionFormatter
     ) {
-        self.init(list, words, answer: "`\(client.command)` \(request.reply.verb)\(words.time(of: request, list)).")
+        let latency = formatter.latencyPhrase(of: request, steps)
+        self.init(steps, formatter, headline: "`\(client.command)` \(request.reply.verb)\(latency).")
         self.client = client
         if request.reply.isFailure { self.client?.result = "error" }
-        broadcaster = involved.leader
-        let rank = { (member: MemberID) in [involved.contacted, involved.leader].firstIndex(of: member) ?? 2 }
+        broadcaster = participants.leader
+
+        // Order the lanes the way the request travels: the contacted member, the leader, and then the rest.
+        let firstLanes = [participants.contacted, participants.leader]
+        func rank(_ member: MemberID) -> Int { firstLanes.firstIndex(of: member) ?? firstLanes.count }
         members.sort { rank($0) < rank($1) }
 
-        if request.mayLackReply(in: words.history) {
+        // If the reply could be in a gap in the trace, we can't claim that the client was kept waiting.
+        if request.mayLackReply(in: formatter.history) {
             headline = "`\(client.command)` has no reply on record."
-            self.stepList.longestWait = nil
+            stepList.longestWait = nil
         }
 
-        let name = words.names[involved.contacted]
-        if let stall = request.stallBeforeArrival(in: list.phases) {
+        // A stalled process records nothing, so the request may have sat in its socket for longer than any wait we saw.
+        let name = formatter.names[participants.contacted]
+        if let stallNanoseconds = request.stallBeforeArrival(in: steps.phases) {
+            let duration = CaptionFormatter.duration(stallNanoseconds)
             summary.append(
-                "\(name) was stalled for about \(CaptionFormatter.duration(stall)) just before it noticed the request, so the client may have waited that much longer than shown."
-            )
-            if list.longestWait?.nanoseconds ?? 0 < stall { self.stepList.longestWait = nil }
+                "\(name) was stalled for about \(duration) just before it noticed the request, "
+                    + "so the client may have waited that much longer than shown.")
+            if let wait = steps.longestWait, wait.nanoseconds < stallNanoseconds { stepList.longestWait = nil }
         }
-        if let warning = words.violationWarning { summary.append(warning) }
-        if words.level == .details { notes.append("This is request \(request.number) on \(name).") }
+
+        if let warning = formatter.violationWarning { summary.append(warning) }
+        if formatter.level == .details { notes.append("This is request \(request.number) on \(name).") }
     }
 
     // MARK: Writes
 
-    private init(_ write: WriteEpisode, _ words: CaptionFormatter) {
+    private init(_ write: WriteEpisode, _ formatter: CaptionFormatter) {
         let decision = write.decision
-        let client = Client(
-            command: words.command(write), result: decision?.branch.succeeded == false ? "FAILURE" : "OK")
-        self.init(write.stepList, write.client, write.members, client, words)
+        let tookElseBranch = decision?.branch.succeeded == false
+        let client = Client(command: formatter.command(write), result: tookElseBranch ? "FAILURE" : "OK")
+        self.init(write.stepList, write.client, write.members, client, formatter)
         claims = write.claims
         headline += effect(of: write)
-        summary += explanation(of: write)
+        if let explanation = explanation(of: write) { summary.append(explanation) }
 
         if let decision, !decision.comparisons.isEmpty {
-            let result =
-                decision.branch.succeeded ? "SUCCESS: its comparisons held" : "FAILURE: a comparison did not hold"
-            if write.client.reply == .success {
-                headline =
-                    "The transaction on `\(RequestFormatter.key(write.path.request.key, limit: 48))` returned \(result)."
-            }
-
-            // Evaluation stops at the first comparison that fails, so the last ones tell the most.
-            let comparisons = decision.comparisons.suffix(words.level == .details ? 20 : 1)
-            summary += comparisons.map { "It checked \(RequestFormatter.comparison($0))." }
-            summary.append("It ran the branch \(RequestFormatter.branch(decision.branch)).")
+            describeTransaction(write, comparisons: decision.comparisons, branch: decision.branch)
         }
-        if words.level == .details { addDetails(of: write) }
+        if formatter.level == .details { addDetails(of: write) }
+    }
+
+    /// Reports what a transaction compared, and which branch it ran as a result.
+    private mutating func describeTransaction(
+        _ write: WriteEpisode, comparisons: [ComparisonEvaluated], branch: TxnDecided
+    ) {
+        if write.client.reply == .success {
+            let key = RequestFormatter.key(write.path.request.key, limit: Self.headlineKeyLimit)
+            let result = branch.succeeded ? "SUCCESS: its comparisons held" : "FAILURE: a comparison did not hold"
+            headline = "The transaction on `\(key)` returned \(result)."
+        }
+
+        // Evaluation stops at the first comparison that fails, so the last ones are the most informative.
+        let limit = formatter.level == .details ? Self.listedComparisonLimit : 1
+        summary += comparisons.suffix(limit).map { "It checked \(RequestFormatter.comparison($0))." }
+        summary.append("It ran the branch \(RequestFormatter.branch(branch)).")
     }
 
     private func effect(of write: WriteEpisode) -> String {
@@ -117,26 +145,32 @@ extension EpisodeFigure {
         }
     }
 
-    /// Why a write ended as it did. What didn't happen has no step.
-    private func explanation(of write: WriteEpisode) -> [String] {
+    /// Explains why a write ended as it did, or returns nil if there's nothing to add. The steps can't always do that,
+    /// because the reason is often something that didn't happen.
+    private func explanation(of write: WriteEpisode) -> String? {
         if write.effect == .refused {
-            return ["The error came only when the members applied the entry, so it changed nothing."]
+            return "The error came only when the members applied the entry, so it changed nothing."
         }
+
+        let wasAcknowledged = write.client.reply == .success
         if write.isCommitted {
-            if write.client.reply != .success {
-                return ["A client that gets no OK can't know whether its write will take effect."]
+            guard wasAcknowledged else {
+                return "A client that gets no OK can't know whether its write will take effect."
             }
-            return formatter.level == .lecture && formatter.violationWarning == nil
-                ? ["A write is acknowledged once a majority has it on disk and it has been applied."] : []
+            guard formatter.level == .lecture, formatter.violationWarning == nil else { return nil }
+            return "A write is acknowledged once a majority has it on disk and it has been applied."
         }
-        if write.client.reply == .success, write.lateCommit == nil { return [] }
-        if write.leaderPath.index == .zero {
-            return write.effect == .applied ? [] : ["The traces show no log entry for it."]
-        }
-        let share = "\(write.holders.count) of \(write.members.voters.count)"
-        return [
-            "As leader of term \(write.leaderPath.term), \(formatter.names[write.members.leader]) only heard of a copy on \(share) disks, and needed \(write.members.majority)."
-        ]
+
+        // The traces don't show the original leader committing the write. That only needs explaining if the client got
+        // no OK, or if it took a later leader to commit it.
+        if wasAcknowledged, write.lateCommit == nil { return nil }
+        let hasLogEntry = write.leaderPath.index != .zero
+        guard hasLogEntry else { return write.effect == .applied ? nil : "The traces show no log entry for it." }
+
+        let leader = formatter.names[write.members.leader]
+        let fraction = "\(write.holders.count) of \(write.members.voters.count)"
+        return "As leader of term \(write.leaderPath.term), "
+            + "\(leader) only heard of a copy on \(fraction) disks, and needed \(write.members.majority)."
     }
 
     private mutating func addDetails(of write: WriteEpisode) {
@@ -147,8 +181,9 @@ extension EpisodeFigure {
 
         let changes = write.changes
         guard !changes.isEmpty else { return }
-        var records = changes.prefix(8).map {
-            "\($0.main).\($0.sub) \(RequestFormatter.key($0.key)) (\($0.change == .put ? "version \($0.version)" : "tombstone"))"
+        var records = changes.prefix(Self.listedChangeLimit).map { written in
+            let kind = written.change == .put ? "version \(written.version)" : "tombstone"
+            return "\(written.main).\(written.sub) \(RequestFormatter.key(written.key)) (\(kind))"
         }
         if changes.count > records.count { records.append("\(changes.count - records.count) more") }
         let watchers = Typography.pluralized(write.path.watched.count, "watcher")
@@ -157,44 +192,49 @@ extension EpisodeFigure {
 
     // MARK: Reads
 
-    private init(_ read: ReadEpisode, _ words: CaptionFormatter) {
-        let command = words.command(read.path.request, arrival: read.client.arrival)
-        self.init(read.stepList, read.client, read.members, Client(command: command, result: "result"), words)
+    private init(_ read: ReadEpisode, _ formatter: CaptionFormatter) {
+        let command = formatter.command(read.path.request, arrival: read.client.arrival)
+        self.init(read.stepList, read.client, read.members, Client(command: command, result: "result"), formatter)
         claims = read.claims
-        if words.level == .details { waterfall = Waterfall(read.path, in: words.history) }
+        if formatter.level == .details { waterfall = Waterfall(read.path, in: formatter.history) }
 
-        guard read.client.reply == .success else {
-            if read.path.queued != nil,
-                !stepList.steps.contains(where: { $0.event != nil && $0.event == read.path.indexKnown })
-            {
-                summary.append(
-                    "\(words.names[read.members.contacted]) had not confirmed that its data was up to date, so it returned none."
-                )
-            }
-            return
+        if read.client.reply == .success {
+            if let range = read.range { describeResult(range, of: read, command: "`\(command)`") }
+            if formatter.violationWarning == nil { summary += freshness(of: read) }
+        } else if endedWithoutReadIndex(read) {
+            let name = formatter.names[read.members.contacted]
+            summary.append("\(name) had not confirmed that its data was up to date, so it returned none.")
         }
-        if let range = read.range { describeResult(range, of: read, command: "`\(command)`") }
-        if words.violationWarning == nil { summary += freshness(of: read) }
+    }
+
+    /// Whether the read was still waiting to learn the leader's commit index (the read index) when its steps ended.
+    private func endedWithoutReadIndex(_ read: ReadEpisode) -> Bool {
+        guard read.path.queued != nil else { return false }
+        guard let indexEvent = read.path.indexKnown else { return true }
+        return !stepList.steps.contains { $0.event == indexEvent }
     }
 
     private mutating func describeResult(_ range: RangeEvaluated, of read: ReadEpisode, command: String) {
-        let time = formatter.time(of: read.client, stepList)
-        let found = Typography.pluralized(range.found, "key")
+        let latency = formatter.latencyPhrase(of: read.client, stepList)
+        let foundKeys = Typography.pluralized(range.found, "key")
         if range.found == 0, range.returned == 0 {
-            let key = range.rangeEnd.isEmpty ? "`\(RequestFormatter.key(range.key, limit: 48))`" : "such a key"
-            headline =
-                "\(command) found\(time) that \(key) \(read.path.request.revision == .zero ? "does" : "did") not exist."
+            let isSingleKey = range.rangeEnd.isEmpty
+            let key = isSingleKey ? "`\(RequestFormatter.key(range.key, limit: Self.headlineKeyLimit))`" : "such a key"
+            let readsLatestRevision = read.path.request.revision == .zero
+            headline = "\(command) found\(latency) that \(key) \(readsLatestRevision ? "does" : "did") not exist."
             client?.result = "not found"
         } else if range.returned == 0 {
-            headline = "\(command) counted \(found)\(time), and returned only that count."
-            client?.result = found
+            headline = "\(command) counted \(foundKeys)\(latency), and returned only that count."
+            client?.result = foundKeys
+        } else if let written = read.value {
+            let value = CaptionFormatter.value(written)
+            headline = "\(command) returned `\(value)`\(latency)."
+            client?.result = "\"\(value)\""
         } else {
-            let keys =
-                range.returned < range.found
-                ? "\(range.returned) of \(found)" : Typography.pluralized(range.returned, "key")
-            let value = read.value.map { CaptionFormatter.value($0) }
-            headline = "\(command) returned \(value.map { "`\($0)`" } ?? keys)\(time)."
-            client?.result = value.map { "\"\($0)\"" } ?? keys
+            let isPartial = range.returned < range.found
+            let keys = isPartial ? "\(range.returned) of \(foundKeys)" : Typography.pluralized(range.returned, "key")
+            headline = "\(command) returned \(keys)\(latency)."
+            client?.result = keys
         }
     }
 
@@ -204,14 +244,17 @@ extension EpisodeFigure {
         if let missed = read.missed {
             let write = "`\(CaptionFormatter.command(missed.change))` (revision \(missed.change.main))"
             return [
-                "The result was stale. It missed \(write), which \(formatter.names[missed.member]) had already acknowledged.",
+                "The result was stale. It missed \(write), "
+                    + "which \(formatter.names[missed.member]) had already acknowledged.",
                 request.serializable ? "That's allowed for a serializable read." : "That violates linearizability.",
             ]
         }
+
         if request.revision != .zero { return ["The client asked for data from a specific revision."] }
         if request.serializable {
-            return ["For a serializable read, \(name) asked no other member, so the result may be stale."]
-                + (read.wasUpToDate ? ["This time it was not: no member had a newer write."] : [])
+            var sentences = ["For a serializable read, \(name) asked no other member, so the result may be stale."]
+            if read.wasUpToDate { sentences.append("This time it was not: no member had a newer write.") }
+            return sentences
         }
         if read.members.voters == [read.members.contacted] {
             return ["\(name) is the only voting member, so no other can have newer data."]
@@ -238,15 +281,22 @@ extension ClientReply {
 }
 
 extension CaptionFormatter {
-    /// ` in 2 ms`, or nothing if we don't know how long the client waited.
-    fileprivate func time(of request: ClientRequest, _ list: StepList) -> String {
-        if request.stallBeforeArrival(in: list.phases) != nil { return "" }
+    /// Returns " in 2 ms", or " after 2 ms" for an error. Empty if we don't know how long the client waited.
+    fileprivate func latencyPhrase(of request: ClientRequest, _ steps: StepList) -> String {
+        if request.stallBeforeArrival(in: steps.phases) != nil { return "" }
         if case .noReply = request.end.kind { return "" }
 
-        // The member's own clock is exact, except that it doesn't see an injected pause hold back the reply.
-        let measured = history.elapsed(from: request.arrival, to: request.end.event)
-        let wasPaused = request.end.event.map { history.ownFaults(after: $0).contains(where: history.isPause) } ?? false
-        let shown = request.end.moment - request.start.moment
-        return time(request.reply.isFailure ? " after " : " in ", wasPaused ? shown : measured ?? shown)
+        // The member's own clock is more exact than the steps' times, so we prefer it. The exception is a reply that an
+        // injected pause held back, because the member doesn't see that delay.
+        var nanoseconds = request.end.moment - request.start.moment
+        if let measured = history.elapsed(from: request.arrival, to: request.end.event), !wasReplyPaused(request) {
+            nanoseconds = measured
+        }
+        return time(request.reply.isFailure ? " after " : " in ", nanoseconds)
+    }
+
+    private func wasReplyPaused(_ request: ClientRequest) -> Bool {
+        guard let replyEvent = request.end.event else { return false }
+        return history.ownFaults(after: replyEvent).contains(where: history.isPause)
     }
 }

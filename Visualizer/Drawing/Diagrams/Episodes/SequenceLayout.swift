@@ -18,242 +18,321 @@ import TraceModel
 struct SequenceLayout {
     private typealias Tile = StepDiagram.Tile
     private typealias Row = StepDiagram.Row
+    private typealias MessageGroup = StepDiagram.MessageGroup
+
+    /// A member's state as the diagram shows it.
+    private struct ShownState {
+        let tile: Tile
+        /// The time at which the member was in this state, in nanoseconds.
+        let moment: Int64
+        /// Whether it's shown as a follower without any fault.
+        var isHealthyFollower = false
+    }
 
     private(set) var diagram: StepDiagram
     private let figure: EpisodeFigure
     private let members: [MemberID]
-    /// The client, if there is one, has column 0.
-    private let firstColumn: Int
-    /// The state of each member as the rows so far have shown it, and the moment that it's from.
-    private var states: [MemberID: (tile: Tile, moment: Int64)] = [:]
+    private let firstMemberColumn: Int
+    /// Each member's state as of the last row added.
+    private var shownStates: [MemberID: ShownState] = [:]
     private var networkMoment: Int64
-    private var words: CaptionFormatter { figure.formatter }
 
+    private var formatter: CaptionFormatter { figure.formatter }
+    private var stepList: StepList { figure.stepList }
+
+    /// The client, if there is one, is to the left of the members.
+    private static let clientColumn = 0
     /// A longer command or value wouldn't fit on its arrow.
     private static let labelLimit = 20
-    /// With more columns than this, a terminal has no room to call each member a follower.
-    private static let roomyMemberCount = 6
-    private static let longDelay: Int64 = 500_000_000
+    /// With more members than this, a terminal is too narrow to say "follower" in the headers.
+    private static let maxMembersWithFullHeaders = 6
+    /// A message that took longer than this gets its delay added to its label.
+    private static let longDelayNanoseconds: Int64 = 500_000_000
 
     init(_ figure: EpisodeFigure) {
         self.figure = figure
         members = figure.groupedBySide(figure.members)
-        firstColumn = figure.client == nil ? 0 : 1
+        firstMemberColumn = figure.client == nil ? 0 : Self.clientColumn + 1
         networkMoment = figure.stepList.initialMoment
         diagram = StepDiagram(
-            headline: figure.headline, summary: figure.summary, notes: figure.allNotes, waterfall: figure.waterfall,
-            claims: figure.claims)
-        diagram.isLong = words.level == .details && figure.client == nil
-        diagram.summary.insert(contentsOf: figure.waitSentence, at: 0)
+            headline: figure.headline, summary: figure.waitSentence + figure.summary, notes: figure.allNotes,
+            waterfall: figure.waterfall, claims: figure.claims)
+        diagram.isLong = formatter.level == .details && isElection
 
-        addHeads()
-        for (step, sentence) in zip(figure.stepList.steps, words.sentences(of: figure.stepList.steps)) {
+        addHeaders()
+        for (step, sentence) in zip(stepList.steps, formatter.sentences(of: stepList.steps)) {
             add(step, sentence)
         }
         markLongestWait()
     }
 
-    private func column(of member: MemberID) -> Int? { members.firstIndex(of: member).map { $0 + firstColumn } }
+    private var isElection: Bool { figure.client == nil }
 
-    private mutating func addHeads() {
+    /// Returns nil if the member has no lane.
+    private func column(of member: MemberID) -> Int? { members.firstIndex(of: member).map { $0 + firstMemberColumn } }
+
+    /// Heads each column with the member's name and initial state. A long diagram repeats its headers further down,
+    /// where those states would be out of date, so it puts them in a row of their own.
+    private mutating func addHeaders() {
         if figure.client != nil { diagram.headers = [Tile(text: "client", isBold: true)] }
-        var opening = Row(label: "before")
-        for member in members {
-            var tile = state(of: member, at: figure.stepList.initialMoment)
-            states[member] = (tile, figure.stepList.initialMoment)
-            opening.tiles[diagram.headers.count] = tile
 
-            // A long diagram repeats its heads, by which time the roles have changed.
-            let isNameOnly = diagram.isLong || members.count > Self.roomyMemberCount && tile == .neutral("follower")
-            tile.text = "\(words.names[member]): \(tile.text)"
-            diagram.headers.append(isNameOnly ? Tile(text: words.names[member], isBold: true) : tile)
+        let isCrowded = members.count > Self.maxMembersWithFullHeaders
+        var initialRow = Row(label: "before")
+        for (position, member) in members.enumerated() {
+            let state = stateToShow(for: member, at: stepList.initialMoment)
+            shownStates[member] = state
+            initialRow.tiles[firstMemberColumn + position] = state.tile
+
+            let name = formatter.names[member]
+            if diagram.isLong || (isCrowded && state.isHealthyFollower) {
+                diagram.headers.append(Tile(text: name, isBold: true))
+            } else {
+                var header = state.tile
+                header.text = "\(name): \(state.tile.text)"
+                diagram.headers.append(header)
+            }
         }
-        if diagram.isLong { diagram.addStep("The members' roles at the start.", [styled(opening)]) }
+        if diagram.isLong { diagram.addStep("The members' roles at the start.", [styled(initialRow)]) }
     }
 
     private mutating func add(_ step: EpisodeStep, _ sentence: String) {
-        // A fault may have begun or ended in a step that was omitted.
-        networkMoment = max(networkMoment, step.moment - 1)
-        let missed = updateStates(of: members, to: step.moment - 1)
-        var rows = ((missed.isEmpty ? [] : [Row(label: "by now", tiles: missed)]) + arrows(step.incoming, of: step))
-            .map(styled)
-        let main = Row(tiles: tiles(of: step))
+        var rows: [Row] = []
 
-        // The time goes next to the mark, or else next to the arrow that is all there is to the step.
-        let outgoing = clientArrow(of: step) + arrows(step.outgoing, of: step)
-        let timed =
-            main.tiles.isEmpty && outgoing.isEmpty && !step.incoming.isEmpty && !rows.isEmpty
-            ? rows.count - 1 : rows.count
-        if !main.tiles.isEmpty || timed == rows.count && outgoing.isEmpty { rows.append(styled(main)) }
-        rows += outgoing.map(styled)
-        rows[timed].label = words.timestamp(step.moment - figure.stepList.origin)
-        diagram.addStep(sentence, rows)
+        // Catch up to just before this step, since a fault may have begun or ended in one that was omitted.
+        let justBefore = step.moment - 1
+        networkMoment = max(networkMoment, justBefore)
+        let missedChanges = updateStates(of: members, to: justBefore)
+        if !missedChanges.isEmpty { rows.append(styled(Row(label: "by now", tiles: missedChanges))) }
+
+        // The incoming messages are drawn against the old states, and the remaining rows against the new ones.
+        rows += arrowRows(for: step.incoming, of: step).map(styled)
+        let changedTiles = applyStateChanges(of: step)
+        let tiles = addingTile(for: step, to: changedTiles)
+        var outgoingRows = arrowRows(for: step.outgoing, of: step).map(styled)
+        if let arrow = clientArrow(of: step) { outgoingRows.insert(styled(Row(messages: arrow)), at: 0) }
+
+        // The timestamp goes next to the tiles. Failing that, it goes on the first outgoing arrow, the last incoming
+        // one, or an empty row.
+        let timestamp = formatter.timestamp(step.moment - stepList.origin)
+        if !tiles.isEmpty {
+            rows.append(styled(Row(label: timestamp, tiles: tiles)))
+        } else if !outgoingRows.isEmpty {
+            outgoingRows[0].label = timestamp
+        } else if !step.incoming.isEmpty, !rows.isEmpty {
+            rows[rows.count - 1].label = timestamp
+        } else {
+            rows.append(styled(Row(label: timestamp)))
+        }
+        diagram.addStep(sentence, rows + outgoingRows)
     }
 
     private mutating func markLongestWait() {
-        guard let wait = figure.stepList.longestWait else { return }
-        let offset = diagram.steps.count - figure.stepList.steps.count
+        guard let wait = stepList.longestWait else { return }
+        let steps = stepList.steps
+        let introductorySteps = diagram.steps.count - steps.count
+
         for leg in wait.legs {
-            // Other steps can happen during a wait. The band goes above the first one by which nearly all of it is over.
-            guard let index = figure.stepList.steps.firstIndex(where: { $0.moment >= leg.end - leg.length / 10 }) else {
-                continue
-            }
-            let start = figure.stepList.steps.lastIndex { $0.moment <= leg.start + leg.length / 10 } ?? 0
-            let since = start < index - 1 ? ", since step \(offset + start + 1)" : ""
-            diagram.steps[offset + index].waits.append(words.phrase(waiting: leg.length, for: leg.value) + since)
+            // Other steps can happen during a wait. We count those in its first tenth as before it and those in its
+            // last tenth as after it, so the band lands where most of the time passed.
+            let tolerance = leg.length / 10
+            guard let stepAfter = steps.firstIndex(where: { $0.moment >= leg.end - tolerance }) else { continue }
+            let stepBefore = steps.lastIndex { $0.moment <= leg.start + tolerance } ?? 0
+
+            var label = formatter.phrase(waiting: leg.length, for: leg.value)
+            let spansOtherSteps = stepBefore < stepAfter - 1
+            if spansOtherSteps { label += ", since step \(introductorySteps + stepBefore + 1)" }
+            diagram.steps[introductorySteps + stepAfter].waits.append(label)
         }
     }
 
     // MARK: Tiles
 
-    /// The step's mark, and the states that it changed.
-    private mutating func tiles(of step: EpisodeStep) -> [Int: Tile] {
-        var tiles: [Int: Tile] = [:]
-        if step.changesState {
-            let moment = step.change?.after.start ?? step.moment
-            if step.member == .none { networkMoment = moment }
-            tiles = updateStates(
-                of: step.member == .none || step.isMembershipChange ? members : [step.member], to: moment, after: step)
-        }
-        guard let mark = mark(of: step) else { return tiles }
-
-        // After a recovery, it matters more that a member is still faulty. One that still thinks it leads shows both.
-        if let change = step.change, change.isRecovery {
-            for member in members where words.names.fault(of: member, in: change.after.value) == nil {
-                guard let column = column(of: member), tiles[column] != nil,
-                    let state = change.after.value.members[member], state.isUp, !state.isFrozen
-                else { continue }
-                tiles[column] = state.leads ? .filled("LEADER\n\(mark.text)", state.term) : mark
-            }
-            return tiles
-        }
-        if let column = step.isAtClient ? 0 : column(of: step.member) { tiles[column] = mark }
-        return tiles
+    /// Advances the states that a step changes, and returns their new tiles by column.
+    private mutating func applyStateChanges(of step: EpisodeStep) -> [Int: Tile] {
+        guard step.changesState else { return [:] }
+        let moment = step.change?.after.start ?? step.moment
+        let isNetworkChange = step.member == .none
+        if isNetworkChange { networkMoment = moment }
+        let affectsEveryone = isNetworkChange || step.isMembershipChange
+        return updateStates(of: affectsEveryone ? members : [step.member], to: moment, after: step)
     }
 
     /// Returns the tiles that changed, by column.
     private mutating func updateStates(of affected: [MemberID], to moment: Int64, after step: EpisodeStep? = nil)
         -> [Int: Tile]
     {
-        var changed: [Int: Tile] = [:]
+        var changedTiles: [Int: Tile] = [:]
         for member in affected {
-            guard let column = column(of: member), let old = states[member], old.moment <= moment else { continue }
+            guard let column = column(of: member), let previous = shownStates[member] else { continue }
+            guard previous.moment <= moment else { continue }
 
-            // A simulated member can crash and restart in no time, and then no phase has it down.
-            var tile = state(of: member, at: moment)
-            if step?.change?.kind == .crashed { tile = .fault("down") }
-            if tile != old.tile || member == step?.member { changed[column] = tile }
-            states[member] = (tile, moment)
+            // A simulated member can crash and restart in the same instant, so that no phase shows it as down.
+            var state = stateToShow(for: member, at: moment)
+            if step?.change?.kind == .crashed { state = ShownState(tile: .fault("down"), moment: moment) }
+
+            if state.tile != previous.tile || member == step?.member { changedTiles[column] = state.tile }
+            shownStates[member] = state
         }
-        return changed
+        return changedTiles
     }
 
-    private func state(of member: MemberID, at moment: Int64) -> Tile {
-        let phase = figure.stepList.phases.phase(at: moment)
+    /// Chooses the tile for a member's role or fault at a given time.
+    private func stateToShow(for member: MemberID, at moment: Int64) -> ShownState {
+        let phase = stepList.phases.phase(at: moment)
         let role = phase.members[member].role
-        guard let state = phase.members[member], state.bar != nil, state.presence != .unknown else {
-            return .muted(role)
-        }
-        guard state.isUp, !state.isFrozen else { return .fault(role) }
-        let fault = words.names.fault(of: member, in: phase)
-        if state.leads { return .filled("\(role)\n\(fault ?? "term \(state.term)")", state.term) }
 
-        // A candidacy is a mark of its own. It ends without a step, and that's not worth a row.
-        let isCandidate = state.role == .candidate && moment > figure.stepList.initialMoment
-        return fault.map { .fault($0) } ?? .neutral(isCandidate ? "follower" : role)
+        guard let state = phase.members[member], state.bar != nil, state.presence != .unknown else {
+            return ShownState(tile: .muted(role), moment: moment)
+        }
+        guard state.isUp, !state.isFrozen else { return ShownState(tile: .fault(role), moment: moment) }
+
+        // A leader shows any fault below its role. For the others, the fault replaces the role.
+        let fault = formatter.names.fault(of: member, in: phase)
+        if state.leads {
+            let detail = fault ?? "term \(state.term)"
+            return ShownState(tile: .filled("\(role)\n\(detail)", state.term), moment: moment)
+        }
+        if let fault { return ShownState(tile: .fault(fault), moment: moment) }
+
+        // After the start we treat candidates as followers. The campaign step already has its own tile, and a failed
+        // candidacy ends without a step, so tracking it would cost an extra row.
+        if state.role == .candidate, moment > stepList.initialMoment {
+            return ShownState(tile: .neutral("follower"), moment: moment, isHealthyFollower: true)
+        }
+        let hasOtherRole = state.role == .candidate || state.isAwaitingAdd || state.isLearner
+        return ShownState(tile: .neutral(role), moment: moment, isHealthyFollower: !hasOtherRole)
     }
 
-    private func mark(of step: EpisodeStep) -> Tile? {
-        let text = words.caption(of: step).shortLabel
+    // MARK: Step tiles
+
+    /// Adds the step's own tile to those for the states it changed, replacing any in the same column.
+    private func addingTile(for step: EpisodeStep, to stateTiles: [Int: Tile]) -> [Int: Tile] {
+        guard let stepTile = tile(for: step) else { return stateTiles }
+        var tiles = stateTiles
+
+        guard let change = step.change, change.isRecovery else {
+            let column = step.isAtClient ? Self.clientColumn : column(of: step.member)
+            if let column { tiles[column] = stepTile }
+            return tiles
+        }
+
+        // A recovery's tile, such as "rejoins", goes to each affected member that's healthy now. One that has another
+        // fault keeps showing that instead, and one that still considers itself the leader also shows its role.
+        let phase = change.after.value
+        for member in members where formatter.names.fault(of: member, in: phase) == nil {
+            guard let column = column(of: member), tiles[column] != nil else { continue }
+            guard let state = phase.members[member], state.isUp, !state.isFrozen else { continue }
+            tiles[column] = state.leads ? .filled("LEADER\n\(stepTile.text)", state.term) : stepTile
+        }
+        return tiles
+    }
+
+    /// The tile that says what happened in a step. Nil if its arrows or the member's new state already show that.
+    private func tile(for step: EpisodeStep) -> Tile? {
+        let text = formatter.caption(of: step).shortLabel
         switch step.kind {
         case .campaign(let term, _): return .outlined("candidate\nterm \(term)", term)
-        case .won: return nil
-        case .membership(.removal(step.member), _): return nil
+        case .won, .membership(.removal(step.member), _): return nil
         case .append(_, let term), .vote(_, let term): return .outlined(text, term)
-        case _ where text.isEmpty: return nil
-        case _ where step.textColor == .success:
-            return Tile(text: text, style: Palette.currentValue, color: Palette.successText, isBold: true)
-        default: return step.textColor == .failure ? .fault(text) : Tile(text: text, style: Palette.action)
+        default: break
+        }
+
+        guard !text.isEmpty else { return nil }
+        switch step.textColor {
+        case .success: return Tile(text: text, style: Palette.currentValue, color: Palette.successText, isBold: true)
+        case .failure: return .fault(text)
+        default: return Tile(text: text, style: Palette.action)
         }
     }
+
+    // MARK: Lanes and partitions
 
     /// Adds the lanes and the partitions as they are now.
     private func styled(_ row: Row) -> Row {
         var row = row
-        row.partitionBoundaries = figure.stepList.phases.phase(at: networkMoment).partitionBoundaries(in: members).map {
-            $0 + firstColumn
-        }
+        let boundaries = stepList.phases.phase(at: networkMoment).partitionBoundaries(in: members)
+        row.partitionBoundaries = boundaries.map { $0 + firstMemberColumn }
+        removeDuplicateLostArrows(from: &row)
 
-        // Messages that are lost at the same wall would be identical arrows.
-        if let messages = row.messages, !messages.isInward {
-            var reached: Set<Int> = []
-            for (column, fate) in messages.fates.sorted(by: { $0.key < $1.key }) where fate == .lost {
-                if let wall = row.partitionBoundary(from: messages.hub, to: column), !reached.insert(wall).inserted {
-                    row.messages?.fates[column] = nil
-                }
-            }
-        }
-        for (member, shown) in states {
-            guard let column = column(of: member),
-                let state = figure.stepList.phases.phase(at: shown.moment).members[member]
-            else { continue }
-            if state.leads { row.lanes[column] = .leader(state.term) }
-            if state.isFrozen || [.crashed, .stopped, .silent].contains(state.presence) {
+        for (member, shownState) in shownStates {
+            let phase = stepList.phases.phase(at: shownState.moment)
+            guard let column = column(of: member), let state = phase.members[member] else { continue }
+            if state.isFrozenOrGone {
                 row.lanes[column] = .inactive
+            } else if state.leads {
+                row.lanes[column] = .leader(state.term)
             }
         }
         return row
     }
 
-    // MARK: Arrows
-
-    private func clientArrow(of step: EpisodeStep) -> [Row] {
-        guard let client = figure.client, let column = column(of: step.member) else { return [] }
-        let short = { CaptionFormatter.truncated(of: $0, limit: Self.labelLimit) }
-        switch step.kind {
-        case .request:
-            // The headline has the whole command, so we can leave out its last words.
-            var command = client.command.split(separator: " ")
-            while command.count > 1, command.joined(separator: " ").count > Self.labelLimit { command.removeLast() }
-            return [
-                Row(messages: .init(label: short(command.joined(separator: " ")), hub: 0, fates: [column: .received]))
-            ]
-        case .reply:
-            return [
-                Row(
-                    messages: .init(
-                        label: short(client.result), hub: column, fates: [0: .received], style: Palette.message.reply))
-            ]
-        default: return []
+    /// Keeps one lost outgoing message per partition line. Their arrows end at the line, so they'd all look the same.
+    private func removeDuplicateLostArrows(from row: inout Row) {
+        guard let messages = row.messages, !messages.isInward else { return }
+        var boundariesWithArrow: Set<Int> = []
+        for (column, delivery) in messages.fates.sorted(by: { $0.key < $1.key }) where delivery == .lost {
+            guard let boundary = row.partitionBoundary(from: messages.hub, to: column) else { continue }
+            let isFirst = boundariesWithArrow.insert(boundary).inserted
+            if !isFirst { row.messages?.fates[column] = nil }
         }
     }
 
-    /// Messages with the same label share a row.
-    private func arrows(_ messages: [StepMessage], of step: EpisodeStep) -> [Row] {
-        // To a beginner, an election is about votes. Replicating the new leader's first entry is a story of its own.
-        let hidden: [TraceMessageType] =
-            words.level == .plain && figure.client == nil && !step.isStepDown ? [.app, .appResp] : []
-        var groups: [StepDiagram.MessageGroup] = []
-        for message in messages where !hidden.contains(message.content.type) {
+    // MARK: Arrows
+
+    /// The arrow for the client's request or the reply to it. Nil for other steps.
+    private func clientArrow(of step: EpisodeStep) -> MessageGroup? {
+        guard let client = figure.client, let column = column(of: step.member) else { return nil }
+        switch step.kind {
+        case .request:
+            // The headline has the whole command, so we can drop its last words to make it fit.
+            var words = client.command.split(separator: " ")
+            while words.count > 1, words.joined(separator: " ").count > Self.labelLimit { words.removeLast() }
+            let label = CaptionFormatter.truncated(of: words.joined(separator: " "), limit: Self.labelLimit)
+            return MessageGroup(label: label, hub: Self.clientColumn, fates: [column: .received])
+        case .reply:
+            let label = CaptionFormatter.truncated(of: client.result, limit: Self.labelLimit)
+            return MessageGroup(
+                label: label, hub: column, fates: [Self.clientColumn: .received], style: Palette.message.reply)
+        default: return nil
+        }
+    }
+
+    /// Draws messages between the step's member and its peers. Consecutive ones with the same label share a row.
+    private func arrowRows(for messages: [StepMessage], of step: EpisodeStep) -> [Row] {
+        guard let stepColumn = column(of: step.member) else { return [] }
+        var groups: [MessageGroup] = []
+        for message in messages where shouldDraw(message, in: step) {
             let content = message.content
-
-            // Arrows have no slope here, so a reply that came too late to count would look like the first.
-            if message.isLate, message.received != nil, content.isReply { continue }
             let isInward = content.to == step.member
-            guard let hub = column(of: step.member), let other = column(of: isInward ? content.from : content.to) else {
-                continue
+            guard let peerColumn = column(of: isInward ? content.from : content.to) else { continue }
+
+            // Arrows are horizontal, which would hide that a slow message really arrived many rows further down.
+            var label = formatter.label(of: content, in: step)
+            if !isInward, let received = message.received {
+                let delay = received.moment - message.sent.moment
+                if delay > Self.longDelayNanoseconds { label += formatter.time(" (took ", delay, ")") }
             }
 
-            // They'd also hide that a message arrived many rows further down.
-            let delay = message.received.map { $0.moment - message.sent.moment } ?? 0
-            let remark = !isInward && delay > Self.longDelay ? words.time(" (took ", delay, ")") : ""
-            let label = words.label(of: content, in: step) + remark
             if groups.last?.label != label {
-                groups.append(.init(label: label, hub: hub, fates: [:], isInward: isInward, style: content.arrowStyle))
+                groups.append(
+                    MessageGroup(
+                        label: label, hub: stepColumn, fates: [:], isInward: isInward, style: content.arrowStyle))
             }
-            groups[groups.count - 1].fates[other] = message.fate
+            groups[groups.count - 1].fates[peerColumn] = message.fate
         }
         return groups.map { Row(messages: $0) }
+    }
+
+    private func shouldDraw(_ message: StepMessage, in step: EpisodeStep) -> Bool {
+        // For beginners, an election diagram sticks to the votes and leaves out the replication of the new leader's
+        // first entry. It still shows a message that made an old leader step down.
+        let hidesReplication = formatter.level == .plain && isElection && !step.isStepDown
+        let isReplication = message.content.type == .app || message.content.type == .appResp
+        if hidesReplication, isReplication { return false }
+
+        // Drawn as a horizontal arrow, a reply that arrived too late to count would look just like one that counted.
+        let isLateReply = message.isLate && message.received != nil && message.content.isReply
+        return !isLateReply
     }
 }
 
@@ -262,22 +341,30 @@ extension EpisodeStep {
     fileprivate var isStepDown: Bool { if case .stepDown = kind { true } else { false } }
 }
 
-extension MemberState? {
-    /// A member's role, or what it's doing instead.
-    var role: String {
-        guard let state = self else { return "not a member" }
-        return switch state.presence {
-        case .removed: "removed"
-        case .notStarted: "not started"
-        case .unknown: "unknown"
-        case .crashed, .stopped: "down"
-        case .silent: "silent"
-        case .paused: state.leads ? "paused leader" : "paused"
-        case _ where state.isFrozen: state.leads ? "stalled leader" : "stalled"
-        case _ where state.leads: "LEADER"
-        case _ where state.role == .candidate: "candidate"
-        case _ where state.isAwaitingAdd: "not a member"
-        case .running: state.isLearner ? "learner" : "follower"
+extension MemberState {
+    /// Whether the member's process is frozen, has exited or has gone silent.
+    var isFrozenOrGone: Bool { isFrozen || [.crashed, .stopped, .silent].contains(presence) }
+
+    /// A label for the member's Raft role, or for the condition that keeps it from playing one.
+    var roleOrCondition: String {
+        switch presence {
+        case .removed: return "removed"
+        case .notStarted: return "not started"
+        case .unknown: return "unknown"
+        case .crashed, .stopped: return "down"
+        case .silent: return "silent"
+        case .paused: return leads ? "paused leader" : "paused"
+        case .running:
+            if isFrozen { return leads ? "stalled leader" : "stalled" }
+            if leads { return "LEADER" }
+            if role == .candidate { return "candidate" }
+            if isAwaitingAdd { return "not a member" }
+            return isLearner ? "learner" : "follower"
         }
     }
+}
+
+extension MemberState? {
+    /// Like `roleOrCondition`, but also covers a member that a phase has no state for.
+    var role: String { self?.roleOrCondition ?? "not a member" }
 }

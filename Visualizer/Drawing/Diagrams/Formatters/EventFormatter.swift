@@ -25,7 +25,15 @@ enum EventGlyph: Character {
     case question = "?"
     case other = "·"
 
-    var mark: Mark { [.leadership: .star, .campaign: .diamond, .failure: .cross][self] ?? .square }
+    /// The symbol that stands for it in an image.
+    var mark: Mark {
+        switch self {
+        case .leadership: .star
+        case .campaign: .diamond
+        case .failure: .cross
+        case .storage, .entries, .success, .receipt, .loss, .start, .question, .other: .square
+        }
+    }
 }
 
 /// The description of an event.
@@ -38,25 +46,29 @@ struct EventDescription: Hashable, Sendable {
     /// Whether the event gets a line of its own in the event list. Minor events are only counted.
     var isMajor = true
 
-    init(_ sign: EventGlyph, _ words: String, _ ink: TextColor = .plain) {
-        self.glyph = sign
-        self.text = words
-        self.color = ink
+    init(_ glyph: EventGlyph, _ text: String, _ color: TextColor = .plain) {
+        self.glyph = glyph
+        self.text = text
+        self.color = color
     }
 
-    static func minor(_ words: String, _ ink: TextColor = .muted, sign: EventGlyph = .other) -> EventDescription {
-        var sentence = EventDescription(sign, words, ink)
-        sentence.isMajor = false
-        return sentence
+    static func minor(_ text: String, _ color: TextColor = .muted, glyph: EventGlyph = .other) -> EventDescription {
+        var description = EventDescription(glyph, text, color)
+        description.isMajor = false
+        return description
     }
 }
 
 struct EventFormatter: Sendable {
     let names: MemberNames
 
-    /// Describes an event that is not a message.
-    func sentence(_ record: TraceRecord, refusal: VoteRejection? = nil) -> EventDescription {
-        var why: String { (refusal ?? VoteRejection(record.event, by: nil)).map(clause) ?? "" }
+    /// Describes an event other than a Raft message. For a rejected vote, pass the reason as `rejection` if you know
+    /// it. Otherwise it's derived from the event alone, which is less precise.
+    func sentence(_ record: TraceRecord, rejection: VoteRejection? = nil) -> EventDescription {
+        var rejectionReason: String {
+            guard let reason = rejection ?? VoteRejection(record.event, by: nil) else { return "" }
+            return explanation(of: reason)
+        }
 
         // This switch has no `default`, so a new event doesn't compile until it has a description.
         return switch record.event {
@@ -68,12 +80,12 @@ struct EventFormatter: Sendable {
         case .memberStarted(let started):
             EventDescription(.start, "starts" + (started.version.isEmpty ? "" : " (\(started.version))"), .muted)
         case .memberStopped(let stopped): EventDescription(.failure, "stops: \(stopped.reason)", .failure)
-        case .faultInjected(let injected): fault(injected)
-        case .symptomObserved(let report): .minor(symptom(report))
+        case .faultInjected(let injected): describeFault(injected)
+        case .symptomObserved(let report): .minor(describeSymptom(report))
         case .raftStarted(let started):
             EventDescription(
                 .start, "restores term \(started.term), log up to \(started.last), commit \(started.commit)", .muted)
-        case .roleChanged(let changed): role(changed)
+        case .roleChanged(let changed): describeRole(changed)
         case .leaderKnown(let known):
             known.leader == .none
                 ? .minor("has no leader")
@@ -92,10 +104,10 @@ struct EventFormatter: Sendable {
         case .voteDecided(let reply) where reply.granted:
             EventDescription(.storage, "grants \(names[reply.candidate]) its \(reply.pre ? "pre-" : "")vote", .vote)
         case .voteDecided(let reply):
-            EventDescription(.failure, "rejects \(names[reply.candidate]): \(why)", .failure)
+            EventDescription(.failure, "rejects \(names[reply.candidate]): \(rejectionReason)", .failure)
         case .voteIgnored(let ignored):
             EventDescription(
-                .failure, "ignores the vote request from \(names[ignored.candidate]): \(why)", .failure)
+                .failure, "ignores the vote request from \(names[ignored.candidate]): \(rejectionReason)", .failure)
         case .voteCounted(let counted):
             EventDescription(
                 .other,
@@ -105,15 +117,15 @@ struct EventFormatter: Sendable {
         case .entriesAppended(let appended):
             EventDescription(
                 .entries, "appends \(range(appended.first, appended.last)) of term \(terms(of: appended))", .entry)
-        case .entriesTruncated(let cut):
-            EventDescription(.failure, "truncates its log from entry \(cut.first) on", .failure)
+        case .entriesTruncated(let truncated):
+            EventDescription(.failure, "truncates its log from entry \(truncated.first) on", .failure)
         case .commitAdvanced(let commit): EventDescription(.success, "commits up to \(commit.commit)", .success)
-        case .writeIssued(let write) where write.first == .zero: .minor("writes its term and vote", sign: .storage)
-        case .writeIssued(let write): .minor("writes \(range(write.first, write.last))", sign: .storage)
+        case .writeIssued(let write) where write.first == .zero: .minor("writes its term and vote", glyph: .storage)
+        case .writeIssued(let write): .minor("writes \(range(write.first, write.last))", glyph: .storage)
         case .writeDurable(let write):
-            .minor("learns that its log is durable up to \(write.index)", .vote, sign: .storage)
+            .minor("learns that its log is durable up to \(write.index)", .vote, glyph: .storage)
         case .logSynced(let synced):
-            .minor("has fsynced its WAL up to \(synced.index)", .vote, sign: .storage)
+            .minor("has fsynced its WAL up to \(synced.index)", .vote, glyph: .storage)
         case .applyIssued: .minor("passes entries to the state machine")
         case .entriesApplied(let applied): .minor("has applied up to \(applied.applied)")
         case .snapshotRestored(let snapshot):
@@ -153,10 +165,11 @@ struct EventFormatter: Sendable {
                 : EventDescription(.leadership, "transfers leadership to \(names[transfer.target])", .success)
 
         // Watchers, each named by its stream and its number on that stream.
-        case .watcherCreated(let new):
+        case .watcherCreated(let created):
             .minor(
-                "creates watcher \(new.stream).\(new.watcher) on "
-                    + RequestFormatter.keys(new.key.slice, new.rangeEnd.slice, limit: KeyNames.sentenceLimit), .read)
+                "creates watcher \(created.stream).\(created.watcher) on "
+                    + RequestFormatter.keys(created.key.slice, created.rangeEnd.slice, limit: KeyNames.sentenceLimit),
+                .read)
         case .watchEventsSent(let sent):
             .minor(
                 "sends watcher \(sent.stream).\(sent.watcher) a response with "
@@ -165,16 +178,20 @@ struct EventFormatter: Sendable {
             .minor(
                 "tells watcher \(sent.stream).\(sent.watcher) that it has all changes up to revision \(sent.revision)",
                 .read)
-        case .watcherFellBehind(let slow):
+        case .watcherFellBehind(let lagging):
             .minor(
-                "cannot send to watcher \(slow.stream).\(slow.watcher), which needs revision \(slow.next) next", .read)
-        case .watcherCaughtUp(let fast):
+                "cannot send to watcher \(lagging.stream).\(lagging.watcher), "
+                    + "which needs revision \(lagging.next) next",
+                .read)
+        case .watcherCaughtUp(let caughtUp):
             .minor(
-                "has sent watcher \(fast.stream).\(fast.watcher) all it missed, up to revision \(fast.revision)", .read)
-        case .watcherCancelled(let old): .minor("cancels watcher \(old.stream).\(old.watcher)", .read)
-        case .watchStreamBlocked(let full):
-            .minor("waits until the client reads from watch stream \(full.stream)", .read)
-        case .watchStreamDrained(let free): .minor("can send on watch stream \(free.stream) again", .read)
+                "has sent watcher \(caughtUp.stream).\(caughtUp.watcher) all it missed, "
+                    + "up to revision \(caughtUp.revision)",
+                .read)
+        case .watcherCancelled(let cancelled): .minor("cancels watcher \(cancelled.stream).\(cancelled.watcher)", .read)
+        case .watchStreamBlocked(let blocked):
+            .minor("waits until the client reads from watch stream \(blocked.stream)", .read)
+        case .watchStreamDrained(let drained): .minor("can send on watch stream \(drained.stream) again", .read)
 
         // Reads.
         case .readQueued(let queued):
@@ -246,19 +263,21 @@ struct EventFormatter: Sendable {
 
     func sentence(at event: Int, in history: CausalHistory) -> EventDescription { sentence(history.record(at: event)) }
 
-    private func fault(_ fault: FaultInjected) -> EventDescription {
+    // MARK: Faults, roles and votes
+
+    private func describeFault(_ fault: FaultInjected) -> EventDescription {
         // The examiner's remarks about a student's program (StudentTrace.swift).
         if fault.fault == .messagesDisturbed, case .remark(let remark) = fault.detail {
             return EventDescription(.failure, remark, .failure)
         }
-        let others = names.sortedList(fault.unreachable)
-        let words =
+
+        let text =
             switch fault.fault {
             case .crash: "crashes"
             case .tornWrite: "crashes in the middle of a write"
             case .pause: "is paused"
             case .resume: "resumes after a pause"
-            case .linksCut: "is partitioned from \(others)"
+            case .linksCut: "is partitioned from \(names.sortedList(fault.unreachable))"
             case .linksHealed: "reaches all members again"
             case .diskSlow:
                 "gets a slow disk: \(fault.syncTime) ms per fsync"
@@ -278,29 +297,30 @@ struct EventFormatter: Sendable {
                     "no longer has this fault: \(fault.what)"
                 }
             }
-        return EventDescription(
-            fault.fault.isEnd ? .start : .failure, words, fault.fault.isEnd ? .success : .failure)
+        if fault.fault.isEnd { return EventDescription(.start, text, .success) }
+        return EventDescription(.failure, text, .failure)
     }
 
-    private func symptom(_ report: SymptomObserved) -> String {
+    /// Describes a problem that the member noticed by itself, or the end of one.
+    private func describeSymptom(_ report: SymptomObserved) -> String {
         let time = "\(report.milliseconds) ms"
-        let waited = report.active ? "has been waiting \(time) for" : "stops waiting, after \(time), for"
-        let has = report.active ? "has" : "no longer has"
+        let waitPhrase = report.active ? "has been waiting \(time) for" : "stops waiting, after \(time), for"
+        let alarmVerb = report.active ? "has" : "no longer has"
         return switch report.symptom {
-        case .peerSilent: "\(waited) a reply from \(names[report.peer])"
-        case .leaderSilent: "\(waited) a heartbeat from \(names[report.peer])"
+        case .peerSilent: "\(waitPhrase) a reply from \(names[report.peer])"
+        case .leaderSilent: "\(waitPhrase) a heartbeat from \(names[report.peer])"
         case .connectionLost: "has lost its connections to \(names[report.peer])"
         case .processStalled: "runs again after stalling for \(time)"
-        case .diskStalled: "\(waited) an fsync"
-        case .commitsStalled: "\(waited) an entry to commit"
-        case .applyStalled: "\(waited) an entry to be applied"
-        case .transferStalled: "\(waited) its successor"
-        case .nospaceAlarm: "\(has) a NOSPACE alarm"
-        case .corruptAlarm: "\(has) a CORRUPT alarm"
+        case .diskStalled: "\(waitPhrase) an fsync"
+        case .commitsStalled: "\(waitPhrase) an entry to commit"
+        case .applyStalled: "\(waitPhrase) an entry to be applied"
+        case .transferStalled: "\(waitPhrase) its successor"
+        case .nospaceAlarm: "\(alarmVerb) a NOSPACE alarm"
+        case .corruptAlarm: "\(alarmVerb) a CORRUPT alarm"
         }
     }
 
-    private func role(_ changed: RoleChanged) -> EventDescription {
+    private func describeRole(_ changed: RoleChanged) -> EventDescription {
         switch changed.role {
         case .leader where !changed.isElection: .minor("leads term \(changed.term)", .success)
         case .leader: EventDescription(.leadership, "becomes leader in term \(changed.term)", .success)
@@ -315,12 +335,14 @@ struct EventFormatter: Sendable {
     }
 
     private func ballot(_ counted: VoteCounted, at candidate: MemberID) -> String {
-        let kind = !counted.granted ? "rejection" : counted.pre ? "pre-vote" : "vote"
+        var kind = "rejection"
+        if counted.granted { kind = counted.pre ? "pre-vote" : "vote" }
         return counted.peer == candidate ? "its own \(kind)" : "the \(kind) from \(names[counted.peer])"
     }
 
-    func clause(_ refusal: VoteRejection) -> String {
-        switch refusal {
+    /// Says why a voter rejected or ignored a candidate.
+    private func explanation(of rejection: VoteRejection) -> String {
+        switch rejection {
         case .votedFor(let other, let term): "it voted for \(names[other]) in term \(term)"
         case .follows(let leader, let term): "it follows \(names[leader]) in term \(term)"
         case .staleLog(let term, let index): "its log, which ends at \(term)/\(index), is not up to date"
@@ -332,7 +354,7 @@ struct EventFormatter: Sendable {
     }
 
     /// Describes a membership change that was made before the member's start, or that a later one has replaced.
-    func catchingUp(with changed: ConfigurationChanged) -> EventDescription {
+    func describeOutdatedChange(_ changed: ConfigurationChanged) -> EventDescription {
         .minor("applies the earlier change in entry \(changed.index): \(configuration(changed.configuration))")
     }
 
@@ -362,9 +384,9 @@ struct EventFormatter: Sendable {
     }
 
     /// A membership change, such as `add n4, remove n2`.
-    private func changes(_ change: ChangeProposed) -> String {
-        if change.changes.isEmpty { return "leave the joint configuration" }
-        let list = change.changes.map { change in
+    private func changes(_ proposal: ChangeProposed) -> String {
+        if proposal.changes.isEmpty { return "leave the joint configuration" }
+        let list = proposal.changes.map { change in
             switch change.kind {
             case .addVoter: "add \(names[change.member])"
             case .addLearner: "add learner \(names[change.member])"
@@ -372,7 +394,7 @@ struct EventFormatter: Sendable {
             case .update: "new peer URL for \(names[change.member])"
             }
         }
-        return list.joined(separator: ", ") + (change.joint ? ", by joint consensus" : "")
+        return list.joined(separator: ", ") + (proposal.joint ? ", by joint consensus" : "")
     }
 }
 
@@ -384,9 +406,9 @@ extension RaftStarted {
 extension TraceRecord {
     /// The line of the event list, for a run that has no history yet. Nil for a minor event.
     package func sentence(naming names: [MemberID: String]) -> String? {
-        let words = EventFormatter(names: MemberNames(names))
-        let sentence = words.sentence(self)
-        return sentence.isMajor ? "\(words.names[member]) \(sentence.text)" : nil
+        let formatter = EventFormatter(names: MemberNames(names))
+        let description = formatter.sentence(self)
+        return description.isMajor ? "\(formatter.names[member]) \(description.text)" : nil
     }
 
     /// The same for any event, and without the subject. That of a received message is its sender.

@@ -15,54 +15,99 @@ package import Bytes
 
 /// The names of the keys in one diagram.
 package struct KeyNames: Sendable {
+    /// One way to abbreviate a key: how many characters to keep before and after the ellipsis.
+    private struct Abbreviation {
+        let head: Int
+        let tail: Int
+    }
+
     /// What all keys begin with, up to a `/`. Empty unless there are several keys, and one of them is long.
     package private(set) var prefix = ""
-    /// The keys without the prefix.
-    private var rests: [String] = []
+    /// The keys without that prefix.
+    private var relativeKeys: [String] = []
 
     /// The longest key that a sentence has in full.
     package static let sentenceLimit = 80
+    /// A separate prefix is one more thing to read, so we only use one if some key is long and it saves enough space.
+    private static let maxShortKeyLength = 16
+    private static let minPrefixLength = 4
+    /// Enough for an ellipsis and a character on each side.
+    private static let minNameLength = 3
+    /// Longer keys are shortened to this many characters before we compare them.
+    private static let maxKeyLength = 1000
 
     package init(_ keys: some Sequence<ByteSlice> = []) {
-        let texts = Set(keys).sorted().map(Self.text)
-        if let first = texts.first, let last = texts.last, first != last, texts.contains(where: { $0.count > 16 }) {
-            // At least one character of each key remains.
-            let common = zip(first.dropLast(), last).prefix { $0 == $1 }.map(\.0)
-            prefix = String(common.reversed().drop { $0 != "/" }.reversed())
-            if prefix.count < 4 { prefix = "" }
-        }
-        rests = texts.map { [prefix] in String($0.dropFirst(prefix.count)) }
+        let sortedKeys = Set(keys).sorted().map(Self.printable)
+        prefix = Self.commonPath(of: sortedKeys)
+        let prefixLength = prefix.count
+        relativeKeys = sortedKeys.map { String($0.dropFirst(prefixLength)) }
     }
 
-    private static func text(_ key: ByteSlice) -> String { Typography.printable(key, limit: 1000) }
-
-    /// A key without the prefix, in at most `limit` characters if that is enough to tell it from the others.
+    /// Returns the key without the prefix, abbreviated to `limit` characters unless that would make it ambiguous.
     package func name(_ key: ByteSlice, limit: Int) -> String {
-        let whole = Self.text(key)
-        let rest = whole.hasPrefix(prefix) && whole != prefix ? String(whole.dropFirst(prefix.count)) : whole
-        guard rest.count > max(limit, 3) else { return rest }
-        let letters = Array(rest)
-        let others = rests.filter { $0 != rest }
-        let kept = max(limit, 3) - 1
-        for (head, tail) in Self.cuts(of: letters, keeping: kept) {
-            let start = String(letters.prefix(head))
-            let end = String(letters.suffix(tail))
-            if !others.contains(where: { $0.hasPrefix(start) && $0.hasSuffix(end) }) { return start + "…" + end }
+        var name = Self.printable(key)
+        if name.hasPrefix(prefix), name != prefix { name = String(name.dropFirst(prefix.count)) }
+        let maxLength = max(limit, Self.minNameLength)
+        guard name.count > maxLength else { return name }
+
+        // Take the first "start…end" that no other key matches. The ellipsis uses up one character.
+        let characters = Array(name)
+        let otherKeys = relativeKeys.filter { $0 != name }
+        let budget = maxLength - 1
+        for abbreviation in Self.abbreviations(of: characters, budget: budget) {
+            let start = String(characters.prefix(abbreviation.head))
+            let end = String(characters.suffix(abbreviation.tail))
+            let isAmbiguous = otherKeys.contains { $0.hasPrefix(start) && $0.hasSuffix(end) }
+            if !isAmbiguous { return start + "…" + end }
         }
-        // Other keys have the same beginning and the same end, so keep a part of the middle, around the difference.
-        let difference = others.map { zip($0, rest).prefix { $0 == $1 }.count }.max() ?? 0
-        let middle = String(letters.dropFirst(max(0, difference - kept / 2)).prefix(kept - 1))
-        return others.contains { $0.contains(middle) } ? rest : "…\(middle)…"
+
+        // Both ends are ambiguous, so try "…middle…", centered on where this key departs from the most similar one.
+        let firstDifference = otherKeys.map { Self.commonPrefixLength($0, name) }.max() ?? 0
+        let middleStart = max(0, firstDifference - budget / 2)
+        let middle = String(characters.dropFirst(middleStart).prefix(budget - 1))
+        let isAmbiguous = otherKeys.contains { $0.contains(middle) }
+        return isAmbiguous ? name : "…\(middle)…"
     }
 
-    /// How many letters to keep at the beginning and at the end, best first. Whole parts of a path come first, and the
-    /// last part is the one that names the object.
-    private static func cuts(of letters: [Character], keeping kept: Int) -> [(head: Int, tail: Int)] {
-        let slashes = letters.indices.dropFirst().dropLast().filter { letters[$0] == "/" }
-        let heads = slashes.map { $0 + 1 }
-        let tails = slashes.map { letters.count - $0 }
-        let parts = (heads.reversed() + [0]).flatMap { head in tails.map { (head: head, tail: $0) } }
-        let usual = slashes.isEmpty ? (head: kept - kept / 3, tail: kept / 3) : (head: 0, tail: kept)
-        return parts.filter { $0.head + $0.tail <= kept } + [usual] + (0...kept).map { (head: $0, tail: kept - $0) }
+    /// Lists the ways to keep at most `budget` characters from the two ends of a key, most readable first.
+    private static func abbreviations(of characters: [Character], budget: Int) -> [Abbreviation] {
+        var candidates: [Abbreviation] = []
+
+        // It's best to drop whole path components. We always keep the last one, since it names the object.
+        let innerSlashes = characters.indices.dropFirst().dropLast().filter { characters[$0] == "/" }
+        let headLengths = [0] + innerSlashes.map { $0 + 1 }
+        let tailLengths = innerSlashes.map { characters.count - $0 }
+        for head in headLengths.reversed() {
+            for tail in tailLengths where head + tail <= budget {
+                candidates.append(Abbreviation(head: head, tail: tail))
+            }
+        }
+
+        // Next best is just the end of a path. Any other key spends two thirds of the budget on its start.
+        let preferredTail = innerSlashes.isEmpty ? budget / 3 : budget
+        candidates.append(Abbreviation(head: budget - preferredTail, tail: preferredTail))
+
+        // Finally, try the ellipsis in every position.
+        for head in 0...budget { candidates.append(Abbreviation(head: head, tail: budget - head)) }
+        return candidates
     }
+
+    /// Finds the value for `prefix`.
+    private static func commonPath(of sortedKeys: [String]) -> String {
+        guard let first = sortedKeys.first, let last = sortedKeys.last, first != last else { return "" }
+        guard sortedKeys.contains(where: { $0.count > maxShortKeyLength }) else { return "" }
+
+        // The keys are sorted, so a prefix of both the first and the last is a prefix of them all. We ignore the first
+        // key's last character so that it can't end up with an empty name.
+        let common = first.dropLast().prefix(commonPrefixLength(first, last))
+        guard let lastSlash = common.lastIndex(of: "/") else { return "" }
+        let path = String(common[...lastSlash])
+        return path.count < minPrefixLength ? "" : path
+    }
+
+    private static func commonPrefixLength(_ first: String, _ second: String) -> Int {
+        zip(first, second).prefix { $0 == $1 }.count
+    }
+
+    private static func printable(_ key: ByteSlice) -> String { Typography.printable(key, limit: maxKeyLength) }
 }

@@ -28,6 +28,15 @@ extension TraceMessage {
 
 /// Labels and looks of messages between members.
 enum MessageFormatter {
+    /// A family of related message types that are drawn alike.
+    struct Group {
+        let cssClass: String
+        let requestStyle: ArrowStyle
+    }
+
+    /// A read round with a number this large is assumed to be a random ID rather than a counter.
+    private static let smallestRandomRound: UInt64 = 1 << 32
+
     /// The name of a message type, used when counting messages that were left out.
     static func noun(_ type: TraceMessageType) -> String {
         switch type {
@@ -56,15 +65,13 @@ enum MessageFormatter {
             "Vote t\(message.term) · last entry \(message.logTerm)/\(message.index)"
                 + (message.isTransfer ? " · transfer" : "")
         case .voteResp: message.reject ? "vote rejected" : "vote granted"
-        case .app: append(message, term)
+        case .app: appendLabel(message, termAt: term)
         case .appResp where message.hasOnlyTerm: "reply: my term is \(message.term)"
         case .appResp:
             message.reject
                 ? "rejected: no match at \(message.index) · hint \(message.rejectHint)" : "ok · match \(message.index)"
-        case .heartbeat, .heartbeatResp:
-            // etcd identifies its rounds of reads by random numbers, which do not help a reader.
-            "heartbeat \(message.type == .heartbeat ? "" : "reply ")t\(message.term)"
-                + (message.round == 0 ? "" : message.round < 1 << 32 ? " · round \(message.round)" : " · for reads")
+        case .heartbeat: "heartbeat t\(message.term)" + readRoundSuffix(message)
+        case .heartbeatResp: "heartbeat reply t\(message.term)" + readRoundSuffix(message)
         case .snap: "Snapshot up to \(message.snapshotIndex)"
         case .prop: "forwarded proposal"
         case .transferLeader: "TransferLeader request"
@@ -75,38 +82,48 @@ enum MessageFormatter {
         }
     }
 
-    private static func append(_ message: TraceMessage, _ term: (LogIndex) -> Term?) -> String {
+    /// Before serving reads, a leader confirms its leadership with a numbered round of heartbeats. This names the
+    /// round, if there is one. The original etcd uses random numbers, which wouldn't help the reader, so we leave those
+    /// out.
+    private static func readRoundSuffix(_ heartbeat: TraceMessage) -> String {
+        if heartbeat.round == 0 { return "" }
+        return heartbeat.round < smallestRandomRound ? " · round \(heartbeat.round)" : " · for reads"
+    }
+
+    private static func appendLabel(_ message: TraceMessage, termAt term: (LogIndex) -> Term?) -> String {
         guard let (first, last) = message.indexBounds else {
             return "Append, no entries, after \(message.logTerm)/\(message.index) · commit \(message.commit)"
         }
-        return "Append " + (first < last ? "\(first) to \(last)" : (term(first).map { "\($0)/" } ?? "") + "\(first)")
+        if first < last { return "Append \(first) to \(last)" }
+        guard let entryTerm = term(first) else { return "Append \(first)" }
+        return "Append \(entryTerm)/\(first)"
     }
 
-    /// The CSS class of a group of messages, and the look of its requests.
-    static func group(_ type: TraceMessageType) -> (name: String, look: ArrowStyle) {
+    static func group(_ type: TraceMessageType) -> Group {
         switch type {
-        case .app, .appResp: ("append", Palette.append)
-        case .vote, .voteResp, .preVote, .preVoteResp, .timeoutNow, .transferLeader: ("vote", Palette.voteRequest)
-        case .heartbeat, .heartbeatResp: ("heartbeat", Palette.heartbeatArrow)
-        case .snap: ("snapshot", Palette.snapshot)
-        case .readIndex, .readIndexResp: ("read", Palette.readRequest)
-        case .prop: ("other", ArrowStyle(color: Palette.entry, width: 1.3))
-        case .other: ("other", ArrowStyle(color: Palette.muted, width: 1))
+        case .app, .appResp: Group(cssClass: "append", requestStyle: Palette.append)
+        case .vote, .voteResp, .preVote, .preVoteResp, .timeoutNow, .transferLeader:
+            Group(cssClass: "vote", requestStyle: Palette.voteRequest)
+        case .heartbeat, .heartbeatResp: Group(cssClass: "heartbeat", requestStyle: Palette.heartbeatArrow)
+        case .snap: Group(cssClass: "snapshot", requestStyle: Palette.snapshot)
+        case .readIndex, .readIndexResp: Group(cssClass: "read", requestStyle: Palette.readRequest)
+        case .prop: Group(cssClass: "other", requestStyle: ArrowStyle(color: Palette.entry, width: 1.3))
+        case .other: Group(cssClass: "other", requestStyle: ArrowStyle(color: Palette.muted, width: 1))
         }
     }
 
     static func arrowStyle(_ message: TraceMessage) -> ArrowStyle {
-        let look = group(message.type).look
+        let requestStyle = group(message.type).requestStyle
         switch message.type {
-        case .appResp, .voteResp, .preVoteResp: return message.reject ? Palette.rejection : look.reply
-        case .heartbeatResp, .readIndexResp: return look.reply
-        default: return look
+        case .appResp, .voteResp, .preVoteResp: return message.reject ? Palette.rejection : requestStyle.reply
+        case .heartbeatResp, .readIndexResp: return requestStyle.reply
+        default: return requestStyle
         }
     }
 
-    /// What became of a message, for the end of its description. Empty if it was received.
-    static func outcome(_ fate: DeliveryStatus) -> String {
-        switch fate {
+    /// A suffix for a message's description that says why it didn't arrive. Empty if it did.
+    static func outcome(_ delivery: DeliveryStatus) -> String {
+        switch delivery {
         case .received: ""
         case .lost: " (never received)"
         case .merged: " (sent only once)"

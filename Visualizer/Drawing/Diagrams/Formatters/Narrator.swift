@@ -26,10 +26,15 @@ package struct Narrator: Sendable {
     private let history: CausalHistory
     private let names: MemberNames
 
+    /// How many characters of a key or value to show in a log entry's label, and of a value on its own.
+    private static let entryLabelLimit = 24
+    private static let valueLimit = 48
+
     package init(_ request: DiagramRequest) {
         history = request.history
         names = request.names
     }
+
 
     /// Why an event happened. Nil if the traces do not show it.
     package func reason(for event: Int) -> Reason? {
@@ -39,39 +44,40 @@ package struct Narrator: Sendable {
     /// What the diagrams print below themselves: missing traces, and members that are inferred.
     package var footnotes: [String] { Footnotes(history, names).lines.map(\.text) }
 
-    /// Describes the last occurrence of a chronicle.
-    package func narration(of occurrence: AnnotatedEvent, in chronicle: HistoryCursor) -> Narration {
-        let record = occurrence.record
-        let words = EventFormatter(names: names)
-        var sentence: EventDescription
-        switch chronicle.context(of: occurrence) {
-        case .message(let message): return narration(of: message, from: chronicle.replicas[message.content.from])
+    /// Describes `event`, which must be the one that `cursor` returned last.
+    package func narration(of event: AnnotatedEvent, in cursor: HistoryCursor) -> Narration {
+        let record = event.record
+        let formatter = EventFormatter(names: names)
+        var description: EventDescription
+        switch cursor.context(of: event) {
+        case .message(let message): return narration(of: message, from: cursor.replicas[message.content.from])
         case .unmatchedReceive(let message, let isDuplicate):
             let note = isDuplicate ? "duplicate" : "not in the sender's trace"
-            let words = "\(names[message.from]) -> \(names[record.member])  \(label(message, from: nil)) (\(note))"
-            return Narration(glyph: .receipt, text: words, color: .muted, isMajor: true)
+            let text = "\(names[message.from]) -> \(names[record.member])  \(label(message, from: nil)) (\(note))"
+            return Narration(glyph: .receipt, text: text, color: .muted, isMajor: true)
         case .departure(let message):
-            let label =
-                label(message.content, from: chronicle.replicas[record.member])
-                + MessageFormatter.outcome(message.delivery)
-            sentence = .minor(
-                "sends to \(names[message.content.to]): \(label)",
-                MessageFormatter.arrowStyle(message.content).color.terminalColor)
-        case .refusal(let refusal): sentence = words.sentence(record, refusal: refusal)
-        case .outdatedConfiguration(let change): sentence = words.catchingUp(with: change)
+            // The message gets its line when it's received, so sending it is only a minor event.
+            let label = label(message.content, from: cursor.replicas[record.member])
+            let outcome = MessageFormatter.outcome(message.delivery)
+            let color = MessageFormatter.arrowStyle(message.content).color.terminalColor
+            description = .minor("sends to \(names[message.content.to]): \(label)\(outcome)", color)
+        case .refusal(let rejection): description = formatter.sentence(record, rejection: rejection)
+        case .outdatedConfiguration(let change): description = formatter.describeOutdatedChange(change)
         case .statusRequest:
-            sentence = words.sentence(record)
-            sentence.isMajor = false
-        case .transmission, nil: sentence = words.sentence(record)
+            // Tools poll each member's status several times per second, which would drown out the real requests.
+            description = formatter.sentence(record)
+            description.isMajor = false
+        case .transmission, nil: description = formatter.sentence(record)
         }
         return Narration(
-            glyph: sentence.glyph, text: "\(names[record.member]) \(sentence.text)", color: sentence.color,
-            isMajor: sentence.isMajor)
+            glyph: description.glyph, text: "\(names[record.member]) \(description.text)", color: description.color,
+            isMajor: description.isMajor)
     }
 
     private func narration(of message: SentMessage, from sender: Replica?) -> Narration {
         let content = message.content
         let isLost = message.delivery == .lost || message.delivery == .neverSent
+
         let isUntraced = history.isInferred(content.to) && message.delivery == .notRecorded
         let outcome = isUntraced ? " (perhaps received)" : MessageFormatter.outcome(message.delivery)
         return Narration(
@@ -90,6 +96,8 @@ package struct Narrator: Sendable {
         }
     }
 
+    // MARK: Log entries
+
     /// What an entry contains, in a few letters. The first entry of a new leader is `empty`.
     package func command(_ entry: TraceEntry, at index: LogIndex, in logs: LogHistory) -> String {
         if entry.kind != .normal { return "conf" }
@@ -102,14 +110,19 @@ package struct Narrator: Sendable {
     /// What the ring writes in an entry's box, such as `x=1`. Empty if no event says what the entry contains.
     package func label(at index: LogIndex, in log: Replica, _ logs: LogHistory) -> String {
         let content = logs.content(at: index, in: log)
-        var hidingLoad = Filter()
-        hidingLoad.hiddenKeys = [LoadRequest.prefix]
-        if content.isHidden(by: hidingLoad) { return "load" }
+
+        // Writes generated by the prompt's load command are only background traffic, so they all get the same label.
+        var loadFilter = Filter()
+        loadFilter.hiddenKeys = [LoadRequest.prefix]
+        if content.isHidden(by: loadFilter) { return "load" }
+
         switch content {
         case .changes(let changes, let isTransaction):
-            guard let change = changes.first, !isTransaction else { return isTransaction ? "txn" : "write" }
-            let key = RequestFormatter.key(change.key, limit: 24)
-            return change.change == .put ? "\(key)=\(RequestFormatter.value(change, limit: 24))" : "del \(key)"
+            if isTransaction { return "txn" }
+            guard let written = changes.first else { return "write" }
+            let key = RequestFormatter.key(written.key, limit: Self.entryLabelLimit)
+            guard written.change == .put else { return "del \(key)" }
+            return "\(key)=\(RequestFormatter.value(written, limit: Self.entryLabelLimit))"
         case .request(let request, _): return RequestFormatter.shortLabel(request)
         case .lease: return "lease"
         case .expiry: return "revoke"
@@ -120,18 +133,25 @@ package struct Narrator: Sendable {
         }
     }
 
+    // MARK: Messages, members and requests
+
     package func label(_ message: TraceMessage, from sender: Replica?) -> String {
         MessageFormatter.label(message) { sender?.term(at: $0) }
     }
 
-    /// `append`, `vote`, `heartbeat`, `snapshot`, `read` or `other`.
-    package func group(of message: TraceMessage) -> String { MessageFormatter.group(message.type).name }
+    /// The message's CSS class: `append`, `vote`, `heartbeat`, `snapshot`, `read` or `other`.
+    package func group(of message: TraceMessage) -> String { MessageFormatter.group(message.type).cssClass }
+
     package func isResponse(_ message: TraceMessage) -> Bool { MessageFormatter.arrowStyle(message).head == .vee }
+
     package func role(of replica: Replica) -> String { replica.roleName }
+
     package func command(_ request: RequestReceived) -> String {
         RequestFormatter.commandLine(request, limit: KeyNames.sentenceLimit)
     }
-    package func value(_ written: RevisionWritten) -> String { RequestFormatter.value(written, limit: 48) }
+
+    /// The value that a put stored, shortened if it's long.
+    package func value(_ written: RevisionWritten) -> String { RequestFormatter.value(written, limit: Self.valueLimit) }
 
     package func keys(of watcher: WatcherCreated) -> String {
         RequestFormatter.keys(watcher.key.slice, watcher.rangeEnd.slice, limit: KeyNames.sentenceLimit)

@@ -31,51 +31,58 @@ struct ReasonFormatter {
     func reason(for event: Int) -> Reason? {
         guard let cause = history.cause(of: event) else { return nil }
         var opening = "Because"
-        var clause = clause(cause.event)
+        var clause = causeClause(for: cause.event)
         switch cause.link {
-        case .recorded, .inferred: clause = rule(behind: event, after: cause.event) ?? clause
+        case .recorded, .inferred: clause = ruleClause(behind: event, after: cause.event) ?? clause
         case .loss: opening = "It is lost because"
         case .delay: opening = "It is delayed because"
         case .recovery: opening = "It gets through because"
         case .silence(let leader, let nanoseconds):
             let isFault = history.content(cause.event) == nil
-            let time = nanoseconds.map { Typography.decimal(Double($0) / 1e9, $0 < 1_000_000_000 ? 2 : 1) + " s" }
-            clause =
-                "\(name(event)) heard nothing from its leader \(names[leader]) for \(time ?? "too long")"
-                + (isFault ? ": \(clause)" : "")
+            let duration = silenceDuration(nanoseconds)
+            let silence = "\(memberName(at: event)) heard nothing from its leader \(names[leader]) for \(duration)"
+            clause = isFault ? "\(silence): \(clause)" : silence
         }
         return Reason(cause: cause.event, opening: opening, clause: clause, isInferred: cause.link == .inferred)
     }
 
-    /// For the decisions of Raft, the message alone is no reason. The clause must name the rule that it fulfils.
-    private func rule(behind event: Int, after cause: Int) -> String? {
+    private func silenceDuration(_ nanoseconds: Int64?) -> String {
+        guard let nanoseconds else { return "too long" }
+        let seconds = Double(nanoseconds) / 1e9
+        let decimalPlaces = seconds < 1 ? 2 : 1
+        return Typography.decimal(seconds, decimalPlaces) + " s"
+    }
+
+    /// States the Raft rule by which the message `cause` led to `event`, or returns nil if none applies. A leader
+    /// doesn't commit just because it got an acknowledgment, for example, but because that one completed a majority.
+    private func ruleClause(behind event: Int, after cause: Int) -> String? {
         guard let rule = history.rule(behind: event, after: cause), let message = history.content(cause) else {
             return nil
         }
         let sender = names[message.from]
-        let name = name(event)
+        let name = memberName(at: event)
         return switch rule {
         case .majority(let index): "with \(sender)'s acknowledgment, a majority has stored entry \(index)"
         case .leaderCommit(let index): "\(sender) tells \(name) that the log is committed up to entry \(index)"
-        case .upToDateLog: "\(clause(cause)), and \(sender)'s log is at least as up to date as \(name)'s"
+        case .upToDateLog: "\(causeClause(for: cause)), and \(sender)'s log is at least as up to date as \(name)'s"
         case .laterTerm(let term): "a message from \(sender) shows \(name) that term \(term) has started"
         case .conflict(let index): "the leader \(sender) has a different entry at index \(index)"
         }
     }
 
-    private func name(_ event: Int) -> String { names[history.member(at: event)] }
+    private func memberName(at event: Int) -> String { names[history.member(at: event)] }
 
-    /// An event as a clause with a subject and a verb.
-    func clause(_ event: Int) -> String {
+    /// Describes an event as a clause that can follow "because".
+    private func causeClause(for event: Int) -> String {
         let record = history.record(at: event)
-        let name = name(event)
+        let name = memberName(at: event)
         return switch record.event {
-        case .faultInjected(let fault): clause(fault, name)
+        case .faultInjected(let fault): faultClause(for: fault, at: name)
         case .memberStarted: "\(name) was started"
         case .memberStopped: "\(name) was stopped"
         case .timeoutFired: "\(name)'s election timeout has expired"
-        case .writeDurable(let write): "\(name)'s disk has stored \(stored(upTo: write.index))"
-        case .logSynced(let sync): "\(name)'s disk has stored \(stored(upTo: sync.index))"
+        case .writeDurable(let write): "\(name)'s disk has stored \(durableState(upTo: write.index))"
+        case .logSynced(let sync): "\(name)'s disk has stored \(durableState(upTo: sync.index))"
         case .commitAdvanced(let advanced): "\(name) knows that its log is committed up to entry \(advanced.commit)"
         case .requestProposed(let proposed): "\(name) has proposed request \(proposed.request.rawValue)"
         case .raftMessageReceived(let received):
@@ -84,12 +91,12 @@ struct ReasonFormatter {
         }
     }
 
-    /// A write has the term and the vote, too, and often nothing else.
-    private func stored(upTo index: LogIndex) -> String {
+    /// Says what a WAL write has made durable. `index` is zero if it only covered the term and vote.
+    private func durableState(upTo index: LogIndex) -> String {
         "its term and vote" + (index == .zero ? "" : ", and its log up to entry \(index)")
     }
 
-    private func clause(_ fault: FaultInjected, _ name: String) -> String {
+    private func faultClause(for fault: FaultInjected, at name: String) -> String {
         switch fault.fault {
         case .crash, .tornWrite: "\(name) has crashed"
         case .pause: "\(name) was paused"
@@ -107,29 +114,32 @@ struct ReasonFormatter {
 
     /// What the sender of a message wants from its receiver.
     static func purpose(of message: TraceMessage, _ names: MemberNames) -> String {
-        let name = names[message.to]
+        let receiver = names[message.to]
         return switch message.type {
-        case .preVote: "asks whether \(name) would vote for it in term \(message.term)"
-        case .preVoteResp: "would \(message.reject ? "not " : "")vote for \(name)"
-        case .vote: "asks \(name) for its vote in term \(message.term)"
-        case .voteResp: message.reject ? "refuses to vote for \(name)" : "has voted for \(name)"
+        case .preVote: "asks whether \(receiver) would vote for it in term \(message.term)"
+        case .preVoteResp: "would \(message.reject ? "not " : "")vote for \(receiver)"
+        case .vote: "asks \(receiver) for its vote in term \(message.term)"
+        case .voteResp: message.reject ? "refuses to vote for \(receiver)" : "has voted for \(receiver)"
         case .app:
-            message.indexBounds.map { "has sent \(name) \(EventFormatter(names: names).range($0, $1))" }
-                ?? "tells \(name) that it is leader in term \(message.term) and has committed up to \(message.commit)"
-        case .appResp where message.hasOnlyTerm: "tells \(name) that it is in term \(message.term)"
+            if let (first, last) = message.indexBounds {
+                "has sent \(receiver) \(EventFormatter(names: names).range(first, last))"
+            } else {
+                "tells \(receiver) that it is leader in term \(message.term) and has committed up to \(message.commit)"
+            }
+        case .appResp where message.hasOnlyTerm: "tells \(receiver) that it is in term \(message.term)"
         case .appResp:
             message.reject
-                ? "tells \(name) that their logs differ at entry \(message.index)"
-                : "has acknowledged \(name)'s log up to entry \(message.index)"
-        case .heartbeat: "tells \(name) with a heartbeat that it is leader in term \(message.term)"
-        case .heartbeatResp: "has answered a heartbeat from \(name)"
-        case .snap: "has sent \(name) a snapshot up to entry \(message.snapshotIndex)"
-        case .prop: "has forwarded a proposal to \(name)"
-        case .transferLeader: "asks \(name) to transfer leadership"
-        case .timeoutNow: "tells \(name) to start an election immediately"
-        case .readIndex: "asks \(name) for the current commit index"
-        case .readIndexResp: "tells \(name) that the commit index is \(message.index)"
-        case .other: "has sent \(name) a message"
+                ? "tells \(receiver) that their logs differ at entry \(message.index)"
+                : "has acknowledged \(receiver)'s log up to entry \(message.index)"
+        case .heartbeat: "tells \(receiver) with a heartbeat that it is leader in term \(message.term)"
+        case .heartbeatResp: "has answered a heartbeat from \(receiver)"
+        case .snap: "has sent \(receiver) a snapshot up to entry \(message.snapshotIndex)"
+        case .prop: "has forwarded a proposal to \(receiver)"
+        case .transferLeader: "asks \(receiver) to transfer leadership"
+        case .timeoutNow: "tells \(receiver) to start an election immediately"
+        case .readIndex: "asks \(receiver) for the current commit index"
+        case .readIndexResp: "tells \(receiver) that the commit index is \(message.index)"
+        case .other: "has sent \(receiver) a message"
         }
     }
 }

@@ -12,8 +12,14 @@ import Identifiers
 import Trace
 
 enum RequestFormatter {
-    /// A request with its key, which is shortened to `limit` characters.
-    static func commandLine(_ request: RequestReceived, limit: Int = 20, among names: KeyNames = KeyNames()) -> String {
+    /// How many characters of a key fit in `shortLabel`, on its own and after "del".
+    private static let shortKeyLimit = 9
+    private static let shortDeletedKeyLimit = 6
+
+    // MARK: Requests
+
+    /// Formats a request as a command. Empty if we know neither its method nor its key.
+    static func commandLine(_ request: RequestReceived, limit: Int) -> String {
         let verb =
             switch request.method {
             case .range: "get"
@@ -22,7 +28,7 @@ enum RequestFormatter {
             case .other: ""
             case let other: "\(other)"
             }
-        var words = [verb, keys(request.key.slice, request.rangeEnd.slice, limit: limit, among: names)]
+        var words = [verb, keys(request.key.slice, request.rangeEnd.slice, limit: limit)]
         if request.method == .compact { words.append("\(request.revision.rawValue)") }
         if request.method == .range, request.revision != .zero { words.append("--rev=\(request.revision.rawValue)") }
         return words.filter { !$0.isEmpty }.joined(separator: " ")
@@ -30,47 +36,39 @@ enum RequestFormatter {
 
     /// The same as a sentence for a list of events.
     static func received(_ request: RequestReceived) -> String {
-        let words = commandLine(request, limit: KeyNames.sentenceLimit)
-        return words.isEmpty ? "receives a request" : "receives the request: \(words)"
+        let command = commandLine(request, limit: KeyNames.sentenceLimit)
+        return command.isEmpty ? "receives a request" : "receives the request: \(command)"
     }
 
     /// A request in a few letters, for a narrow cell. A put is shown as its key only.
     static func shortLabel(_ request: RequestReceived) -> String {
         switch request.method {
-        case .deleteRange: "del \(key(request.key, limit: 6))"
+        case .deleteRange: "del \(key(request.key, limit: shortDeletedKeyLimit))"
         case .txn, .compact, .lease, .auth: "\(request.method)"
         case .memberChange: "member"
-        default: key(request.key, limit: 9)
+        default: key(request.key, limit: shortKeyLimit)
         }
     }
+
+    // MARK: Values
 
     /// The value that a write stored, as far as the trace contains it.
     static func value(_ written: RevisionWritten, limit: Int) -> String {
-        value(written.value, of: written.valueBytes, limit: limit)
+        value(written.value, fullSize: written.valueBytes, limit: limit)
     }
 
-    /// A trace has only the beginning of a long value. Leaving out the middle of that would show a false end.
-    private static func value(_ beginning: TraceBytes, of sizeBytes: Int, limit: Int) -> String {
-        if let words = KubernetesFormatter.value(beginning.slice) {
-            return Typography.shortened(words, limit: limit)
-        }
-        guard sizeBytes > beginning.count else { return Typography.printable(beginning, limit: limit) }
-        return Typography.printable(beginning, limit: .max).prefix(limit - 1) + "…"
+    /// Formats a value of `fullSize` bytes that starts with `recorded`.
+    private static func value(_ recorded: TraceBytes, fullSize: Int, limit: Int) -> String {
+        if let label = KubernetesFormatter.value(recorded.slice) { return Typography.shortened(label, limit: limit) }
+        guard fullSize > recorded.count else { return Typography.printable(recorded, limit: limit) }
+
+        // We usually shorten text in the middle, but here that would pass off the last recorded bytes as the real end.
+        return Typography.printable(recorded, limit: .max).prefix(limit - 1) + "…"
     }
 
-    /// A key that is shown without others.
-    static func key(_ key: TraceBytes, limit: Int = KeyNames.sentenceLimit) -> String {
-        KeyNames().name(key.slice, limit: limit)
-    }
 
     /// A comparison and its result: `if mod_revision(/a) = 280: no, it is 283`.
     static func comparison(_ compared: ComparisonEvaluated, limit: Int = KeyNames.sentenceLimit) -> String {
-        func text(_ operand: TraceOperand) -> String {
-            guard compared.property == .value else {
-                return String(operand.number, radix: compared.property == .lease ? 16 : 10)
-            }
-            return "\"\(value(operand.value, of: operand.number, limit: limit))\""
-        }
         let property =
             switch compared.property {
             case .createRevision: "create_revision"
@@ -84,14 +82,24 @@ enum RequestFormatter {
             case .less: "<"
             case .notEqual: "!="
             }
-        let detail =
-            !compared.rangeEnd.isEmpty
-            ? ""
-            : !compared.exists
-                ? ", the key does not exist"
-                : compared.holds && compared.relation == .equal ? "" : ", it is \(text(compared.actual))"
         let keys = keys(compared.key.slice, compared.rangeEnd.slice, limit: limit)
-        return "if \(property)(\(keys)) \(relation) \(text(compared.wanted)): \(compared.holds ? "yes" : "no")\(detail)"
+        let expected = operand(compared.wanted, of: compared, limit: limit)
+        let result = "if \(property)(\(keys)) \(relation) \(expected): \(compared.holds ? "yes" : "no")"
+
+        // For a single key, add what was actually there, unless a successful equality test has already said so.
+        guard compared.rangeEnd.isEmpty else { return result }
+        guard compared.exists else { return "\(result), the key does not exist" }
+        if compared.holds, compared.relation == .equal { return result }
+        return "\(result), it is \(operand(compared.actual, of: compared, limit: limit))"
+    }
+
+    /// Formats one side of a comparison. Lease IDs are in hexadecimal, as in etcdctl.
+    private static func operand(_ operand: TraceOperand, of compared: ComparisonEvaluated, limit: Int) -> String {
+        switch compared.property {
+        case .value: "\"\(value(operand.value, fullSize: operand.number, limit: limit))\""
+        case .lease: String(operand.number, radix: 16)
+        case .createRevision, .modRevision, .version: String(operand.number)
+        }
     }
 
     /// The branch that a transaction took: `else: 1 operation`.
@@ -100,19 +108,31 @@ enum RequestFormatter {
         return "\(decided.succeeded ? "then" : "else"): \(operations)"
     }
 
-    /// One key, or a range of keys.
-    static func keys(_ key: ByteSlice, _ end: ByteSlice, limit: Int, among names: KeyNames = KeyNames()) -> String {
+    // MARK: Keys
+
+    /// Formats a key on its own. To keep several shortened keys distinct, use `KeyNames` instead.
+    static func key(_ key: TraceBytes, limit: Int = KeyNames.sentenceLimit) -> String {
+        KeyNames().name(key.slice, limit: limit)
+    }
+
+    /// Formats the key range from `key` up to but excluding `end`, or just `key` if `end` is empty.
+    static func keys(_ key: ByteSlice, _ end: ByteSlice, limit: Int) -> String {
+        let names = KeyNames()
         let name = names.name(key, limit: limit)
         guard !end.isEmpty else { return name }
-        let isOpen = end.count == 1 && end.view[0] == 0
-        if isOpen { return key.count == 1 && key.view[0] == 0 ? "\"\" --prefix" : "\(name) --from-key" }
-        return isEnd(end, ofPrefix: key) ? "\(name) --prefix" : "\(name) … \(names.name(end, limit: limit))"
+
+        // In etcd's API, a zero byte as the end means there's no upper bound. As both ends, it means all keys.
+        if isZeroByte(end) { return isZeroByte(key) ? "\"\" --prefix" : "\(name) --from-key" }
+        if isEnd(end, ofPrefix: key) { return "\(name) --prefix" }
+        return "\(name) … \(names.name(end, limit: limit))"
     }
+
+    private static func isZeroByte(_ key: ByteSlice) -> Bool { key.count == 1 && key.view[0] == 0 }
 
     /// Whether a range contains exactly the keys that begin with `key`. Its end is then the same bytes with the last
     /// one increased by 1.
     private static func isEnd(_ end: ByteSlice, ofPrefix key: ByteSlice) -> Bool {
-        guard !key.isEmpty, end.count == key.count, key.view[key.count - 1] < 255 else { return false }
+        guard !key.isEmpty, end.count == key.count, key.view[key.count - 1] < UInt8.max else { return false }
         let last = key.count - 1
         return end.view.prefix(last) == key.view.prefix(last) && end.view[last] == key.view[last] + 1
     }

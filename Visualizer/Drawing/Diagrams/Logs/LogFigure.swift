@@ -27,7 +27,12 @@ struct LogFigure {
 
     enum Cell: Equatable {
         case entry(Entry)
-        case empty, snapshot, unknown
+        /// The log ends before this column.
+        case empty
+        /// The entry has been compacted into a snapshot.
+        case snapshot
+        /// The traces don't show what the log has here.
+        case unknown
         /// The leader has an entry here.
         case missing
         /// The log has entries among those that aren't shown.
@@ -71,32 +76,47 @@ struct LogFigure {
 
     /// Makes these ascending indexes the columns, and marks every gap up to `last`.
     mutating func setColumns(_ indexes: [LogIndex], last: LogIndex) {
-        columns = zip([.zero] + indexes, indexes).flatMap { previous, index -> [LogIndex?] in
-            index == previous.after ? [index] : [nil, index]
+        columns = []
+        var previous = LogIndex.zero
+        for index in indexes {
+            if index != previous.after { columns.append(nil) }
+            columns.append(index)
+            previous = index
         }
-        if indexes.last ?? .zero < last { columns.append(nil) }
+        if previous < last { columns.append(nil) }
     }
 
     func row(of log: Replica, at moment: Int64, comparedWith leader: Replica) -> Row {
-        let cells = columns.indices.map { column in
-            if let index = columns[column] { return cell(at: index, in: log, comparedWith: leader) }
-            return log.last > (column == 0 ? .zero : columns[column - 1] ?? .zero) ? Cell.more : .empty
+        var cells: [Cell] = []
+        var previousIndex = LogIndex.zero
+        for column in columns {
+            if let index = column {
+                cells.append(cell(at: index, in: log, comparedWith: leader))
+                previousIndex = index
+            } else {
+                cells.append(log.last > previousIndex ? .more : .empty)
+            }
         }
-        let marker = columns.firstIndex(of: log.commit).map { $0 + 1 } ?? columns.firstIndex(of: log.commit.after)
-        let phase = phases.phase(at: moment)
-        let state = phase.members[log.member]
-        let isLeader = log.role == .leader && log.activity != .down
-        var role =
-            isLeader ? (log.term < leader.term ? "old leader" : "leader") : state?.isLearner == true ? "learner" : ""
-        if let state, state.isFrozen || [.crashed, .stopped, .silent].contains(state.presence) {
-            role = Optional(state).role
-        }
+        return Row(
+            members: [log.member], role: roleLabel(of: log, in: phases.phase(at: moment), leader: leader), cells: cells,
+            commit: log.commit, commitColumn: commitColumn(for: log.commit))
+    }
 
-        // A list of lost links would be too long for a label.
-        if role.isEmpty, phase.isInMinority(log.member) || phase.lostLinks(of: log.member).isEmpty {
-            role = formatter.names.fault(of: log.member, in: phase) ?? ""
-        }
-        return Row(members: [log.member], role: role, cells: cells, commit: log.commit, commitColumn: marker)
+    /// The marker goes between the last committed entry and the next, so we can place it if either has a column.
+    private func commitColumn(for commit: LogIndex) -> Int? {
+        if let column = columns.firstIndex(of: commit) { return column + 1 }
+        return columns.firstIndex(of: commit.after)
+    }
+
+    private func roleLabel(of log: Replica, in phase: Phase, leader: Replica) -> String {
+        let state = phase.members[log.member]
+        if let state, state.isFrozenOrGone { return state.roleOrCondition }
+        if log.role == .leader, log.activity != .down { return log.term < leader.term ? "old leader" : "leader" }
+        if state?.isLearner == true { return "learner" }
+
+        // A follower is labeled with its fault, unless that would be a list of lost links, which is too long to fit.
+        guard phase.isInMinority(log.member) || phase.lostLinks(of: log.member).isEmpty else { return "" }
+        return formatter.names.fault(of: log.member, in: phase) ?? ""
     }
 
     private func cell(at index: LogIndex, in log: Replica, comparedWith leader: Replica) -> Cell {
@@ -104,26 +124,37 @@ struct LogFigure {
         guard let term = log.term(at: index) else {
             // A killed member may have stored entries that it had no time to record.
             let wasAcknowledged = log.activity == .down && index <= history.lastEntry(acknowledgedBy: log.member)
-            if wasAcknowledged || !log.isLogStartKnown && log.entries.isEmpty { return .unknown }
+            let isLogUnknown = !log.isLogStartKnown && log.entries.isEmpty
+            if wasAcknowledged || isLogUnknown { return .unknown }
             return index <= leader.last ? .missing : .empty
         }
-        let isOtherCommit = index <= log.commit && index >= leader.first && leader.term(at: index) ?? term != term
+
+        // Raft guarantees that a committed entry matches the leader's, but we also draw runs that break its rules.
+        let isCommitted = index <= log.commit
+        var isConflictingCommit = false
+        if isCommitted, index >= leader.first, let leaderTerm = leader.term(at: index) {
+            isConflictingCommit = leaderTerm != term
+        }
+
+        // If the trace reports no durable index at all, we don't flag any entry as waiting for the disk.
+        let isDurable = index <= log.durable || log.durable == .zero
         return .entry(
             Entry(
-                term: term, command: command(logs.content(at: index, in: log)), isCommitted: index <= log.commit,
-                isDurable: index <= log.durable || log.durable == .zero,
-                conflicts: isOtherCommit || logs.conflicts(at: index, in: log, with: leader)))
+                term: term, command: command(logs.content(at: index, in: log)), isCommitted: isCommitted,
+                isDurable: isDurable, conflicts: isConflictingCommit || logs.conflicts(at: index, in: log, with: leader)
+            ))
     }
 
     /// Empty if the traces don't show it.
     func command(_ content: LogHistory.Content) -> String {
         switch content {
         case .request(let request, let arrival): formatter.command(request, arrival: arrival)
-        case .changes(let changes, false) where changes.count == 1: CaptionFormatter.command(changes[0])
-        case .changes(let changes, true) where changes.count == 1: "txn (\(CaptionFormatter.command(changes[0])))"
+        case .changes(let changes, isTransaction: false) where changes.count == 1: CaptionFormatter.command(changes[0])
+        case .changes(let changes, isTransaction: true) where changes.count == 1:
+            "txn (\(CaptionFormatter.command(changes[0])))"
         case .changes(_, isTransaction: true): "txn"
         case .changes(let changes, _): changes.isEmpty ? "write" : "delete \(changes.count) keys"
-        case .lease(let typed): typed?.arguments.prefix(2).joined(separator: " ") ?? "lease"
+        case .lease(let promptRequest): promptRequest?.arguments.prefix(2).joined(separator: " ") ?? "lease"
         case .expiry: "lease expiry"
         case .compaction: "compact"
         case .election(let leader): formatter.wording("\(formatter.names[leader]) elected", or: "no-op")

@@ -10,18 +10,28 @@ import Trace
 import TraceModel
 
 extension LogFigure {
-    private var columnLimit: UInt64 { formatter.level == .details ? 8 : 5 }
+    /// The most log indexes that the figure shows. More would leave too little space for the commands.
+    var columnLimit: UInt64 { formatter.level == .details ? 8 : 5 }
+
+    /// We show at least this many entries before the last one, if they exist.
+    private static let contextEntries: UInt64 = 3
+    /// When a range of entries is too long, this many columns go to its end and the rest to its start.
+    private static let tailEntries: UInt64 = 2
+    /// In a cluster with more members than this, identical rows are merged to save space.
+    private static let maxMembersWithOwnRows = 3
+    /// How many repeated rejections are enough to show the leader backing up.
+    private static let shownRejections = 2
 
     static func ofReplication(_ request: DiagramRequest) throws(DiagramError) -> LogFigure {
         let run = RunSummary(request.history)
         var figure = LogFigure(request, run.phases)
-        let members = request.episode?.members ?? request.subjects
+        let chosenMembers = request.episode?.members ?? request.subjects
         if let repair = request.chosenRepair(in: run, figure.logs) {
-            figure.show(repair)
-        } else if !members.isEmpty {
-            figure.showNothingMissed(by: members, at: request.episode?.start ?? .max)
-        } else if let spread = figure.logs.lastReplication(request.filter) {
-            figure.show(spread, request.filter)
+            figure.showRepair(repair)
+        } else if !chosenMembers.isEmpty {
+            figure.showNothingMissed(by: chosenMembers, at: request.episode?.start ?? .max)
+        } else if let replication = figure.logs.lastReplication(request.filter) {
+            figure.showReplication(replication, request.filter)
         }
         if request.level == .details { try figure.showEveryChange(Excerpt(request)) }
         if figure.panels.isEmpty { throw DiagramError("these traces contain no log entry") }
@@ -31,40 +41,59 @@ extension LogFigure {
         } else if request.level == .plain {
             figure.summary.insert("Each member keeps a log, a numbered list of all writes.", at: 0)
         }
-
-        // A leader with many appends in flight gets them all rejected. Two are enough to make the point.
-        if request.level == .plain { figure.stepList.steps.removeAll { $0.importance == .detail } }
-        let surplus = figure.stepList.steps.count { $0.importance == .detail } - 2
-        if surplus > 0 {
-            for _ in 0..<surplus { _ = figure.stepList.omitStep(upTo: .detail) }
-            figure.notes.append("Omitted: \(Typography.pluralized(surplus, "rejection")).")
-        }
+        figure.omitRepeatedRejections()
         return figure
     }
 
-    /// Shows the entries from `first` to `last`. If those are too many it shows both ends, and if too few it starts
-    /// earlier.
-    private mutating func showEntries(from first: LogIndex, to last: LogIndex, of longest: LogIndex) {
-        let high = max(1, last.rawValue)
-        let low = max(1, min(first.rawValue, high - min(high, 3)))
-        let tail: UInt64 = 2
-        let all =
-            high - low < columnLimit
-            ? Array(low...high) : Array(low..<(low + columnLimit - tail)) + Array((high - tail + 1)...high)
-        setColumns(all.map { LogIndex(rawValue: $0) }, last: longest)
+    /// A leader with many appends in flight gets them all rejected. Those steps rank as details, and we keep only a few
+    /// of them, or none in the diagram for beginners.
+    private mutating func omitRepeatedRejections() {
+        if formatter.level == .plain { stepList.steps.removeAll { $0.importance == .detail } }
+        let rejections = stepList.steps.count { $0.importance == .detail }
+        let surplus = rejections - Self.shownRejections
+        guard surplus > 0 else { return }
+        for _ in 0..<surplus { _ = stepList.omitStep(upTo: .detail) }
+        notes.append("Omitted: \(Typography.pluralized(surplus, "rejection")).")
     }
 
-    /// The leader's log comes first, and that of `subject` last. In a large cluster, equal logs share a row.
-    private func rows(at moment: LogHistory.ClusterLogs, leader: Replica, subject: MemberID? = nil) -> [Row] {
-        let known = history.voters(of: leader) + leader.configuration.learners
-        let others = formatter.names.members.filter { $0 != leader.member && $0 != subject && known.contains($0) }
+    /// Chooses columns for the entries from `first` to `last`, in logs that go up to `logEnd`.
+    private mutating func showEntries(from first: LogIndex, to last: LogIndex, logEnd: LogIndex) {
+        // Extend a short range backward for context. Log indexes start at 1.
+        let high = max(1, last.rawValue)
+        let contextStart = high - min(high, Self.contextEntries)
+        let low = max(1, min(first.rawValue, contextStart))
+
+        // Cut the middle out of a long one.
+        let indexes: [UInt64]
+        if high - low < columnLimit {
+            indexes = Array(low...high)
+        } else {
+            let headEnd = low + columnLimit - Self.tailEntries
+            let tailStart = high - Self.tailEntries + 1
+            indexes = Array(low..<headEnd) + Array(tailStart...high)
+        }
+        setColumns(indexes.map { LogIndex(rawValue: $0) }, last: logEnd)
+    }
+
+    /// Builds the rows for a panel. The leader comes first, and the member being repaired, if any, comes last.
+    private func rows(of cluster: LogHistory.ClusterLogs, leader: Replica, repairedMember: MemberID? = nil) -> [Row] {
+        let clusterMembers = history.voters(of: leader) + leader.configuration.learners
+        var order = [leader.member]
+        order += formatter.names.members.filter {
+            $0 != leader.member && $0 != repairedMember && clusterMembers.contains($0)
+        }
+        if let repairedMember { order.append(repairedMember) }
+
+        let mergesRows = clusterMembers.count > Self.maxMembersWithOwnRows
         var rows: [Row] = []
-        for member in [leader.member] + others + (subject.map { [$0] } ?? []) {
-            guard let log = moment.state[member] else { continue }
-            let row = row(of: log, at: moment.time, comparedWith: moment.state[leader.member] ?? leader)
-            let equal = rows.firstIndex { $0.role == row.role && $0.cells == row.cells && $0.commit == row.commit }
-            if let equal, known.count > 3, member != subject {
-                rows[equal].members.append(member)
+        for member in order {
+            guard let log = cluster.state[member] else { continue }
+            let row = row(of: log, at: cluster.time, comparedWith: cluster.state[leader.member] ?? leader)
+            let identicalRow = rows.firstIndex {
+                $0.role == row.role && $0.cells == row.cells && $0.commit == row.commit
+            }
+            if let identicalRow, mergesRows, member != repairedMember {
+                rows[identicalRow].members.append(member)
             } else {
                 rows.append(row)
             }
@@ -74,31 +103,29 @@ extension LogFigure {
 
     // MARK: A log that differs
 
-    private mutating func show(_ repair: RepairEpisode) {
+    /// Shows all the logs before the repair and, if it finished, the repaired log afterward.
+    private mutating func showRepair(_ repair: RepairEpisode) {
         let member = repair.log.member
-        let after = repair.after
-        let last = max(repair.log.last, repair.leader.last)
+        let logsAfter = repair.after
+        let repairedLog = logsAfter?.state[member]
         stepList = repair.stepList
 
-        // The entry before the first difference is the one at which the two logs match.
-        showEntries(
-            from: LogIndex(rawValue: repair.firstMismatch.rawValue &- 1), to: last,
-            of: after?.state[member]?.last ?? last)
-        panels = [
-            Panel(
-                heading: after == nil ? "Logs" : "Before",
-                rows: rows(at: repair.before, leader: repair.leader, subject: member), hasPointers: true)
-        ]
-        if let after, let log = after.state[member] {
-            panels.append(Panel(heading: "After", rows: [row(of: log, at: after.time, comparedWith: log)]))
+        // Start at the last entry on which the two logs agree, since that's what the leader has to find.
+        let lastMatch = LogIndex(rawValue: repair.firstMismatch.rawValue &- 1)
+        let last = max(repair.log.last, repair.leader.last)
+        showEntries(from: lastMatch, to: last, logEnd: repairedLog?.last ?? last)
+
+        let rowsBefore = rows(of: repair.before, leader: repair.leader, repairedMember: member)
+        panels = [Panel(heading: logsAfter == nil ? "Logs" : "Before", rows: rowsBefore, hasPointers: true)]
+        if let logsAfter, let repairedLog {
+            let repairedRow = row(of: repairedLog, at: logsAfter.time, comparedWith: repairedLog)
+            panels.append(Panel(heading: "After", rows: [repairedRow]))
         }
 
-        let obstacle = repair.obstacle.map { [formatter.sentence(about: $0, of: member)] } ?? []
-        let subject = obstacle.isEmpty ? formatter.names[member] : "It"
-        headline = (obstacle + [difference(in: repair, subject: subject)] + outcome(of: repair)).joined(separator: " ")
-        summary = origin(ofConflictIn: repair)
-        if let later = repair.laterObstacle {
-            summary.append("Before any repair, " + formatter.sentence(about: later, of: member))
+        headline = repairHeadline(for: repair)
+        summary = conflictExplanation(for: repair)
+        if let laterObstacle = repair.laterObstacle {
+            summary.append("Before any repair, " + formatter.sentence(about: laterObstacle, of: member))
         }
         if !repair.hasConflict, repair.lastMissed < repair.leader.last {
             notes.append(
@@ -106,57 +133,96 @@ extension LogFigure {
         }
     }
 
-    private func difference(in repair: RepairEpisode, subject: String) -> String {
-        guard repair.hasConflict else {
-            let count = Typography.pluralized(repair.missedCount, repair.missedOnlyWrites ? "write" : "log entry")
-            let isLowerBound = history.mayContinue && repair.end == nil
-            return
-                "\(subject) \(repair.isWaitingForDisk ? "could not store" : "missed") \(isLowerBound ? "at least " : "")\(count)."
+    /// Gives the cause, the difference and the outcome: "n3 was down. It missed 2 writes. Afterward it caught up."
+    private func repairHeadline(for repair: RepairEpisode) -> String {
+        var sentences: [String] = []
+        var subject = formatter.names[repair.log.member]
+        if let obstacle = repair.obstacle {
+            sentences.append(formatter.sentence(about: obstacle, of: repair.log.member))
+            subject = "It"
         }
+        if repair.hasConflict {
+            sentences.append(conflictSentence(for: repair, subject: subject))
+        } else {
+            sentences.append(missedEntriesSentence(for: repair, subject: subject))
+        }
+        if let outcome = outcomeSentence(for: repair) { sentences.append(outcome) }
+        return sentences.joined(separator: " ")
+    }
+
+    private func missedEntriesSentence(for repair: RepairEpisode, subject: String) -> String {
+        let verb = repair.isWaitingForDisk ? "could not store" : "missed"
+        let entries = Typography.pluralized(repair.missedCount, repair.missedOnlyWrites ? "write" : "log entry")
+
+        // If only part of the traces was loaded, a member that's still behind may have gone on to miss more.
+        let isLowerBound = history.mayContinue && repair.end == nil
+        return "\(subject) \(verb) \(isLowerBound ? "at least " : "")\(entries)."
+    }
+
+    private func conflictSentence(for repair: RepairEpisode, subject: String) -> String {
         let content = logs.content(at: repair.firstMismatch, in: repair.log)
         let count = Int(clamping: repair.log.last.rawValue &- repair.firstMismatch.rawValue &+ 1)
-        let kept = content.isWrite && count == 1 ? "`\(command(content))`" : Typography.pluralized(count, "log entry")
-        if repair.hasBegun {
-            return "\(subject) had to discard \(kept) to match \(formatter.names[repair.leader.member])'s log."
-        }
-        let other = repair.leader.role == .leader ? "the new leader" : "the newer log of"
-        return "\(subject) kept \(kept), which \(other) \(formatter.names[repair.leader.member]) lacks."
+        let isSingleWrite = content.isWrite && count == 1
+        let entries = isSingleWrite ? "`\(command(content))`" : Typography.pluralized(count, "log entry")
+
+        let leaderName = formatter.names[repair.leader.member]
+        if repair.hasBegun { return "\(subject) had to discard \(entries) to match \(leaderName)'s log." }
+
+        // While there's no leader, the member with the newest log stands in for it.
+        let title = repair.leader.role == .leader ? "the new leader" : "the newer log of"
+        return "\(subject) kept \(entries), which \(title) \(leaderName) lacks."
     }
 
-    private func outcome(of repair: RepairEpisode) -> [String] {
+    /// Says whether the member caught up. Nil for a resolved conflict, which `conflictSentence` already reports.
+    private func outcomeSentence(for repair: RepairEpisode) -> String? {
         guard let end = repair.end else {
-            return [history.mayContinue ? "The loaded traces show no repair." : "It has not caught up yet."]
+            return history.mayContinue ? "The loaded traces show no repair." : "It has not caught up yet."
         }
+        if repair.hasConflict { return nil }
 
-        // The time counts from the member's return, so it needs a step for that.
-        let start = stepList.steps.first?.change
-        let isTimed = start?.isRecovery == true || start?.kind == .started
-        let time = isTimed ? formatter.time(" in ", history.moment(of: end.event) - stepList.origin) : ""
-        return repair.hasConflict ? [] : ["Afterward it caught up\(time)."]
+        // Catching up is timed from the member's return, so we can only give a duration if that's the first step.
+        let firstChange = stepList.steps.first?.change
+        let startsWithReturn = firstChange?.isRecovery == true || firstChange?.kind == .started
+        let duration = startsWithReturn ? formatter.time(" in ", history.moment(of: end.event) - stepList.origin) : ""
+        return "Afterward it caught up\(duration)."
     }
 
-    /// Why the logs differed: who wrote the conflicting entry, and what kept it from spreading.
-    private func origin(ofConflictIn repair: RepairEpisode) -> [String] {
-        guard let (creator, term, phase) = repair.originOfConflict else { return [] }
-        let isRun = repair.firstMismatch < repair.log.last && repair.log.term(at: repair.log.last) == term
-        let entries = isRun ? "entries \(repair.firstMismatch) to \(repair.log.last)" : "entry \(repair.firstMismatch)"
-        return ["\(formatter.names[creator]) added \(entries) as leader of term \(term)."]
-            + (phase.map { obstacles(of: creator, term, in: $0, repair) } ?? [])
-            + (repair.hasBegun ? ["Entries that conflict were never committed, so no client got an OK for them."] : [])
+    /// Says which leader created the conflicting entries and why it couldn't commit them. Empty if none is known.
+    private func conflictExplanation(for repair: RepairEpisode) -> [String] {
+        guard let (oldLeader, term, phase) = repair.originOfConflict else { return [] }
+        let first = repair.firstMismatch
+        let last = repair.log.last
+        let createdSeveral = first < last && repair.log.term(at: last) == term
+        let entries = createdSeveral ? "entries \(first) to \(last)" : "entry \(first)"
+
+        var sentences = ["\(formatter.names[oldLeader]) added \(entries) as leader of term \(term)."]
+        if let phase { sentences += commitObstacles(of: oldLeader, term: term, in: phase, repair) }
+        if repair.hasBegun {
+            sentences.append("Entries that conflict were never committed, so no client got an OK for them.")
+        }
+        return sentences
     }
 
-    /// What kept an old leader from committing, unless the headline already says it.
-    private func obstacles(of creator: MemberID, _ term: Term, in phase: Phase, _ repair: RepairEpisode) -> [String] {
+    /// Says what kept an old leader from committing the entries it created in `phase`, unless the headline already
+    /// does.
+    private func commitObstacles(of oldLeader: MemberID, term: Term, in phase: Phase, _ repair: RepairEpisode)
+        -> [String]
+    {
         if phase.members.values.contains(where: { $0.term > term }) {
             return ["It didn't know that a later term had begun."]
         }
-        let own = phase.obstacle(of: creator)
-        if creator == repair.log.member, own != nil, own == repair.obstacle { return [] }
 
-        let suspects =
-            own == nil ? formatter.names.members.filter(history.voters(of: repair.leader).contains) : [creator]
-        let sentences = suspects.compactMap { member in
-            phase.obstacle(of: member).map { formatter.sentence(about: $0, of: member) }
+        // A fault at the old leader is explanation enough. Otherwise we look for faults among the voters.
+        var sentences: [String] = []
+        if let obstacle = phase.obstacle(of: oldLeader) {
+            let isInHeadline = oldLeader == repair.log.member && obstacle == repair.obstacle
+            if !isInHeadline { sentences.append(formatter.sentence(about: obstacle, of: oldLeader)) }
+        } else {
+            let voters = history.voters(of: repair.leader)
+            for member in formatter.names.members where voters.contains(member) {
+                guard let obstacle = phase.obstacle(of: member) else { continue }
+                sentences.append(formatter.sentence(about: obstacle, of: member))
+            }
         }
         return sentences.isEmpty ? [] : ["At that time,"] + sentences
     }
@@ -165,108 +231,35 @@ extension LogFigure {
 
     /// For example, a member was unavailable, but the entries it missed were discarded later.
     private mutating func showNothingMissed(by members: [MemberID], at time: Int64) {
-        guard let moment = logs.moment(at: time),
-            let leader = moment.state.values.leader
-                ?? moment.state.values.max(by: { ($0.last, $0.member) < ($1.last, $1.member) }),
-            leader.last > .zero
-        else { return }
+        guard let cluster = logs.moment(at: time) else { return }
+        let replicas = cluster.state.values
+        guard let longestLog = replicas.max(by: { ($0.last, $0.member) < ($1.last, $1.member) }) else { return }
+        let leader = replicas.leader ?? longestLog
+        guard leader.last > .zero else { return }
+
         headline = "The traces show no catch-up by \(formatter.list(members))\(time == .max ? "" : " at this point")."
-        showEntries(from: leader.last, to: leader.last, of: moment.state.values.map(\.last).max() ?? .zero)
-        panels = [Panel(heading: "Logs", rows: rows(at: moment, leader: leader))]
+        showEntries(from: leader.last, to: leader.last, logEnd: longestLog.last)
+        panels = [Panel(heading: "Logs", rows: rows(of: cluster, leader: leader))]
     }
 
-    private mutating func show(_ spread: LogHistory.EntryReplication, _ filter: Filter) {
-        let content = logs.content(at: spread.index, in: spread.leader)
-        let subject = content.isWrite ? "`\(command(content))`" : "Entry \(spread.index)"
+    /// Shows the logs when the leader had just appended an entry, and again once it had been replicated.
+    private mutating func showReplication(_ replication: LogHistory.EntryReplication, _ filter: Filter) {
+        let content = logs.content(at: replication.index, in: replication.leader)
+        let subject = content.isWrite ? "`\(command(content))`" : "Entry \(replication.index)"
+        let voterCount = history.voters(of: replication.leader).count
         headline =
-            "\(subject) was copied to \(CaptionFormatter.memberFraction(spread.holders.count, of: history.voters(of: spread.leader).count))."
+            "\(subject) was copied to \(CaptionFormatter.memberFraction(replication.holders.count, of: voterCount))."
         if filter.keys.isEmpty, content.isHidden(by: filter) {
             summary.append("This write came from `load`. Your own writes are not among the recent entries.")
         }
-        stepList = logs.stepList(of: spread, phases)
-        showEntries(from: spread.index, to: spread.index, of: spread.settled.state.values.map(\.last).max() ?? .zero)
+        stepList = logs.stepList(of: replication, phases)
+
+        let finalLogs = replication.settled.state.values
+        showEntries(from: replication.index, to: replication.index, logEnd: finalLogs.map(\.last).max() ?? .zero)
         panels = [
-            Panel(heading: "Before", rows: rows(at: spread.appended, leader: spread.leader)),
+            Panel(heading: "Before", rows: rows(of: replication.appended, leader: replication.leader)),
             Panel(
-                heading: "After",
-                rows: rows(at: spread.settled, leader: spread.settled.state.values.leader ?? spread.leader)),
+                heading: "After", rows: rows(of: replication.settled, leader: finalLogs.leader ?? replication.leader)),
         ]
-    }
-
-    // MARK: Every change
-
-    private mutating func showEveryChange(_ excerpt: Excerpt) throws(DiagramError) {
-        try excerpt.requireEntries(for: .replication)
-        let state = history.state(at: history.cut(prefix: excerpt.range.upperBound)).replicas
-        let final = excerpt.members.compactMap { state[$0] }
-        guard let last = final.map(\.last).max() else {
-            throw DiagramError("no log in these traces matches the filter")
-        }
-        var indexes = columns.compactMap(\.self)
-        if indexes.isEmpty || DiagramKind.replication.needsDetails(for: excerpt.filter) {
-            indexes = selectedIndexes(excerpt, upTo: last)
-            headline = "The logs of \(formatter.list(excerpt.members))."
-            summary = []
-        }
-        setColumns(indexes, last: last)
-
-        let selected = excerpt.events
-        let changes = logs.moments(about: indexes).filter {
-            selected.contains($0.moment.event) && excerpt.members.contains(history.member(at: $0.moment.event))
-        }
-        stepList.steps = []
-        panels = changes.suffix(excerpt.stepLimit).flatMap {
-            panels(at: $0.moment, after: $0.attempts, among: excerpt.members)
-        }
-
-        let leader = state.values.leader
-        let end = selected.map(history.moment).max() ?? 0
-        let standings = final.map { standing(of: $0, leader: leader) }.joined(separator: " ")
-        panels.append(
-            Panel(
-                heading: "At the end: " + standings,
-                rows: final.map { row(of: $0, at: end, comparedWith: leader ?? $0) }))
-        notes = ["--indexes shows other entries."]
-        let omitted = changes.count - excerpt.stepLimit
-        if omitted > 0 { notes.append("Omitted: \(Typography.pluralized(omitted, "earlier step")).") }
-    }
-
-    /// The last of the indexes that a filter selects.
-    private func selectedIndexes(_ excerpt: Excerpt, upTo last: LogIndex) -> [LogIndex] {
-        if let selection = excerpt.selection { return selection.indexes.suffix(Int(columnLimit)) }
-        let high = max(1, min(last.rawValue, excerpt.filter.indexes?.upperBound ?? .max))
-        let low = max(high - min(high, columnLimit) + 1, excerpt.filter.indexes?.lowerBound ?? 1)
-        return (min(low, high)...high).map { LogIndex(rawValue: $0) }
-    }
-
-    private func panels(at moment: LogHistory.ClusterLogs, after attempts: [TraceMessage], among members: [MemberID])
-        -> [Panel]
-    {
-        guard let log = moment.state[history.member(at: moment.event)] else { return [] }
-        let name = formatter.names[log.member]
-        let appends = attempts.filter { $0.type == .app }.map { append in
-            let verb = append == attempts.last ? "accepts" : "rejects"
-            return Panel(
-                heading:
-                    "\(name) \(verb) \(CaptionFormatter.previousEntry(append)) from \(formatter.names[append.from]).",
-                rows: [])
-        }
-
-        // A new leader decides which of the others' entries will survive, so we show them all.
-        let event = EventFormatter(names: formatter.names).sentence(at: moment.event, in: history)
-        let shown =
-            event.glyph == .leadership ? members.compactMap { moment.state[$0] } : logs.isFault(moment) ? [] : [log]
-        let rows = shown.map {
-            row(of: $0, at: history.moment(of: moment.event), comparedWith: moment.state.values.leader ?? $0)
-        }
-        return appends + [Panel(heading: "\(name) \(event.text).", rows: rows)]
-    }
-
-    private func standing(of log: Replica, leader: Replica?) -> String {
-        let role = log.activity == .running ? log.roleName : log.activity.rawValue
-        let progress = log.member == leader?.member ? nil : leader?.progress[log.member]
-        let view = progress.map { "; the leader tracks matchIndex \($0.match), nextIndex \($0.next)" } ?? ""
-        return "\(formatter.names[log.member]) is \(role) in term \(log.term), with commit \(log.commit), "
-            + "durable \(log.durable), applied \(log.applied)\(view)."
     }
 }

@@ -1,0 +1,171 @@
+// ElectionFormatter.swift: the text above and below an election diagram.
+//
+//     headline   The leader n1 crashed. n2 was elected 1.2 s later.
+//     summary    Elections and writes need a majority: 2 of the 3 voters.
+//     notes      Votes for n2 in term 3: n1 –, n2 yes, n3 yes: a majority.
+//
+// A headline names at most two disturbances and then says who led in the end. Any other faults are visible in the
+// figure. The timeline diagram uses the same headlines as captions for its elections.
+//
+// READ NEXT  SequenceLayout.swift
+
+import Identifiers
+import Trace
+import TraceModel
+
+/// Describes the election episodes of one run.
+struct ElectionFormatter {
+    let plain: CaptionFormatter
+    /// The whole run, divided into intervals in which no member's state changes.
+    let phases: [Interval<Phase>]
+    /// A step for every change from one phase to the next, oldest first.
+    let changes: [EpisodeStep]
+
+    private var names: MemberNames { plain.names }
+    private var history: CausalHistory { plain.history }
+
+    init(_ request: DiagramRequest, _ phases: [Interval<Phase>]) {
+        plain = CaptionFormatter(request)
+        changes = request.history.changeSteps(in: phases)
+        self.phases = phases
+    }
+
+    // MARK: The headline
+
+    /// Says what disturbed the cluster and how it turned out.
+    func headline(of episode: ElectionEpisode) -> String {
+        let causes = episode.causes(changes)
+        var sentences = causes.map { plain.caption(of: $0).sentence }
+        if let election = episode.election {
+            sentences.append(outcome(of: episode, wonAt: election.events[0], after: causes.last))
+        } else {
+            sentences.append(outcomeWithoutWinner(of: episode, after: causes.last))
+        }
+        return sentences.joined(separator: " ")
+    }
+
+    /// Says who won, and how long after the disturbance `cause` if there was one.
+    private func outcome(of episode: ElectionEpisode, wonAt winningEvent: Int, after cause: EpisodeStep?) -> String {
+        let winner = history.member(at: winningEvent)
+        let name = names[winner]
+        if episode.wonWithoutQuorum { return "\(name) became leader, but the traces show no majority for it." }
+        guard let cause else {
+            let hadSplitVote = talliesOfFailedTerm(in: episode).count > 1
+            if hadSplitVote { return "After a split vote, the members elected \(name) as leader." }
+            if episode.voters == [winner] { return "\(name), the only voter, elected itself." }
+            return "The members elected \(name) as leader."
+        }
+
+        // If we only know a fault from its symptoms, its start time is an estimate.
+        let isEstimate = cause.change?.isObserved == true
+        let nanoseconds = history.moment(of: winningEvent) - cause.moment
+        let delay = plain.time(isEstimate ? " about " : " ", nanoseconds, " later")
+        let again = winner == episode.oldLeader?.member ? " again" : ""
+        return "\(name) was elected\(again)\(delay)."
+    }
+
+    /// Says who, if anyone, leads after an episode in which the traces show nobody winning an election.
+    private func outcomeWithoutWinner(of episode: ElectionEpisode, after cause: EpisodeStep?) -> String {
+        // A leader that's frozen or cut off from the majority can't do its job, so it doesn't count.
+        let phase = episode.finalPhase(in: phases)
+        guard let leader = phase.leader, !phase.isInMinority(leader), phase.members[leader]?.isFrozen == false else {
+            if history.mayContinue { return "The loaded traces show no election." }
+            return phase.newestLeader == nil ? "No leader was elected." : "No new leader has been elected yet."
+        }
+        guard leader == episode.oldLeader?.member else { return "\(names[leader]) ended up as leader." }
+
+        // If the next episode began while this fault was still active, we only know that the leader lasted until then.
+        if episode.isInterrupted, let cause {
+            let duration = plain.time(" for the next ", episode.period.upperBound - cause.moment)
+            return "\(names[leader]) stayed leader\(duration)."
+        }
+        return "\(names[leader]) stayed leader, without an election."
+    }
+
+    // MARK: The summary
+
+    /// Returns the sentences below the headline: the size of a majority, and any complications.
+    func summary(of episode: ElectionEpisode) -> [String] {
+        // The usual explanations rely on Raft's guarantees, so they don't apply if the members broke its rules.
+        if let warning = plain.violationWarning { return [warning] }
+
+        var sentences: [String] = []
+        if let voters = episode.voters, voters.count > 1 {
+            let majority = voters.count / 2 + 1
+            sentences.append("Elections and writes need a majority: \(majority) of the \(voters.count) voters.")
+        }
+        if let staleLeader = episode.staleLeader {
+            sentences.append(
+                "\(names[staleLeader.member]) still thought it was leader, but could not commit new writes.")
+        }
+        if episode.failedTerms > 1 {
+            sentences.append("In \(episode.failedTerms) terms, no candidate got enough votes.")
+        }
+        if episode.stages.contains(where: episode.isFailedTransfer) { sentences.append("A handover failed.") }
+        if let failedTerm = failedTermSentence(for: episode) { sentences.append(failedTerm) }
+        if let outage = outageSentence(for: episode) { sentences.append(outage) }
+        return sentences
+    }
+
+    /// If an election succeeded after failing in its first term only, returns each candidate's votes in that term.
+    /// Empty otherwise, or if the traces lack some of those votes.
+    private func talliesOfFailedTerm(in episode: ElectionEpisode) -> [VoteTally] {
+        guard episode.failedTerms == 1, episode.election != nil else { return [] }
+        let tallies = history.tallies(in: episode.stages)
+        let firstTermTallies = tallies.filter { $0.term == tallies[0].term }
+        let allLost = firstTermTallies.allSatisfy { $0.isComplete && $0.isWon == false }
+        return allLost ? firstTermTallies : []
+    }
+
+    private func failedTermSentence(for episode: ElectionEpisode) -> String? {
+        let tallies = talliesOfFailedTerm(in: episode)
+        guard let term = tallies.first?.term else { return nil }
+        let counts = tallies.map { "\(names[$0.candidate]) got \(Typography.pluralized($0.supporters.count, "vote"))" }
+        return "Nobody won term \(term): \(CaptionFormatter.list(counts))."
+    }
+
+    /// Says how long writes were unavailable, if they were. Nil if a leader was elected, because the step for its first
+    /// commit shows more precisely when writes resumed.
+    private func outageSentence(for episode: ElectionEpisode) -> String? {
+        let outages = episode.outages(in: phases)
+        guard let lastOutage = outages.last, history.hasTimes, episode.election == nil else { return nil }
+        if lastOutage.end == phases.last?.end { return "Writes are unavailable when the traces end." }
+
+        // If a member recorded no trace, or one without symptoms, we may have missed part of the outage.
+        let hasFullEvidence =
+            history.membersWithoutSymptoms.isEmpty && !history.members.contains(where: history.isInferred)
+        let qualifier = hasFullEvidence ? "about" : "at least"
+        let nanoseconds = outages.reduce(0) { $0 + $1.length }
+        return "Writes were unavailable for \(qualifier) \(CaptionFormatter.duration(nanoseconds))."
+    }
+
+    // MARK: The notes
+
+    /// Lists how each member voted, with one note per candidate and term.
+    func notes(about tallies: [VoteTally]) -> [String] {
+        var notes = tallies.map(sentence)
+        let lacksReply = tallies.contains { $0.replies.count < $0.voterSets[0].count }
+        if lacksReply { notes.append("–: the candidate counted no reply.") }
+        return notes
+    }
+
+    private func sentence(about tally: VoteTally) -> String {
+        // During a joint membership change there are two voter sets, and a candidate needs a majority of each.
+        let votesBySet = tally.voterSets.map { voters in
+            voters.map { vote(of: $0, in: tally) }.sorted().joined(separator: ", ")
+        }
+        let votes = votesBySet.joined(separator: "; in the outgoing configuration ")
+        let result =
+            switch tally.isWon {
+            case true?: "a majority"
+            case false?: "no majority"
+            case nil: "no majority yet"
+            }
+        return "Votes for \(names[tally.candidate]) in term \(tally.term): \(votes): \(result)."
+    }
+
+    private func vote(of voter: MemberID, in tally: VoteTally) -> String {
+        guard let isGranted = tally.replies[voter] else { return "\(names[voter]) –" }
+        return "\(names[voter]) \(isGranted ? "yes" : "no")"
+    }
+}
