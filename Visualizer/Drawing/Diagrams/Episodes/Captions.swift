@@ -1,8 +1,12 @@
-// Captions.swift: the words for each kind of step.
+// Captions.swift: the sentence that describes each kind of step in a diagram.
 //
-// A caption is a fixed sentence with blanks for the step's own facts. It never looks at another step, so it can't
-// suggest a cause or an order that the traces don't show. Keep it that way: if a diagram needs to say more, add a kind
-// of step (EpisodeStep.swift) or draw it in a lane.
+// A diagram explains one episode (an election, write, read or log repair) as a list of numbered steps. A step holds
+// only facts (EpisodeStep.swift), and this file turns them into English. Many captions come in two versions, and
+// `wording` picks one: the first is for beginners, and the second uses the terms and section numbers of the Raft paper.
+//
+// A caption is a template that's filled in from its own step. It never looks at another step, so it can't suggest a
+// cause or an order that the traces don't show. Keep it that way: if a diagram needs to say more, add a kind of step
+// or draw it in the member's lane.
 //
 // READ NEXT  FaultCaptions.swift
 
@@ -10,11 +14,12 @@ import Identifiers
 import Trace
 import TraceModel
 
+/// The text that a diagram shows for one step.
 struct Caption {
-    /// A word or two for the figure. It's empty if the step's arrows or the member's lane say it all.
+    /// A word or two to draw in the figure. Empty if the step's arrows or the member's lane already show what happened.
     let shortLabel: String
     let sentence: String
-    /// A rule or a definition. A diagram only includes it the first time.
+    /// The rule or definition behind the step, or empty. A diagram only includes it the first time it comes up.
     let explanation: String
 
     init(_ shortLabel: String, _ sentence: String, explanation: String = "") {
@@ -25,11 +30,13 @@ struct Caption {
 }
 
 extension CaptionFormatter {
+    /// Fills in the template for the step's kind.
     func caption(of step: EpisodeStep) -> Caption {
         let name = names[step.member]
         let fsyncLabel = step.fsync.map(label) ?? ""
 
         switch step.kind {
+        // A fault began or ended, or a role changed (FaultCaptions.swift).
         case .change(let change):
             return Caption(
                 shortLabel(of: change), sentence(about: change), explanation: explanation(about: change))
@@ -78,7 +85,7 @@ extension CaptionFormatter {
                 "moved on", "\(name) moved on without this entry \(index), and applied a newer leader's entry.")
         case .databaseWritten: return Caption("B+tree file", "\(name) wrote its database file in the background.")
 
-        // A read.
+        // A read. The member finds out the leader's commit index (the read index) and applies its log that far first.
         case .readIndexRequest(let leader):
             return Caption(
                 "",
@@ -202,7 +209,8 @@ extension CaptionFormatter {
         }
     }
 
-    /// The sentences of consecutive steps, with each lesson added once.
+    /// Returns the text for each step: its sentence, followed by its explanation unless an earlier step already gave
+    /// it.
     func sentences(of steps: [EpisodeStep]) -> [String] {
         var givenExplanations: Set<String> = []
         return steps.map { step in
@@ -302,6 +310,7 @@ extension CaptionFormatter {
 
     private var voteExplanation: String { "It can't tell the others until that fsync is done." }
 
+    // MARK: Parts of sentences
 
     /// Tells how long the fsync itself took, if the step's write had to wait before it. Empty otherwise.
     private func queueingNote(for step: EpisodeStep) -> String {
@@ -342,16 +351,18 @@ extension CaptionFormatter {
         }
     }
 
-    // MARK: Messages and waits
+    // MARK: Labels for fsyncs, messages and waits
 
+    /// Returns a label such as "fsync 1.7 ms".
     func label(of fsync: EpisodeStep.Fsync) -> String {
         let activity = fsync.ownNanoseconds == nil ? "fsync" : "queue + fsync"
         guard let nanoseconds = fsync.nanoseconds else { return activity + ", no end on record" }
         return activity + time(" ", nanoseconds)
     }
 
-    /// What a message says, or its name in the Raft paper or etcd.
+    /// Labels a message's arrow with what it means (for beginners) or with its name in the Raft paper or etcd.
     func label(of message: TraceMessage, in step: EpisodeStep) -> String {
+        // In these steps, what the receiver learned from the message matters more than its type.
         if case .apply = step.kind { return wording("committed", or: "leaderCommit \(message.commit)") }
         if case .lastContact = step.kind { return message.type == .heartbeat ? "last heartbeat" : "last message" }
         if case .stepDown = step.kind { return "term \(message.term)" }
@@ -374,7 +385,7 @@ extension CaptionFormatter {
         }
     }
 
-    /// `211 ms waiting for n2's disk (fsync)`.
+    /// Describes a wait, as in "211 ms waiting for n2's disk (fsync)".
     func phrase(waiting nanoseconds: Int64, for reason: Wait.Reason) -> String {
         let activity =
             switch reason {

@@ -1,15 +1,18 @@
-// ElectionFigure.swift: the headline of an election, and the choice of steps for `--details`.
+// ElectionFigure.swift: chooses the episodes and steps that an election diagram shows.
 //
-// The headline has the captions of at most two disturbances, followed by who led in the end. Any other faults are
-// visible in the lanes.
+// An election episode runs from the first sign of trouble, such as a crash, until the next episode begins. It doesn't
+// have to produce a new leader. Normally the diagram shows all the steps of one episode. With `--details` it can span
+// all the episodes of a run, so we narrow the steps down with the user's filter, pick an episode for the headline,
+// and add the vote counts as notes.
 //
-// READ NEXT  SequenceLayout.swift
+// READ NEXT  ElectionFormatter.swift
 
 import Identifiers
 import Trace
 import TraceModel
 
 extension EpisodeFigure {
+    /// Builds the election figure that the user asked for. Throws if their selection matches nothing.
     static func ofElection(_ request: DiagramRequest) throws(DiagramError) -> EpisodeFigure {
         let history = request.history
         let formatter = ElectionFormatter(request, history.phases(until: history.span.upperBound))
@@ -93,6 +96,7 @@ extension EpisodeFigure {
 
     /// Returns the consecutive steps that the excerpt covers.
     private static func selectSteps(from steps: [EpisodeStep], _ excerpt: Excerpt) -> [EpisodeStep] {
+        // Stop at the first campaign for a later term than the user asked for.
         let lastTerm = excerpt.filter.terms?.upperBound ?? .max
         let stepsUpToLastTerm = steps.prefix { step in
             guard case .campaign(let term, _) = step.kind else { return true }

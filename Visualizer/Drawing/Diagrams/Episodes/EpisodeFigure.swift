@@ -1,13 +1,11 @@
-// EpisodeFigure.swift: an election, write or read that is ready to be laid out.
+// EpisodeFigure.swift: the content of a diagram about one episode (an election, write or read), before layout.
 //
-// A figure is the episode's list of steps (StepList.swift) under a headline. Every form renders that same list:
+// A figure is the episode's list of steps (StepList.swift) with a headline, a summary and notes. ElectionFigure.swift
+// and RequestFigures.swift build figures, and this file passes them to a layout. That's a sequence diagram
+// (SequenceLayout.swift), except that images drawn with `--lecture` are space-time diagrams (SpaceTimeSlide.swift).
 //
-//                        default            --lecture              --details
-//     svg, png, pdf      SequenceLayout.swift       SpaceTimeSlide.swift   SequenceLayout.swift, with every step
-//     text, Mermaid      SequenceLayout.swift       SequenceLayout.swift           SequenceLayout.swift, with every step
-//
-// The first two levels have to fit a screen and a slide. If they don't, we omit whole steps and say how many.
-// A space-time diagram also drops minor refusals and the recoveries at its end.
+// With `--details` a diagram can be as long as it needs to be. Otherwise it has to fit on one terminal screen and one
+// slide, so we drop the least important steps until it does, and add a note saying how many are missing.
 //
 // READ NEXT  Captions.swift
 
@@ -15,8 +13,9 @@ import Identifiers
 import Trace
 import TraceModel
 
+/// What to show about an election, write or read.
 struct EpisodeFigure {
-    /// The labels of the client's two arrows.
+    /// The labels for the client's request and reply arrows.
     struct Client {
         var command: String
         var result: String
@@ -25,18 +24,24 @@ struct EpisodeFigure {
     let formatter: CaptionFormatter
     var stepList: StepList
     var headline: String
+    /// The sentences between the headline and the figure.
     var summary: [String] = []
+    /// The sentences below the figure.
     var notes: [String] = []
-    /// The members that get a lane, in order.
+    /// The members that get a lane (a row or column of their own), in order.
     var members: [MemberID]
-    /// The member that broadcasts.
+    /// The member that sends to all the others: the request's leader or the election's winner. Nil if nobody won.
     var broadcaster: MemberID?
+    /// Nil for an election.
     var client: Client?
+    /// A request's latency breakdown. Only filled in for `--details`.
     var waterfall = Waterfall()
+    /// The facts that the figure states, which tests compare with what happened in the simulator.
     var claims: [Claim] = []
+    /// How many steps `shorten` has dropped.
     private(set) var omitted = 0
 
-    /// No slide has room for more steps than this.
+    /// No slide has space for more steps than this, so there's no point in trying to lay them out.
     private static let stepLimit = 16
     private static let preferredFontSize = 9.0
     private static let smallestFontSize = 8.0
@@ -51,6 +56,7 @@ struct EpisodeFigure {
         }
     }
 
+    /// Lays out the figure, shortening it if necessary. `width` is the terminal's width in columns.
     func diagram(_ request: DiagramRequest, width: Int) -> Diagram {
         if request.level == .details { return SequenceLayout(self).diagram.diagram(request, width: width) }
 
@@ -70,12 +76,14 @@ struct EpisodeFigure {
             }
         }
 
+        // The text is always a sequence diagram, and has to fit a terminal screen.
         figure.shorten(upTo: .decisive) { SequenceLayout($0).diagram.fitsScreen(request) }
         var diagram = SequenceLayout(figure).diagram.diagram(request, width: width)
         if let spaceTimeSlide { diagram.canvas = spaceTimeSlide.canvas }
         return diagram
     }
 
+    /// Drops steps, least important first, until the figure fits or all the remaining ones rank above `importance`.
     mutating func shorten(upTo importance: EpisodeStep.Importance, until fits: (EpisodeFigure) -> Bool) {
         while !fits(self) {
             guard stepList.omitStep(upTo: importance) else { return }
@@ -83,6 +91,7 @@ struct EpisodeFigure {
         }
     }
 
+    /// `notes`, followed by the notes that depend on which steps survived shortening.
     var allNotes: [String] {
         var sentences = notes
         let hasEstimatedTime = stepList.steps.contains { $0.change?.isObserved == true }
@@ -91,6 +100,7 @@ struct EpisodeFigure {
         return sentences
     }
 
+    /// A summary sentence about what delayed the request most. Empty for an election, or if there's no wait to report.
     var waitSentence: [String] {
         guard let wait = stepList.longestWait, client != nil else { return [] }
         let qualifier = wait.legs.count > 1 ? "a total of " : ""
@@ -99,7 +109,8 @@ struct EpisodeFigure {
 
     // MARK: Partitions
 
-    /// Reorders members so that those who can reach each other are neighbors, and a partition can be drawn as a wall.
+    /// Reorders members so that those on the same side of a network partition are neighbors. The partition can then be
+    /// drawn as a line between two lanes.
     func groupedBySide(_ order: [MemberID]) -> [MemberID] {
         let initialPhase = stepList.phases.phase(at: stepList.initialMoment)
         let laterPhases = stepList.steps.compactMap { $0.change?.after.value }
@@ -114,7 +125,8 @@ struct EpisodeFigure {
 }
 
 extension Phase {
-    /// The positions in `order` after which no link crosses to a later member.
+    /// Returns the positions in `order` after which to draw a partition line: every member up to that position is cut
+    /// off from every member after it.
     func partitionBoundaries(in order: [MemberID]) -> [Int] {
         // A member that's down and has no cut links isn't on either side.
         let positions = order.indices.filter { position in
@@ -132,7 +144,7 @@ extension Phase {
 }
 
 extension EpisodeStep {
-    /// Whether it's drawn in the client's lane.
+    /// Whether the step is drawn in the client's lane rather than a member's.
     var isAtClient: Bool {
         switch kind {
         case .gaveUp, .noReply, .unrecordedRequest, .unrecordedReply: true
@@ -140,7 +152,7 @@ extension EpisodeStep {
         }
     }
 
-    /// Whether it's good news or bad news, if either.
+    /// The color that marks the step as a success, a failure or neither.
     var textColor: TextColor {
         switch kind {
         case .commit, .lateCommit, .firstCommit, .leadershipConfirmed, .won: .success

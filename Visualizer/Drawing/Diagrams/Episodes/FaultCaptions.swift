@@ -1,6 +1,11 @@
-// FaultCaptions.swift: one sentence for each way in which a fault can begin, last or end.
+// FaultCaptions.swift: the sentences that describe faults, recoveries and role changes.
 //
-// An observed fault is described by what was observed. "Stalled" doesn't say whether a signal, a hypervisor or swapping
+// A run is divided into phases, during which no member's state changes. A `PhaseChange` is what happened between two of
+// them: a crash, a partition, a recovery, a new leader. An `Obstacle` is a lasting condition that keeps a member from
+// receiving or storing log entries. This file describes both, for step captions (Captions.swift) and headlines.
+//
+// Some faults are injected on purpose, so we know exactly what they were. Others are only inferred from their symptoms,
+// and their sentences stick to what was observed. "Stalled" doesn't say whether a signal, a hypervisor or swapping
 // stopped the process, because the traces don't either.
 //
 // READ NEXT  RequestFigures.swift
@@ -9,10 +14,12 @@ import Identifiers
 import TraceModel
 
 extension CaptionFormatter {
+    /// Says what changed, as in "The leader n1 crashed."
     func sentence(about change: PhaseChange) -> String {
         let name = names[change.member]
         let subject = change.affectsLeader ? "The leader \(name)" : name
         return switch change.kind {
+        // Membership, and the member's process.
         case .added: "\(name) was added."
         case .promoted: "\(name) became a voting member."
         case .removed: "\(name) was removed."
@@ -25,6 +32,7 @@ extension CaptionFormatter {
         case .becameUnknown: "\(name)'s trace breaks off."
         case .becameKnown: "\(name)'s trace continues."
 
+        // Faults inferred from their symptoms.
         case .impaired(.stalled): "\(subject) stalled."
         case .impaired(.waitingForDisk): "\(subject) began a long wait for its disk."
         case .impaired(.notApplying): "\(subject) stopped applying entries."
@@ -35,10 +43,12 @@ extension CaptionFormatter {
         case .recovered(.notApplying): "\(name) applied entries again."
         case .recovered(.silent), .recovered(.unanswered): "\(name) was back in contact."
 
+        // Leadership.
         case .won(let term): "\(name) won the election for term \(term)."
         case .leads(let term): "\(name) was leader in term \(term)."
         case .steppedDown: "\(name) stepped down."
 
+        // Disk and network faults.
         case .diskSlowed(let milliseconds): "\(subject)'s disk slowed by \(milliseconds) ms."
         case .diskHung: "\(subject)'s disk started hanging."
         case .diskRecovered: "\(name)'s disk recovered."
@@ -50,7 +60,7 @@ extension CaptionFormatter {
         }
     }
 
-    /// A fault needs no mark, because the member's new state names it.
+    /// The label to draw in the figure. It's empty for most changes, since the lane already shows the new state.
     func shortLabel(of change: PhaseChange) -> String {
         switch change.kind {
         case .steppedDown: "steps down"
@@ -63,6 +73,7 @@ extension CaptionFormatter {
         }
     }
 
+    /// A clarification to follow the sentence. Empty if it needs none.
     func explanation(about change: PhaseChange) -> String {
         switch change.kind {
         case .impaired(.stalled), .paused: "Its process was frozen, but had not crashed."
@@ -81,12 +92,14 @@ extension CaptionFormatter {
         return "\(subject) \(verb) contact with \(list(peers))."
     }
 
+    /// Describes newly cut network links, as a partition if they amount to one.
     private func sentence(aboutCutting links: [MemberLink], _ change: PhaseChange) -> String {
         let phase = change.after.value
         func nameWithRole(_ member: MemberID) -> String {
             member == phase.newestLeader ? "\(names[member]) (the leader)" : names[member]
         }
 
+        // If only one member reported the cut, all we know is that its own messages were dropped.
         if let sender = history.onlySender(affectedBy: change) {
             let receivers = change.members.filter { $0 != sender }
             return "The network began to drop messages from \(nameWithRole(sender)) to \(list(receivers))."
@@ -103,6 +116,7 @@ extension CaptionFormatter {
         return "The network partitioned \(Self.list(sides[0].map(nameWithRole))) from \(list(sides[1]))."
     }
 
+    /// Says what kept a member from taking part, as in "n3 was isolated."
     func sentence(about obstacle: Obstacle, of member: MemberID) -> String {
         let name = names[member]
         return switch obstacle {

@@ -1,6 +1,13 @@
-// RequestFigures.swift: the headlines of a write and a read.
+// RequestFigures.swift: builds the figure for one client request, a write or a read.
 //
-// A headline says what the client saw. For a write, it adds what became of the entry if the client couldn't know.
+// TraceModel has already followed the request through the members' traces and listed its steps. This file adds the text
+// around them. The headline says what the client saw, and the summary explains it:
+//
+//     `put x 1` returned an error after 5 s. It took effect anyway.
+//     A client that gets no OK can't know whether its write will take effect.
+//
+// The traces show more than the client could know, so we also report whether a failed write took effect and whether a
+// read was stale. A request that was entered at a playground prompt gets a figure even if it never reached a member.
 //
 // READ NEXT  ElectionFigure.swift
 
@@ -15,7 +22,7 @@ extension EpisodeFigure {
     private static let listedComparisonLimit = 20
     private static let listedChangeLimit = 8
 
-    /// The figure of the write or read that the user chose.
+    /// Builds the figure for the write or read that the user chose. Throws if there's no such request.
     static func ofRequest(_ kind: DiagramKind, _ request: DiagramRequest) throws(DiagramError) -> EpisodeFigure {
         let formatter = CaptionFormatter(request)
         let history = request.history
@@ -65,7 +72,7 @@ extension EpisodeFigure {
         }
     }
 
-    /// What a write and a read have in common.
+    /// Sets up the parts of the figure that are the same for writes and reads.
     private init(
         _ steps: StepList, _ request: ClientRequest, _ participants: Participants, _ client: Client,
         _ formatter: CaptionFormatter
@@ -134,6 +141,7 @@ extension EpisodeFigure {
         summary.append("It ran the branch \(RequestFormatter.branch(branch)).")
     }
 
+    /// A sentence to append to the headline if the reply doesn't tell whether the write took effect. Empty otherwise.
     private func effect(of write: WriteEpisode) -> String {
         if write.client.reply == .success { return write.isLost ? " Another entry replaced it anyway." : "" }
         return switch write.effect {
@@ -173,6 +181,7 @@ extension EpisodeFigure {
             + "\(leader) only heard of a copy on \(fraction) disks, and needed \(write.members.majority)."
     }
 
+    /// Adds the latency breakdown, the background write to the database file, and a note listing the changed keys.
     private mutating func addDetails(of write: WriteEpisode) {
         waterfall = Waterfall(write.path, in: formatter.history, formatter.names)
         if let step = write.databaseStep, stepList.steps.allSatisfy({ $0.instant < step.instant }) {
@@ -214,6 +223,7 @@ extension EpisodeFigure {
         return !stepList.steps.contains { $0.event == indexEvent }
     }
 
+    /// Puts what a successful read returned into the headline and onto the reply arrow.
     private mutating func describeResult(_ range: RangeEvaluated, of read: ReadEpisode, command: String) {
         let latency = formatter.latencyPhrase(of: read.client, stepList)
         let foundKeys = Typography.pluralized(range.found, "key")
@@ -238,6 +248,8 @@ extension EpisodeFigure {
         }
     }
 
+    /// Says whether a read's result was up to date. A linearizable read (the default) has to see every write that was
+    /// acknowledged before it began. A serializable one is served from the member's own data, which may lag behind.
     private func freshness(of read: ReadEpisode) -> [String] {
         let name = formatter.names[read.members.contacted]
         let request = read.path.request
@@ -250,6 +262,7 @@ extension EpisodeFigure {
             ]
         }
 
+        // We have no evidence that it missed a write, so describe what this kind of read guarantees.
         if request.revision != .zero { return ["The client asked for data from a specific revision."] }
         if request.serializable {
             var sentences = ["For a serializable read, \(name) asked no other member, so the result may be stale."]

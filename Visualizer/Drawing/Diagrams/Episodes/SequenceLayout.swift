@@ -1,13 +1,18 @@
-// SequenceLayout.swift: an episode with a column for each member and a numbered row for each step.
+// SequenceLayout.swift: arranges an election, write or read as a sequence diagram.
+//
+// Each member gets a column (its lane), and time runs downward. A numbered step takes one or more rows: arrows for the
+// messages that led to it, a tile (a small labeled box) for what happened, and arrows for the messages it sent.
 //
 //                  client      n1, leader       n2
 //     4  1.9 ms      │             ┃       fsync 1.7 ms
-//     5              │             ┃<╌ I have it ╌●          the messages that led to the step
-//        2 ms        │         committed          │          its time and its mark
+//     5              │             ┃<╌ I have it ╌●          a message that led to step 5
+//        2 ms        │         committed          │          the step's time and tile
 //
-// A member's role and faults come from the phase at the row's time. They appear as a tile when they change, and
-// otherwise as the style of its lane. So even if the step in which a member crashed is omitted, an untimed row shows it
-// down before the next step.
+// A member's role and faults appear as a tile when they change, and otherwise as the style of its lane. We look them up
+// by time in the run's phases (the intervals in which no member's state changes) instead of deriving them from the
+// steps. So even if a crash was omitted for lack of space, an extra row shows the member down before the next step.
+//
+// The result is a `StepDiagram`, which can be rendered as text, as a slide or as Mermaid source.
 //
 // READ NEXT  SpaceTimeSlide.swift
 
@@ -15,6 +20,7 @@ import Identifiers
 import Trace
 import TraceModel
 
+/// Builds the rows of a sequence diagram from top to bottom.
 struct SequenceLayout {
     private typealias Tile = StepDiagram.Tile
     private typealias Row = StepDiagram.Row
@@ -31,10 +37,12 @@ struct SequenceLayout {
 
     private(set) var diagram: StepDiagram
     private let figure: EpisodeFigure
+    /// The members from left to right.
     private let members: [MemberID]
     private let firstMemberColumn: Int
     /// Each member's state as of the last row added.
     private var shownStates: [MemberID: ShownState] = [:]
+    /// New rows show the network partitions as they were at this time.
     private var networkMoment: Int64
 
     private var formatter: CaptionFormatter { figure.formatter }
@@ -42,7 +50,7 @@ struct SequenceLayout {
 
     /// The client, if there is one, is to the left of the members.
     private static let clientColumn = 0
-    /// A longer command or value wouldn't fit on its arrow.
+    /// How many characters of a command or value fit on an arrow.
     private static let labelLimit = 20
     /// With more members than this, a terminal is too narrow to say "follower" in the headers.
     private static let maxMembersWithFullHeaders = 6
@@ -95,6 +103,7 @@ struct SequenceLayout {
         if diagram.isLong { diagram.addStep("The members' roles at the start.", [styled(initialRow)]) }
     }
 
+    /// Appends the rows for one step.
     private mutating func add(_ step: EpisodeStep, _ sentence: String) {
         var rows: [Row] = []
 
@@ -126,6 +135,7 @@ struct SequenceLayout {
         diagram.addStep(sentence, rows + outgoingRows)
     }
 
+    /// Adds a band such as "211 ms waiting for n2's disk" for each interval (leg) of the episode's longest wait.
     private mutating func markLongestWait() {
         guard let wait = stepList.longestWait else { return }
         let steps = stepList.steps
@@ -145,7 +155,7 @@ struct SequenceLayout {
         }
     }
 
-    // MARK: Tiles
+    // MARK: Member states
 
     /// Advances the states that a step changes, and returns their new tiles by column.
     private mutating func applyStateChanges(of step: EpisodeStep) -> [Int: Tile] {
@@ -157,7 +167,8 @@ struct SequenceLayout {
         return updateStates(of: affectsEveryone ? members : [step.member], to: moment, after: step)
     }
 
-    /// Returns the tiles that changed, by column.
+    /// Advances members' states to `moment`, never backward. Returns tiles by column for those that changed, and for
+    /// the step's own member even if it didn't.
     private mutating func updateStates(of affected: [MemberID], to moment: Int64, after step: EpisodeStep? = nil)
         -> [Int: Tile]
     {
@@ -181,6 +192,7 @@ struct SequenceLayout {
         let phase = stepList.phases.phase(at: moment)
         let role = phase.members[member].role
 
+        // A member that has no bar in the timeline, or that we know nothing about, is grayed out.
         guard let state = phase.members[member], state.bar != nil, state.presence != .unknown else {
             return ShownState(tile: .muted(role), moment: moment)
         }
@@ -247,7 +259,7 @@ struct SequenceLayout {
 
     // MARK: Lanes and partitions
 
-    /// Adds the lanes and the partitions as they are now.
+    /// Returns the row with the partition lines and lane styles that apply at this point in the diagram.
     private func styled(_ row: Row) -> Row {
         var row = row
         let boundaries = stepList.phases.phase(at: networkMoment).partitionBoundaries(in: members)

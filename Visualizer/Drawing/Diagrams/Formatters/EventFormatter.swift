@@ -1,8 +1,14 @@
-// EventFormatter.swift: one sentence for each event, for the event list, the replay and the detailed logs.
+// EventFormatter.swift: a one-line description for every kind of trace event.
 //
-// All sentences are short and have the same structure, so that a page of them can be scanned quickly. The name of the
-// member is put in front of them. Each sentence has a sign for the member's column, which shows the kind of event
-// without colour.
+// Members record what they do as trace events (trace.proto). The event list, the browser replay and the simulator's
+// transcripts show those events to people, using the descriptions in this file:
+//
+//     ◆  n2 reaches its election timeout in term 2
+//     ★  n2 becomes leader in term 3
+//
+// Descriptions are short and start with a verb, so a page of them is easy to scan. The caller puts the member's name in
+// front. Each also has a color, and a glyph that shows the kind of event even without color. Routine events are marked
+// as minor, and the event list only counts those unless it's asked to show everything.
 //
 // READ NEXT  ReasonFormatter.swift
 
@@ -11,7 +17,7 @@ package import Identifiers
 package import Trace
 import TraceModel
 
-/// The kind of an event. The raw value draws it in a terminal.
+/// A broad category of events. The raw value is the character that stands for it in a terminal.
 enum EventGlyph: Character {
     case failure = "✕"
     case campaign = "◆"
@@ -36,11 +42,10 @@ enum EventGlyph: Character {
     }
 }
 
-/// The description of an event.
+/// How to present one event.
 struct EventDescription: Hashable, Sendable {
-    /// The sign in the member's column.
     var glyph: EventGlyph
-    /// What happened, without the name of the member.
+    /// What happened, without the member's name.
     var text: String
     var color: TextColor
     /// Whether the event gets a line of its own in the event list. Minor events are only counted.
@@ -59,6 +64,7 @@ struct EventDescription: Hashable, Sendable {
     }
 }
 
+/// Describes trace events, referring to members by name.
 struct EventFormatter: Sendable {
     let names: MemberNames
 
@@ -256,17 +262,18 @@ struct EventFormatter: Sendable {
         case .requestCancelled(let cancelled):
             .minor("learns that the client has given up on request \(cancelled.request.rawValue)")
 
-        // Messages are drawn as arrows, and `ReasonWords` describes their purpose.
+        // Messages are drawn as arrows, with labels from `MessageFormatter`.
         case .raftMessageSent, .raftMessageReceived: .minor("\(record.event.kind.name)")
         }
     }
 
+    /// Describes the event at an index in the history.
     func sentence(at event: Int, in history: CausalHistory) -> EventDescription { sentence(history.record(at: event)) }
 
     // MARK: Faults, roles and votes
 
     private func describeFault(_ fault: FaultInjected) -> EventDescription {
-        // The examiner's remarks about a student's program (StudentTrace.swift).
+        // When a student's Raft is graded, the grader's remarks are recorded as faults (StudentTrace.swift).
         if fault.fault == .messagesDisturbed, case .remark(let remark) = fault.detail {
             return EventDescription(.failure, remark, .failure)
         }
@@ -334,6 +341,7 @@ struct EventFormatter: Sendable {
         }
     }
 
+    /// Names the vote that a candidate counted, such as "the pre-vote from n2".
     private func ballot(_ counted: VoteCounted, at candidate: MemberID) -> String {
         var kind = "rejection"
         if counted.granted { kind = counted.pre ? "pre-vote" : "vote" }
@@ -358,7 +366,7 @@ struct EventFormatter: Sendable {
         .minor("applies the earlier change in entry \(changed.index): \(configuration(changed.configuration))")
     }
 
-    // MARK: Details
+    // MARK: Parts of descriptions
 
     /// `entry 5` or `entries 5 to 7`.
     func range(_ first: LogIndex, _ last: LogIndex) -> String {
@@ -372,7 +380,7 @@ struct EventFormatter: Sendable {
 
     private func lease(_ id: LeaseID) -> String { "lease \(String(id.rawValue, radix: 16))" }
 
-    /// The voters and learners of a configuration.
+    /// Lists a configuration's voters and learners. A joint one, during a membership change, has two sets of voters.
     func configuration(_ configuration: TraceConfiguration) -> String {
         var text =
             configuration.outgoing.isEmpty
@@ -399,19 +407,19 @@ struct EventFormatter: Sendable {
 }
 
 extension RaftStarted {
-    /// The last entry that was recovered.
+    /// The index of the last log entry that the member recovered from disk.
     var last: LogIndex { LogIndex(rawValue: first.rawValue &+ UInt64(entries.count) &- 1) }
 }
 
 extension TraceRecord {
-    /// The line of the event list, for a run that has no history yet. Nil for a minor event.
+    /// Describes the event, starting with the member's name, without needing a `CausalHistory`. Nil for a minor event.
     package func sentence(naming names: [MemberID: String]) -> String? {
         let formatter = EventFormatter(names: MemberNames(names))
         let description = formatter.sentence(self)
         return description.isMajor ? "\(formatter.names[member]) \(description.text)" : nil
     }
 
-    /// The same for any event, and without the subject. That of a received message is its sender.
+    /// Describes any event, leaving out the sentence's subject. For a received message, that subject is the sender.
     package func text(naming names: [MemberID: String]) -> String {
         let names = MemberNames(names)
         if case .raftMessageReceived(let received) = event {

@@ -1,19 +1,19 @@
-// KeyNames.swift: short names for long keys.
+// KeyNames.swift: abbreviates long keys so that they fit in a diagram and can still be told apart.
 //
-// Real keys are paths that begin alike and differ near the end. A diagram writes their common prefix once, and
-// shortens the rest so that each name still fits only one key:
+// Real keys tend to be paths that start the same way and differ near the end, so truncating them would make them look
+// alike. Instead, a diagram shows their common prefix once, and we abbreviate the rest so that it matches only one key:
 //
 //     /registry/pods/default/web-7d4b9c-1              pods/…/web-7d4b9c-1
 //     /registry/pods/default/web-7d4b9c-2      -->     pods/…/web-7d4b9c-2          prefix: /registry/
 //     /registry/services/specs/default/web             services/…/web
 //
-// A name that cannot be told from the others within its limit stays longer.
+// If we can't find an unambiguous abbreviation within the length limit, the name is left longer.
 //
 // READ NEXT  Narrator.swift
 
 package import Bytes
 
-/// The names of the keys in one diagram.
+/// Chooses display names for the keys in one diagram.
 package struct KeyNames: Sendable {
     /// One way to abbreviate a key: how many characters to keep before and after the ellipsis.
     private struct Abbreviation {
@@ -21,12 +21,12 @@ package struct KeyNames: Sendable {
         let tail: Int
     }
 
-    /// What all keys begin with, up to a `/`. Empty unless there are several keys, and one of them is long.
+    /// The path that all keys start with, ending in `/`. Empty if there's none worth factoring out.
     package private(set) var prefix = ""
     /// The keys without that prefix.
     private var relativeKeys: [String] = []
 
-    /// The longest key that a sentence has in full.
+    /// The longest key, in characters, that a sentence shows in full.
     package static let sentenceLimit = 80
     /// A separate prefix is one more thing to read, so we only use one if some key is long and it saves enough space.
     private static let maxShortKeyLength = 16
@@ -36,6 +36,7 @@ package struct KeyNames: Sendable {
     /// Longer keys are shortened to this many characters before we compare them.
     private static let maxKeyLength = 1000
 
+    /// Takes all the keys in the diagram. Without any, names are abbreviated without regard to ambiguity.
     package init(_ keys: some Sequence<ByteSlice> = []) {
         let sortedKeys = Set(keys).sorted().map(Self.printable)
         prefix = Self.commonPath(of: sortedKeys)

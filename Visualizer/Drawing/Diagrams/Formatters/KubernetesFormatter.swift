@@ -1,11 +1,13 @@
-// KubernetesFormatter.swift: what the first bytes of a value tell about an object of Kubernetes.
+// KubernetesFormatter.swift: a readable label for a value that Kubernetes stored in etcd.
 //
-// A trace has only the beginning of each value. That is enough for the kind, and the key has the name:
+// Kubernetes stores most objects as protobuf, sometimes encrypted, so printing the bytes doesn't help anyone. A trace
+// only records the first few bytes of each value, but those are enough to tell the object's kind or how it's encrypted.
+// The object's name is already in the key.
 //
 //     k8s\0 0A 15 0A 07 apps/v1 12 0A Deployment ...       Deployment
 //     k8s:enc:aescbc:v1:key1: ...                          aescbc, key key1
 //
-// To see what has changed, a diagram needs whole values, from a snapshot or an endpoint.
+// Showing what changed inside an object takes whole values, which have to come from a snapshot or a running cluster.
 //
 // READ NEXT  KeyNames.swift
 

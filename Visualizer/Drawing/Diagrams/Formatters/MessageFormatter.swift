@@ -1,8 +1,12 @@
-// MessageFormatter.swift: the labels and looks of messages.
+// MessageFormatter.swift: labels and arrow styles for the Raft messages that members send each other.
 //
-// Labels begin with a short form of the name in the Raft paper (Vote for RequestVote, Append for AppendEntries),
-// followed by the most important fields. "t3" is term 3, and "2/5" is the entry of term 2 at index 5, as in all
-// diagrams.
+// The event list and the browser replay show many messages at once, so the labels are terse. A request's label starts
+// with a short form of its name in the Raft paper (Vote for RequestVote, Append for AppendEntries), followed by its
+// most important fields:
+//
+//     Vote t3 · last entry 2/5      "t3" is term 3, and "2/5" is the entry at index 5, which is from term 2
+//
+// Diagrams of a single election, write or read use friendlier labels (Captions.swift).
 //
 // READ NEXT  EventFormatter.swift
 
@@ -11,7 +15,7 @@ import Trace
 import TraceModel
 
 extension TraceMessage {
-    /// Whether the event list gives it a line without `--all`.
+    /// Whether the event list shows the message without `--all`. It hides routine traffic, such as heartbeats.
     var isMajor: Bool {
         switch type {
         case .app: entries > 0
@@ -21,12 +25,11 @@ extension TraceMessage {
         }
     }
 
-    /// Whether an append response confirms no entry and rejects none. The leader of an earlier term learns from such a
-    /// response that a later one has begun.
+    /// Whether this is an append response that neither acknowledges nor rejects any entry. Its only purpose is to tell
+    /// a stale leader that a later term has begun.
     var hasOnlyTerm: Bool { type == .appResp && !reject && index == .zero }
 }
 
-/// Labels and looks of messages between members.
 enum MessageFormatter {
     /// A family of related message types that are drawn alike.
     struct Group {
@@ -112,6 +115,7 @@ enum MessageFormatter {
         }
     }
 
+    /// A reply is drawn as a variant of its request's arrow, except that rejections have a style of their own.
     static func arrowStyle(_ message: TraceMessage) -> ArrowStyle {
         let requestStyle = group(message.type).requestStyle
         switch message.type {

@@ -1,6 +1,8 @@
-// Narrator.swift: one line of words for each occurrence of a chronicle.
+// Narrator.swift: the text that the event list and the browser replay show for a run.
 //
-// The event list and the replay show the same history, and must not contradict each other, so both take their words from here.
+// Both present the same history event by event, and they mustn't contradict each other, so both get their text here.
+// `Narrator` mostly delegates to the formatters in this directory. What it adds is context that a single event lacks,
+// such as whether a message ever arrived or why a vote was rejected, which it gets from a `HistoryCursor`.
 //
 // READ NEXT  Excerpt.swift
 
@@ -9,15 +11,16 @@ package import Identifiers
 package import Trace
 package import TraceModel
 
-/// One event in words.
+/// A complete line of text for one event, and how to display it.
 package struct Narration: Sendable {
     let glyph: EventGlyph
-    /// Begins with the name of the member.
+    /// Starts with the member's name, or with "n1 -> n2" for a message.
     package let text: String
     package let color: TextColor
     /// Whether the event list gives it a line without `--all`.
     package var isMajor: Bool
 
+    /// The character that shows the kind of event.
     package var symbol: String { String(glyph.rawValue) }
 }
 
@@ -35,13 +38,14 @@ package struct Narrator: Sendable {
         names = request.names
     }
 
+    // MARK: Events
 
     /// Why an event happened. Nil if the traces do not show it.
     package func reason(for event: Int) -> Reason? {
         ReasonFormatter(history: history, names: names).reason(for: event)
     }
 
-    /// What the diagrams print below themselves: missing traces, and members that are inferred.
+    /// The caveats printed below a diagram, such as missing traces or members known only from their messages.
     package var footnotes: [String] { Footnotes(history, names).lines.map(\.text) }
 
     /// Describes `event`, which must be the one that `cursor` returned last.
@@ -74,10 +78,12 @@ package struct Narrator: Sendable {
             isMajor: description.isMajor)
     }
 
+    /// Describes a message and whether it arrived.
     private func narration(of message: SentMessage, from sender: Replica?) -> Narration {
         let content = message.content
         let isLost = message.delivery == .lost || message.delivery == .neverSent
 
+        // If the receiver recorded no trace, we can't tell whether it got the message.
         let isUntraced = history.isInferred(content.to) && message.delivery == .notRecorded
         let outcome = isUntraced ? " (perhaps received)" : MessageFormatter.outcome(message.delivery)
         return Narration(
@@ -87,6 +93,7 @@ package struct Narrator: Sendable {
             isMajor: content.isMajor)
     }
 
+    /// Describes a network partition starting or ending.
     package func sentence(_ change: CutLinks.Change) -> String {
         switch change {
         case .allHealed: "All links are restored"
@@ -98,7 +105,7 @@ package struct Narrator: Sendable {
 
     // MARK: Log entries
 
-    /// What an entry contains, in a few letters. The first entry of a new leader is `empty`.
+    /// A very short label for a log entry: "conf" for a membership change, its request if we know it, or else its size.
     package func command(_ entry: TraceEntry, at index: LogIndex, in logs: LogHistory) -> String {
         if entry.kind != .normal { return "conf" }
         if let request = logs.arrival(of: index, entry.term).flatMap(history.request(at:)) {
@@ -107,7 +114,8 @@ package struct Narrator: Sendable {
         return entry.sizeBytes == 0 ? "empty" : "\(entry.sizeBytes) B"
     }
 
-    /// What the ring writes in an entry's box, such as `x=1`. Empty if no event says what the entry contains.
+    /// The label for an entry's box in the replay, such as `x=1`. Empty for a new leader's first entry, a membership
+    /// change, or an entry whose content wasn't recorded.
     package func label(at index: LogIndex, in log: Replica, _ logs: LogHistory) -> String {
         let content = logs.content(at: index, in: log)
 
@@ -135,6 +143,7 @@ package struct Narrator: Sendable {
 
     // MARK: Messages, members and requests
 
+    /// The label for a message's arrow. The sender's state, if known, supplies the term of an appended entry.
     package func label(_ message: TraceMessage, from sender: Replica?) -> String {
         MessageFormatter.label(message) { sender?.term(at: $0) }
     }
@@ -142,10 +151,12 @@ package struct Narrator: Sendable {
     /// The message's CSS class: `append`, `vote`, `heartbeat`, `snapshot`, `read` or `other`.
     package func group(of message: TraceMessage) -> String { MessageFormatter.group(message.type).cssClass }
 
+    /// Whether the message is drawn as a response, with an open arrowhead.
     package func isResponse(_ message: TraceMessage) -> Bool { MessageFormatter.arrowStyle(message).head == .vee }
 
     package func role(of replica: Replica) -> String { replica.roleName }
 
+    /// The request as an etcdctl command.
     package func command(_ request: RequestReceived) -> String {
         RequestFormatter.commandLine(request, limit: KeyNames.sentenceLimit)
     }
@@ -153,6 +164,7 @@ package struct Narrator: Sendable {
     /// The value that a put stored, shortened if it's long.
     package func value(_ written: RevisionWritten) -> String { RequestFormatter.value(written, limit: Self.valueLimit) }
 
+    /// The key or key range that a watcher watches.
     package func keys(of watcher: WatcherCreated) -> String {
         RequestFormatter.keys(watcher.key.slice, watcher.rangeEnd.slice, limit: KeyNames.sentenceLimit)
     }

@@ -1,10 +1,11 @@
-// ReasonFormatter.swift: why something happened, as a teacher would say it.
+// ReasonFormatter.swift: explains why an event happened, for the captions in the browser replay.
 //
 //     n2 reaches its election timeout    Because n2 heard nothing from its leader n1 for 1.2 s: n1 was paused
 //     n2 -> n3  PreVote t3               Because n2 becomes pre-candidate, still in term 2
 //
-// `TraceModel` decides what the cause is (Causes.swift). A line of the event list names a message or a write, but a reason
-// must say what it means to the member. This file has those clauses, and uses the line for all other events.
+// `TraceModel` finds the earlier event that caused it (Causes.swift), and this file phrases that cause as a clause.
+// Often the event's usual description will do (EventFormatter.swift). But a label like "ok · match 5" explains nothing,
+// so messages, disk writes and faults have their own wording here, which says what they meant to the member.
 //
 // READ NEXT  RequestFormatter.swift
 
@@ -12,22 +13,23 @@ import Identifiers
 import Trace
 import TraceModel
 
-/// The explanation of one event.
+/// Why an event happened, as a sentence in two parts: `opening` followed by `clause`.
 package struct Reason: Sendable {
-    /// The event that the clause is about.
+    /// The history index of the event that caused it.
     package let cause: Int
     /// Such as `Because` or `It is lost because`.
     package let opening: String
     package let clause: String
-    /// Whether only the order of the events shows the cause.
+    /// Whether we deduced the cause from the order of events, rather than finding it recorded in a trace.
     package let isInferred: Bool
 }
 
+/// Explains the events of one history, which are identified by their index in it.
 struct ReasonFormatter {
     let history: CausalHistory
     let names: MemberNames
 
-    /// Nil if no cause is known.
+    /// Explains an event, or returns nil if its cause is unknown.
     func reason(for event: Int) -> Reason? {
         guard let cause = history.cause(of: event) else { return nil }
         var opening = "Because"
@@ -38,6 +40,8 @@ struct ReasonFormatter {
         case .delay: opening = "It is delayed because"
         case .recovery: opening = "It gets through because"
         case .silence(let leader, let nanoseconds):
+            // The cause is either the leader's last message or the fault that silenced it. Only a fault is worth
+            // adding.
             let isFault = history.content(cause.event) == nil
             let duration = silenceDuration(nanoseconds)
             let silence = "\(memberName(at: event)) heard nothing from its leader \(names[leader]) for \(duration)"
@@ -112,7 +116,7 @@ struct ReasonFormatter {
         }
     }
 
-    /// What the sender of a message wants from its receiver.
+    /// Says what a message means, as a phrase to follow the sender's name: "asks n2 for its vote in term 3".
     static func purpose(of message: TraceMessage, _ names: MemberNames) -> String {
         let receiver = names[message.to]
         return switch message.type {

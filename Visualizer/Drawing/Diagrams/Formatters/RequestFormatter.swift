@@ -1,9 +1,11 @@
-// RequestFormatter.swift: client requests in the form of etcdctl commands.
+// RequestFormatter.swift: formats client requests, keys and values in the style of etcdctl commands.
 //
 //     get x --rev=7        delete a/ --prefix        compact 6        put x
 //
-// Readers can type the same command to repeat the request. A range that etcdctl has no option for is shown with its
-// two ends, `a … c`. The first key belongs to the range, the last one does not.
+// A trace records a request's fields, but readers know requests by the commands they type, so diagrams show those. A
+// key range that etcdctl has no option for is written `a … c`, which includes the first key and excludes the last.
+//
+// Keys and values can be long. Wherever a function takes a `limit`, each one is shortened to that many characters.
 //
 // READ NEXT  KubernetesFormatter.swift
 
@@ -34,13 +36,13 @@ enum RequestFormatter {
         return words.filter { !$0.isEmpty }.joined(separator: " ")
     }
 
-    /// The same as a sentence for a list of events.
+    /// Describes a request's arrival for the event list.
     static func received(_ request: RequestReceived) -> String {
         let command = commandLine(request, limit: KeyNames.sentenceLimit)
         return command.isEmpty ? "receives a request" : "receives the request: \(command)"
     }
 
-    /// A request in a few letters, for a narrow cell. A put is shown as its key only.
+    /// A label of a few characters, for a narrow cell. A put is shown as just its key.
     static func shortLabel(_ request: RequestReceived) -> String {
         switch request.method {
         case .deleteRange: "del \(key(request.key, limit: shortDeletedKeyLimit))"
@@ -52,7 +54,7 @@ enum RequestFormatter {
 
     // MARK: Values
 
-    /// The value that a write stored, as far as the trace contains it.
+    /// Formats the value that a write stored, or as much of it as the trace recorded.
     static func value(_ written: RevisionWritten, limit: Int) -> String {
         value(written.value, fullSize: written.valueBytes, limit: limit)
     }
@@ -66,8 +68,9 @@ enum RequestFormatter {
         return Typography.printable(recorded, limit: .max).prefix(limit - 1) + "…"
     }
 
+    // MARK: Transactions
 
-    /// A comparison and its result: `if mod_revision(/a) = 280: no, it is 283`.
+    /// Formats a transaction's comparison and its result: `if mod_revision(/a) = 280: no, it is 283`.
     static func comparison(_ compared: ComparisonEvaluated, limit: Int = KeyNames.sentenceLimit) -> String {
         let property =
             switch compared.property {
@@ -129,8 +132,8 @@ enum RequestFormatter {
 
     private static func isZeroByte(_ key: ByteSlice) -> Bool { key.count == 1 && key.view[0] == 0 }
 
-    /// Whether a range contains exactly the keys that begin with `key`. Its end is then the same bytes with the last
-    /// one increased by 1.
+    /// Whether `end` is `key` with its last byte incremented, so that the range holds exactly the keys starting with
+    /// `key`.
     private static func isEnd(_ end: ByteSlice, ofPrefix key: ByteSlice) -> Bool {
         guard !key.isEmpty, end.count == key.count, key.view[key.count - 1] < UInt8.max else { return false }
         let last = key.count - 1

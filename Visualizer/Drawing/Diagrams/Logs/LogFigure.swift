@@ -1,4 +1,7 @@
-// LogFigure.swift: logs side by side, as in Figures 6 and 7 of the Raft paper.
+// LogFigure.swift: the content of a diagram that compares members' Raft logs, like the Raft paper's Figures 6 and 7.
+//
+// Each row is one member's log and each column is a log index. A cell shows an entry's command and the term of the
+// leader that created it. Here n1 lacks entry 7, and its entry 6 conflicts with the leader's:
 //
 //                  5         6         7
 //     n3, leader  │term 2   │term 3   │term 3   ┃        the thick line is the member's commit index
@@ -15,13 +18,17 @@ import Identifiers
 import Trace
 import TraceModel
 
+/// A table of log entries, with a headline and the steps that explain how the logs changed.
 struct LogFigure {
+    /// One member's copy of a log entry.
     struct Entry: Equatable {
         let term: Term
         let command: String
+        /// Whether this member knows that the entry is committed.
         let isCommitted: Bool
+        /// False while the member is still waiting for the entry to be fsynced.
         let isDurable: Bool
-        /// Whether the leader has another entry at this index, or none.
+        /// Whether the leader has a different entry at this index, or none.
         let conflicts: Bool
     }
 
@@ -33,14 +40,17 @@ struct LogFigure {
         case snapshot
         /// The traces don't show what the log has here.
         case unknown
-        /// The leader has an entry here.
+        /// The member lacks an entry that the leader has.
         case missing
-        /// The log has entries among those that aren't shown.
+        /// The column stands for skipped indexes, and the log has entries among them.
         case more
     }
 
+    /// One log at one point in time.
     struct Row {
+        /// Usually one member, but members with identical rows may share one.
         var members: [MemberID]
+        /// A role or fault, such as "leader" or "down". Empty for a healthy follower.
         let role: String
         let cells: [Cell]
         let commit: LogIndex
@@ -60,7 +70,7 @@ struct LogFigure {
     let phases: [Interval<Phase>]
     var headline = ""
     var summary: [String] = []
-    /// Nil stands for a run of entries that aren't shown.
+    /// The log index in each column. Nil is a gap, which stands for a range of skipped indexes.
     private(set) var columns: [LogIndex?] = []
     var panels: [Panel] = []
     var stepList: StepList
@@ -74,7 +84,7 @@ struct LogFigure {
         self.phases = phases
     }
 
-    /// Makes these ascending indexes the columns, and marks every gap up to `last`.
+    /// Makes a column for each of the ascending `indexes`, with a gap wherever indexes from 1 to `last` are skipped.
     mutating func setColumns(_ indexes: [LogIndex], last: LogIndex) {
         columns = []
         var previous = LogIndex.zero
@@ -86,6 +96,7 @@ struct LogFigure {
         if previous < last { columns.append(nil) }
     }
 
+    /// Builds the row for a member's log, marking where it differs from the leader's. Call `setColumns` first.
     func row(of log: Replica, at moment: Int64, comparedWith leader: Replica) -> Row {
         var cells: [Cell] = []
         var previousIndex = LogIndex.zero
@@ -122,7 +133,7 @@ struct LogFigure {
     private func cell(at index: LogIndex, in log: Replica, comparedWith leader: Replica) -> Cell {
         if index < log.first { return log.isLogStartKnown ? .snapshot : .unknown }
         guard let term = log.term(at: index) else {
-            // A killed member may have stored entries that it had no time to record.
+            // A killed member may have stored and acknowledged entries that never made it into its trace.
             let wasAcknowledged = log.activity == .down && index <= history.lastEntry(acknowledgedBy: log.member)
             let isLogUnknown = !log.isLogStartKnown && log.entries.isEmpty
             if wasAcknowledged || isLogUnknown { return .unknown }
@@ -145,7 +156,7 @@ struct LogFigure {
             ))
     }
 
-    /// Empty if the traces don't show it.
+    /// Describes what an entry contains, such as "put x 1". Empty if the traces don't show it.
     func command(_ content: LogHistory.Content) -> String {
         switch content {
         case .request(let request, let arrival): formatter.command(request, arrival: arrival)
@@ -164,11 +175,12 @@ struct LogFigure {
         }
     }
 
+    /// Every entry that's shown, in all panels.
     var entries: [Entry] {
         panels.flatMap(\.rows).flatMap(\.cells).compactMap { if case .entry(let entry) = $0 { entry } else { nil } }
     }
 
-    /// The column that a step of the repair is about.
+    /// The column of the entry that a repair step is about. Nil if there's no such entry or it isn't shown.
     func column(of step: EpisodeStep) -> Int? {
         switch step.kind {
         case .appendRejected(let append, _), .appendAccepted(let append): columns.firstIndex(of: append.index)
@@ -177,6 +189,7 @@ struct LogFigure {
         }
     }
 
+    /// A claim for each entry that's shown as committed. Tests compare these with what happened in the simulator.
     var claims: [Claim] {
         panels.flatMap(\.rows).flatMap { row in
             zip(columns, row.cells).compactMap { index, cell -> Claim? in

@@ -1,9 +1,9 @@
-// LogLayout.swift: a figure of logs as text and as a slide.
+// LogLayout.swift: turns a `LogFigure`, a table of the members' Raft logs, into a finished diagram.
 //
-// Every entry gets a cell of the same size, with its term above its command. On a slide, a cell has its term's color:
-// solid once the member has it on disk and knows that it's committed, and pale until then.
+// Every diagram has two forms: text for a terminal (LogText.swift) and an image (LogSlide.swift). This file produces
+// both, picks the image's font size, and provides the captions and the legend that they share.
 //
-// READ NEXT  StepDiagram.swift
+// READ NEXT  LogText.swift
 
 import TraceModel
 
@@ -26,6 +26,7 @@ extension LogFigure {
     /// With `--details` there can be any number of panels, and each one's heading is a whole sentence.
     var isDetailed: Bool { formatter.level == .details }
 
+    /// Lays out the figure. `width` is the terminal's width in columns.
     func diagram(_ request: DiagramRequest, width: Int) -> Diagram {
         let text = textPage(request, width: isDetailed ? width : min(width, Self.standardTerminalWidth))
         if isDetailed || request.isFigureOnly {

@@ -1,9 +1,14 @@
-// RepairFigure.swift: what did a member miss, and how did it catch up?
+// RepairFigure.swift: builds the replication diagram, which shows what a member missed and how it caught up.
 //
-// The figure shows the logs before and after a repair. If no log ever needed one, it follows the last write instead.
-// With `--details`, there's a panel for every change to the entries that are shown.
+// A member that was down or cut off may lack log entries, or hold uncommitted ones that conflict with the new leader's.
+// The leader repairs its log by finding the last entry they agree on and sending everything after it (paper, 5.3).
+// This file fills in a `LogFigure` with the first of these that applies:
 //
-// READ NEXT  LogLayout.swift
+//     showRepair          The logs before and after a repair.
+//     showNothingMissed   The logs at one point, if the user asked about members that had no repair.
+//     showReplication     The logs before and after the last write was replicated.
+//
+// READ NEXT  LogChangePanels.swift
 
 import Identifiers
 import Trace
@@ -22,6 +27,7 @@ extension LogFigure {
     /// How many repeated rejections are enough to show the leader backing up.
     private static let shownRejections = 2
 
+    /// Builds the replication figure that the user asked for. Throws if there's no log to show.
     static func ofReplication(_ request: DiagramRequest) throws(DiagramError) -> LogFigure {
         let run = RunSummary(request.history)
         var figure = LogFigure(request, run.phases)
@@ -36,6 +42,7 @@ extension LogFigure {
         if request.level == .details { try figure.showEveryChange(Excerpt(request)) }
         if figure.panels.isEmpty { throw DiagramError("these traces contain no log entry") }
 
+        // The usual summary relies on Raft's guarantees, so it doesn't apply if the members broke its rules.
         if let warning = figure.formatter.violationWarning {
             figure.summary = [warning]
         } else if request.level == .plain {
@@ -101,7 +108,7 @@ extension LogFigure {
         return rows
     }
 
-    // MARK: A log that differs
+    // MARK: A log that needed repair
 
     /// Shows all the logs before the repair and, if it finished, the repaired log afterward.
     private mutating func showRepair(_ repair: RepairEpisode) {
@@ -160,6 +167,7 @@ extension LogFigure {
     }
 
     private func conflictSentence(for repair: RepairEpisode, subject: String) -> String {
+        // A single conflicting write is quoted. Anything else is counted.
         let content = logs.content(at: repair.firstMismatch, in: repair.log)
         let count = Int(clamping: repair.log.last.rawValue &- repair.firstMismatch.rawValue &+ 1)
         let isSingleWrite = content.isWrite && count == 1
@@ -227,9 +235,10 @@ extension LogFigure {
         return sentences.isEmpty ? [] : ["At that time,"] + sentences
     }
 
-    // MARK: No log differs
+    // MARK: No log needed repair
 
-    /// For example, a member was unavailable, but the entries it missed were discarded later.
+    /// Shows the logs at `time` (`.max` for the end of the run), for members that didn't have to catch up. That can
+    /// happen even after an outage, if the entries they missed were discarded later.
     private mutating func showNothingMissed(by members: [MemberID], at time: Int64) {
         guard let cluster = logs.moment(at: time) else { return }
         let replicas = cluster.state.values
