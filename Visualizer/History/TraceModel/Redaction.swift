@@ -20,57 +20,68 @@ extension CausalHistory {
     /// The same history with numbers instead of keys and values.
     package func redacted() -> CausalHistory {
         var redactor = Redactor()
-        for event in order { _ = redactor.visit(record(at: Int(event))) }
+        for event in order { _ = redactor.redact(record(at: Int(event))) }
         redactor.numberKeys()
+
         var loader = HistoryLoader()
-        for event in order { loader.add(redactor.visit(record(at: Int(event)))) }
+        for event in order { loader.add(redactor.redact(record(at: Int(event)))) }
         return loader.finish()
     }
 }
 
 /// Visits all events twice: first to collect the keys, then to replace them.
 private struct Redactor: FieldVisiting {
-    private var keys: [TraceBytes: TraceBytes] = [:]
-    private var values: [TraceBytes: Int] = [:]
-    private var hashes: [UInt64: UInt64] = [:]
-    private let rows = Dictionary(uniqueKeysWithValues: Event.table.rows.map { ($0.kind.number, $0) })
+    /// The replacement for each key seen so far. They're all empty until `numberKeys` is called.
+    private var keyReplacements: [TraceBytes: TraceBytes] = [:]
+    private var valueNumbers: [TraceBytes: Int] = [:]
+    private var hashNumbers: [UInt64: UInt64] = [:]
+    /// The event table's row for each kind, which can turn a modified payload back into an `Event`.
+    private let rowsByKind = Dictionary(uniqueKeysWithValues: Event.table.rows.map { ($0.kind.number, $0) })
 
-    mutating func visit(_ record: TraceRecord) -> TraceRecord {
-        var (record, payload) = (record, record.event.payload)
+    /// Returns a copy of the record with its sensitive fields replaced, and remembers any new keys.
+    mutating func redact(_ record: TraceRecord) -> TraceRecord {
+        var payload = record.event.payload
         payload.fields(&self)
-        guard let event = rows[type(of: payload).kind.number]?.event(payload) else {
-            preconditionFailure("the table of events lacks \(type(of: payload).kind.name)")
+
+        let kind = type(of: payload).kind
+        guard let event = rowsByKind[kind.number]?.event(payload) else {
+            preconditionFailure("the table of events lacks \(kind.name)")
         }
-        record.event = event
-        return record
+        var redacted = record
+        redacted.event = event
+        return redacted
     }
 
     mutating func numberKeys() {
-        let digits = String(keys.count).count
-        for (position, key) in keys.keys.map(\.slice).sorted().enumerated() {
+        let width = String(keyReplacements.count).count
+        let sortedKeys = keyReplacements.keys.map(\.slice).sorted()
+        for (position, key) in sortedKeys.enumerated() {
             let number = String(position + 1)
-            keys[TraceBytes(key)] = TraceBytes(
-                stringLiteral: String(repeating: "0", count: digits - number.count) + number)
+            let padding = String(repeating: "0", count: width - number.count)
+            keyReplacements[TraceBytes(key)] = TraceBytes(stringLiteral: padding + number)
         }
     }
+
 
     mutating func data(_ name: StaticString?, _ value: inout TraceBytes) {
         if value.isEmpty { return }
         if name?.description == "value" {
-            let number = values[value] ?? values.count + 1
-            values[value] = number
+            let number = valueNumbers[value] ?? (valueNumbers.count + 1)
+            valueNumbers[value] = number
             value = TraceBytes(stringLiteral: String(number))
-        } else if value != "\0" {
-            // A single zero byte is not a secret: it stands for "from the first key" or "to the last key".
-            if keys[value] == nil { keys[value] = TraceBytes() }
-            value = keys[value]!
+            return
         }
+
+        // A single zero byte isn't a secret. In a range, it means "from the first key" or "to the last key".
+        if value == "\0" { return }
+        if keyReplacements[value] == nil { keyReplacements[value] = TraceBytes() }
+        value = keyReplacements[value]!
     }
 
     mutating func identifier(_ name: StaticString?, _ value: inout UInt64) {
         guard name?.description == "hash" else { return }
-        let number = hashes[value] ?? UInt64(hashes.count + 1)
-        hashes[value] = number
+        let number = hashNumbers[value] ?? UInt64(hashNumbers.count + 1)
+        hashNumbers[value] = number
         value = number
     }
 

@@ -44,21 +44,25 @@ extension Filter {
         var range = 0..<history.count
         if let window { range = range.clamped(to: Range(window.clamped(to: 0...history.count))) }
         if terms == nil, indexes == nil, selection == nil { return range }
-        var first: Int?
-        var last = range.lowerBound
+
+        var firstMatch: Int?
+        var lastMatch = range.lowerBound
         for position in range {
-            let slot = Int(history.order[position])
-            if let selection, !selection.isAbout(slot) { continue }
-            let event = history.record(at: slot).event
-            let isMatch =
-                (terms.map { terms in event.terms.contains { terms.contains($0.rawValue) } } ?? true)
-                && (indexes.map { indexes in event.indexes.map { $0.overlaps(indexes) } ?? false } ?? true)
-            guard isMatch else { continue }
-            first = first ?? position
-            last = position
+            let event = Int(history.order[position])
+            if let selection, !selection.isAbout(event) { continue }
+            guard matchesTermsAndIndexes(history.record(at: event).event) else { continue }
+            if firstMatch == nil { firstMatch = position }
+            lastMatch = position
         }
-        guard let first else { return range.lowerBound..<range.lowerBound }
-        return first..<(last + 1)
+        guard let firstMatch else { return range.lowerBound..<range.lowerBound }
+        return firstMatch..<(lastMatch + 1)
+    }
+
+    private func matchesTermsAndIndexes(_ event: Event) -> Bool {
+        if let terms, !event.terms.contains(where: { terms.contains($0.rawValue) }) { return false }
+        guard let indexes else { return true }
+        guard let eventIndexes = event.indexes else { return false }
+        return eventIndexes.overlaps(indexes)
     }
 
     /// Whether a key begins with one of the selected prefixes.
@@ -112,7 +116,7 @@ extension Event {
 
     /// The log indexes that an event is about.
     package var indexes: ClosedRange<UInt64>? {
-        let span: (LogIndex, LogIndex)? =
+        let bounds: (first: LogIndex, last: LogIndex)? =
             switch self {
             case .entriesAppended(let event): (event.first, event.last)
             case .commitAdvanced(let event): (event.commit, event.commit)
@@ -122,8 +126,8 @@ extension Event {
             case .raftMessageReceived(let event): event.message.indexBounds
             default: nil
             }
-        guard let span, span.0 <= span.1 else { return nil }
-        return span.0.rawValue...span.1.rawValue
+        guard let bounds, bounds.first <= bounds.last else { return nil }
+        return bounds.first.rawValue...bounds.last.rawValue
     }
 }
 

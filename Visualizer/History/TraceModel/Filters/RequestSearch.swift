@@ -14,75 +14,86 @@ package import Trace
 extension CausalHistory {
     /// The maximum number of requests returned. To draw an older one, the user names it in the filter.
     private static let requestLimit = 200
+    private static let requestKinds = EventKinds(RequestReceived.kind, RequestProposed.kind, EntryApplied.kind)
 
     /// The `request-received` events of some members that match the filter, newest first.
     package func newestRequests(_ methods: Set<TraceMethod>, _ filter: Filter, at members: [MemberID]) -> [Int] {
-        let proposed = proposals(matching: filter)
-        let matching = filter.keys.isEmpty ? nil : Set(requests(matching: filter))
-        var found: [Int] = []
-        for position in order.indices.reversed() where filter.window?.contains(position) ?? true {
+        // Some criteria depend on a request's later events, so we evaluate those up front. Nil means unrestricted.
+        let entryMatches = requestsWithEntries(matching: filter)
+        let keyMatches = filter.keys.isEmpty ? nil : Set(requests(matching: filter))
+
+        var matches: [Int] = []
+        for position in order.indices.reversed() {
+            if let window = filter.window, !window.contains(position) { continue }
             let event = Int(order[position])
-            guard let received = payload(RequestReceived.self, at: event), methods.contains(received.method),
-                matching?.contains(event) ?? filter.allows(key: received.key), proposed?.contains(event) ?? true
-            else { continue }
+            guard let request = payload(RequestReceived.self, at: event), methods.contains(request.method) else {
+                continue
+            }
+
+            // Even a filter that asks for no particular keys may hide some.
+            let isKeyAllowed = keyMatches?.contains(event) ?? filter.allows(key: request.key)
+            guard isKeyAllowed else { continue }
+            if let entryMatches, !entryMatches.contains(event) { continue }
             let record = record(at: event)
-            if let number = filter.request, number != record.number { continue }
-            if !members.contains(record.member) { continue }
-            found.append(event)
-            if found.count == Self.requestLimit { break }
+            guard filter.allowsRequest(numbered: record.sequence), members.contains(record.member) else { continue }
+
+            matches.append(event)
+            if matches.count == Self.requestLimit { break }
         }
-        return found
+        return matches
     }
 
     /// The `request-received` events with the keys and the number in the filter. A transaction has only its first key
     /// in that event. The others appear when its entry is applied.
     func requests(matching filter: Filter) -> [Int] {
-        var found: [Int] = []
+        var matches: [Int] = []
         for lane in lanes {
-            var transactions: [EventSequence: Int] = [:]
-            var proposed: [UInt64: Int] = [:]
+            // A transaction's `request-received` event only has its first key. If that doesn't match, we follow the
+            // transaction through its proposal until it's applied, which reveals the other keys.
+            var transactionsBySequence: [EventSequence: Int] = [:]
+            var transactionsByProposalID: [UInt64: Int] = [:]
             for event in lane.events where isAny(of: Self.requestKinds, event) {
                 let record = record(at: event)
                 switch record.event {
-                case .requestReceived(let request) where filter.request ?? record.number == record.number:
+                case .requestReceived(let request) where filter.allowsRequest(numbered: record.sequence):
                     if filter.allows(request.key, upTo: request.rangeEnd) {
-                        found.append(event)
+                        matches.append(event)
                     } else if request.method == .txn {
-                        transactions[record.sequence] = event
+                        transactionsBySequence[record.sequence] = event
                     }
-                case .requestProposed(let proposal): proposed[proposal.id] = transactions[proposal.request]
+                case .requestProposed(let proposal):
+                    transactionsByProposalID[proposal.id] = transactionsBySequence[proposal.request]
                 case .entryApplied(let entry):
-                    guard let received = proposed.removeValue(forKey: entry.id) else { continue }
+                    guard let transaction = transactionsByProposalID.removeValue(forKey: entry.id) else { continue }
                     let keys = keys(of: appliedEntry(at: event))
-                    if keys.contains(where: filter.allows) { found.append(received) }
+                    if keys.contains(where: filter.allows) { matches.append(transaction) }
                 default: break
                 }
             }
         }
-        return found
+        return matches
     }
 
-    private static let requestKinds = EventKinds(RequestReceived.kind, RequestProposed.kind, EntryApplied.kind)
-
-    /// The requests whose entries have the indexes and terms in the filter. Nil if the filter names neither.
-    private func proposals(matching filter: Filter) -> Set<Int>? {
+    /// Returns the requests whose log entries match the filter's indexes and terms, or nil if it restricts neither.
+    private func requestsWithEntries(matching filter: Filter) -> Set<Int>? {
         guard filter.indexes != nil || filter.terms != nil else { return nil }
-        var requests: Set<Int> = []
-        for (number, lane) in lanes.enumerated() {
+        var matches: Set<Int> = []
+        for (laneIndex, lane) in lanes.enumerated() {
             for event in lane.events {
-                guard let proposed = payload(RequestProposed.self, at: event),
-                    filter.indexes?.contains(proposed.index.rawValue) ?? true,
-                    filter.terms?.contains(proposed.term.rawValue) ?? true,
-                    let received = self.event(proposed.request, inLane: number)
-                else { continue }
-                requests.insert(received)
+                guard let proposal = payload(RequestProposed.self, at: event) else { continue }
+                if let indexes = filter.indexes, !indexes.contains(proposal.index.rawValue) { continue }
+                if let terms = filter.terms, !terms.contains(proposal.term.rawValue) { continue }
+                if let request = self.event(proposal.request, inLane: laneIndex) { matches.insert(request) }
             }
         }
-        return requests
+        return matches
     }
 }
 
-extension TraceRecord {
-    /// How a filter names the request that this event receives.
-    fileprivate var number: String { "\(sequence.rawValue)" }
+extension Filter {
+    /// Whether the user asked for this request number, or for none in particular.
+    fileprivate func allowsRequest(numbered sequence: EventSequence) -> Bool {
+        guard let request else { return true }
+        return request == String(sequence.rawValue)
+    }
 }

@@ -23,23 +23,25 @@ import Trace
 
 /// The log entries of selected requests, and the events about them.
 package struct Selection: Sendable {
+    private static let entryKinds = EventKinds(RequestReceived.kind, RequestProposed.kind, EntryApplied.kind)
+
+    private let filter: Filter
     /// The `request-received` events of the selected requests.
-    private var arrivals: Set<Int> = []
-    /// The terms of the selected entries, by index. One index can have had entries of several terms.
-    private var terms: [LogIndex: Set<Term>] = [:]
+    private var requests: Set<Int> = []
+    /// The selected entries. An index can have several terms, because a new leader may overwrite uncommitted entries.
+    private var termsByIndex: [LogIndex: Set<Term>] = [:]
     /// The indexes of the selected entries, sorted.
     package private(set) var indexes: [LogIndex] = []
     private var events: Set<Int> = []
-    private let filter: Filter
 
     /// Nil if the filter selects neither keys nor a request.
     package init?(_ filter: Filter, in history: CausalHistory) {
         if filter.keys.isEmpty, filter.request == nil { return nil }
         self.filter = filter
-        arrivals = Set(history.requests(matching: filter))
-        for lane in history.lanes { findEntries(of: lane, history) }
-        indexes = terms.keys.sorted()
-        findEvents(history)
+        requests = Set(history.requests(matching: filter))
+        for lane in history.lanes { findEntries(of: lane, in: history) }
+        indexes = termsByIndex.keys.sorted()
+        findEvents(in: history)
     }
 
     /// Whether an event is about a selected request or entry.
@@ -47,161 +49,201 @@ package struct Selection: Sendable {
 
     package var isEmpty: Bool { events.isEmpty }
 
-    private func has(_ index: LogIndex, _ term: Term) -> Bool { terms[index]?.contains(term) ?? false }
 
-    /// The selected indexes above `low`, up to and including `high`.
-    private func indexes(after low: LogIndex, upTo high: LogIndex) -> ArraySlice<LogIndex> {
-        guard low < high else { return [] }
-        return indexes[indexes.partitioningIndex { $0 > low }..<indexes.partitioningIndex { $0 > high }]
-    }
-
-    // MARK: - Entries
-
-    private mutating func findEntries(of lane: Lane, _ history: CausalHistory) {
-        var names: Set<EventSequence> = []
-        /// The IDs of entries that a follower has forwarded. It does not know their indexes yet.
-        var forwarded: Set<UInt64> = []
-        for event in lane.events where history.isAny(of: Self.kinds, event) {
+    /// Selects the entries that one boot of one member can link to the filter.
+    private mutating func findEntries(of lane: Lane, in history: CausalHistory) {
+        var requestSequences: Set<EventSequence> = []
+        var forwardedProposalIDs: Set<UInt64> = []
+        for event in lane.events where history.isAny(of: Self.entryKinds, event) {
             let record = history.record(at: event)
             switch record.event {
-            case .requestReceived where arrivals.contains(event): names.insert(record.sequence)
-            case .requestProposed(let proposed) where names.contains(proposed.request):
-                if proposed.index == .zero {
-                    forwarded.insert(proposed.id)
+            case .requestReceived where requests.contains(event): requestSequences.insert(record.sequence)
+            case .requestProposed(let proposal) where requestSequences.contains(proposal.request):
+                // A follower forwards the proposal to the leader, so we only learn its index when it's applied.
+                if proposal.index == .zero {
+                    forwardedProposalIDs.insert(proposal.id)
                 } else {
-                    terms[proposed.index, default: []].insert(proposed.term)
+                    termsByIndex[proposal.index, default: []].insert(proposal.term)
                 }
             // The member that received the request may have no trace, and a lease deletes keys without one.
             case .entryApplied(let entry):
                 let keys = filter.request == nil ? history.keys(of: history.appliedEntry(at: event)) : []
-                guard forwarded.contains(entry.id) || keys.contains(where: filter.allows) else { continue }
-                terms[entry.index, default: []].insert(entry.term)
+                guard forwardedProposalIDs.contains(entry.id) || keys.contains(where: filter.allows) else { continue }
+                termsByIndex[entry.index, default: []].insert(entry.term)
             default: break
             }
         }
     }
 
+    private func isSelected(_ index: LogIndex, term: Term) -> Bool { termsByIndex[index]?.contains(term) ?? false }
     // MARK: - Events
 
-    /// The state of the second pass.
-    private struct Walk {
+    /// The selected indexes above `low`, up to and including `high`.
+    private func indexes(after low: LogIndex, through high: LogIndex) -> ArraySlice<LogIndex> {
+        guard low < high else { return [] }
+        let start = indexes.partitioningIndex { $0 > low }
+        let end = indexes.partitioningIndex { $0 > high }
+        return indexes[start..<end]
+    }
+
+    /// Whether part of a member's log holds a selected entry. A nil `low` means the start of the log.
+    private func hasSelectedEntry(after low: LogIndex?, through high: LogIndex, in replica: Replica?) -> Bool {
+        // The member may have a different entry at a selected index. If we can't tell, we assume it's the selected one.
+        indexes(after: low ?? .zero, through: high).contains { index in
+            guard let term = replica?.term(at: index) else { return true }
+            return isSelected(index, term: term)
+        }
+    }
+
+    // MARK: - Second pass: events
+
+    /// The sender and the receiver of a message.
+    private struct Route: Hashable {
+        let from: MemberID
+        let to: MemberID
+    }
+
+    /// The state of the cluster just before the event that we're examining.
+    private struct ReplayState {
         var replicas: [MemberID: Replica] = [:]
         /// The highest index that one member has acknowledged to another.
         var acknowledged: [Route: LogIndex] = [:]
-        /// Members that have answered a selected request and not sent the response yet.
-        var replying: Set<MemberID> = []
+        /// The members that have finished a selected request but haven't sent the response yet.
+        var owingResponse: Set<MemberID> = []
     }
 
-    private mutating func findEvents(_ history: CausalHistory) {
-        var walk = Walk()
-        for position in history.order {
-            let event = Int(position)
+    /// Fills in `events`. Going in causal order means that we've decided on a send before we get to its receive event.
+    private mutating func findEvents(in history: CausalHistory) {
+        var state = ReplayState()
+        for position in history.order.indices {
+            let event = Int(history.order[position])
             let record = history.record(at: event)
-            if isAbout(record, event, history, &walk) { events.insert(event) }
-            walk.replicas[record.member, default: Replica(record.member)].apply(record.event)
+            if examine(record, at: event, in: history, state: &state) { events.insert(event) }
+            state.replicas[record.member, default: Replica(record.member)].apply(record.event)
         }
     }
 
-    private mutating func isAbout(
-        _ record: TraceRecord, _ event: Int, _ history: CausalHistory, _ walk: inout Walk
+    /// Returns whether to select an event, and updates the acknowledgments and pending responses in `state`.
+    private mutating func examine(
+        _ record: TraceRecord, at event: Int, in history: CausalHistory, state: inout ReplayState
     ) -> Bool {
         let member = record.member
-        // This member may have an entry of another term at the same index.
-        func reaches(_ low: LogIndex?, _ high: LogIndex) -> Bool {
-            let replica = walk.replicas[member]
-            return indexes(after: low ?? .zero, upTo: high).contains { index in
-                replica?.term(at: index).map { has(index, $0) } ?? true
-            }
+        var replica: Replica? { state.replicas[member] }
+        func coversEntry(after low: LogIndex?, through high: LogIndex) -> Bool {
+            hasSelectedEntry(after: low, through: high, in: replica)
         }
+
         switch record.event {
-        case .raftMessageSent(let sent): return isAbout(sent.message, &walk)
-        case .raftMessageReceived: return history.partner(of: event).map(events.contains) ?? false
+        // Replication between the members.
+        case .raftMessageSent(let sent): return examineMessage(sent.message, state: &state)
+        case .raftMessageReceived:
+            guard let send = history.partner(of: event) else { return false }
+            return events.contains(send)
         case .entriesAppended(let appended):
-            return appended.entries.enumerated().contains { has(appended.first.advanced(by: $0), $1.term) }
-        case .entriesTruncated(let cut):
-            for route in walk.acknowledged.keys where route.from == member {
-                walk.acknowledged[route] = min(walk.acknowledged[route]!, cut.first.before)
+            return appended.entries.enumerated().contains { offset, entry in
+                isSelected(appended.first.advanced(by: offset), term: entry.term)
             }
-            guard let replica = walk.replicas[member] else { return false }
-            return indexes(after: cut.first.before, upTo: replica.last).contains {
-                has($0, replica.term(at: $0) ?? .zero)
-            }
-        case .commitAdvanced(let now): return reaches(walk.replicas[member]?.commit, now.commit)
-        case .writeIssued(let write): return write.first != .zero && reaches(write.first.before, write.last)
-        case .logSynced(let sync): return reaches(walk.replicas[member]?.durable, sync.index)
-        case .writeDurable(let write): return reaches(walk.replicas[member]?.durable, write.index)
-        case .applyIssued(let entries): return reaches(entries.first.before, entries.last)
-        case .entriesApplied(let now): return reaches(walk.replicas[member]?.applied, now.applied)
-        case .snapshotRestored(let snapshot): return reaches(walk.replicas[member]?.last, snapshot.index)
+        case .entriesTruncated(let truncated):
+            return examineTruncation(after: truncated.first.before, on: member, state: &state)
+
+        // Progress through one member's log.
+        case .commitAdvanced(let advanced): return coversEntry(after: replica?.commit, through: advanced.commit)
+        case .writeIssued(let write):
+            return write.first != .zero && coversEntry(after: write.first.before, through: write.last)
+        case .logSynced(let sync): return coversEntry(after: replica?.durable, through: sync.index)
+        case .writeDurable(let write): return coversEntry(after: replica?.durable, through: write.index)
+        case .applyIssued(let batch): return coversEntry(after: batch.first.before, through: batch.last)
+        case .entriesApplied(let batch): return coversEntry(after: replica?.applied, through: batch.applied)
+        case .snapshotRestored(let snapshot): return coversEntry(after: replica?.last, through: snapshot.index)
         case .entryApplied(let entry):
-            guard has(entry.index, entry.term) else { return false }
-            let applied = history.appliedEntry(at: event)
-            events.formUnion(applied.comparisons + applied.written + [applied.decision].compactMap(\.self))
+            guard isSelected(entry.index, term: entry.term) else { return false }
+            selectStoreEvents(ofEntryAppliedAt: event, in: history)
             return true
+
+        // What the clients see.
         case .watchEventsSent, .watcherCreated, .watcherCancelled, .watchProgressSent, .watcherFellBehind,
             .watcherCaughtUp:
-            return isWatching(event, history)
-        case .responsesSent: return walk.replying.remove(member) != nil
+            return isSelectedWatchEvent(event, in: history)
         case .requestCompleted, .requestRejected:
-            guard isOfRequest(record, event, history) else { return false }
-            walk.replying.insert(member)
+            guard belongsToSelectedRequest(record, at: event, in: history) else { return false }
+            state.owingResponse.insert(member)
             return true
-        default: return isOfRequest(record, event, history)
+        case .responsesSent: return state.owingResponse.remove(member) != nil
+        default: return belongsToSelectedRequest(record, at: event, in: history)
         }
     }
 
-    /// Whether an event is about a selected watcher, or tells any watcher about a selected write.
-    private func isWatching(_ event: Int, _ history: CausalHistory) -> Bool {
-        let writes = history.writes(reportedBy: event)
-        if writes.isEmpty { return history.watcher(of: event).map(filter.selects) ?? false }
-        return writes.contains { write in
-            events.contains(write)
-                && history.payload(RevisionWritten.self, at: write).map { filter.allows(key: $0.key) } == true
-        }
-    }
-
-    /// Whether a message contains a selected entry, or is the first to acknowledge one.
-    private func isAbout(_ message: TraceMessage, _ walk: inout Walk) -> Bool {
+    /// Returns whether a message carries a selected entry, or is the first on its route to acknowledge one.
+    private func examineMessage(_ message: TraceMessage, state: inout ReplayState) -> Bool {
         guard let (first, last) = message.indexBounds else { return false }
-        let sender = walk.replicas[message.from]
-        let isOurs = { (index: LogIndex) in sender?.term(at: index).map { self.has(index, $0) } ?? true }
-        if message.type == .app { return indexes(after: first.before, upTo: last).contains(where: isOurs) }
+        let sender = state.replicas[message.from]
+        if message.type == .app { return hasSelectedEntry(after: first.before, through: last, in: sender) }
+
         guard !message.reject else { return false }
-        let known = walk.acknowledged[message.route] ?? .zero
-        walk.acknowledged[message.route] = max(known, last)
-        return indexes(after: known, upTo: last).contains(where: isOurs)
+        let route = Route(from: message.from, to: message.to)
+        let alreadyAcknowledged = state.acknowledged[route] ?? .zero
+        state.acknowledged[route] = max(alreadyAcknowledged, last)
+        return hasSelectedEntry(after: alreadyAcknowledged, through: last, in: sender)
     }
 
-    private func isOfRequest(_ record: TraceRecord, _ event: Int, _ history: CausalHistory) -> Bool {
-        let isOurs = { (name: EventSequence) in
-            history.event(name, inLane: history.lane(of: event)).map(arrivals.contains) ?? false
+    /// Returns whether a member discards a selected entry by truncating its log.
+    private func examineTruncation(after lastKept: LogIndex, on member: MemberID, state: inout ReplayState) -> Bool {
+        // The member will get new entries at the discarded indexes, and has to acknowledge those again.
+        for (route, index) in state.acknowledged where route.from == member {
+            state.acknowledged[route] = min(index, lastKept)
         }
+
+        guard let replica = state.replicas[member] else { return false }
+        return indexes(after: lastKept, through: replica.last).contains { index in
+            isSelected(index, term: replica.term(at: index) ?? .zero)
+        }
+    }
+
+    /// Selects what the store did to apply an entry: its writes, and a transaction's comparisons and decision.
+    private mutating func selectStoreEvents(ofEntryAppliedAt event: Int, in history: CausalHistory) {
+        let applied = history.appliedEntry(at: event)
+        events.formUnion(applied.comparisons)
+        events.formUnion(applied.written)
+        if let decision = applied.decision { events.insert(decision) }
+    }
+
+    /// Whether an event notifies any watcher of a selected write or, if it reports no writes, concerns a selected
+    /// watcher.
+    private func isSelectedWatchEvent(_ event: Int, in history: CausalHistory) -> Bool {
+        let writes = history.writes(reportedBy: event)
+        if writes.isEmpty {
+            guard let watcher = history.watcher(of: event) else { return false }
+            return filter.selects(watcher)
+        }
+
+        // A selected transaction may also have written keys that the filter doesn't ask for.
+        for write in writes where events.contains(write) {
+            guard let written = history.payload(RevisionWritten.self, at: write) else { continue }
+            if filter.allows(key: written.key) { return true }
+        }
+        return false
+    }
+
+    /// Whether an event is a step of a selected request, or lists one as its direct cause.
+    private func belongsToSelectedRequest(_ record: TraceRecord, at event: Int, in history: CausalHistory) -> Bool {
+        func isSelectedRequest(_ sequence: EventSequence) -> Bool {
+            guard let request = history.event(sequence, inLane: history.lane(of: event)) else { return false }
+            return requests.contains(request)
+        }
+
         switch record.event {
-        case .requestReceived: return arrivals.contains(event)
-        case .requestProposed(let proposed): return isOurs(proposed.request)
-        case .requestCompleted(let replied): return isOurs(replied.request)
-        case .requestRejected(let rejected): return isOurs(rejected.request)
-        case .readQueued(let queued): return isOurs(queued.request)
-        // Events that the request caused directly name it as their cause.
-        default: return record.causes.contains(where: isOurs)
+        case .requestReceived: return requests.contains(event)
+        case .requestProposed(let proposed): return isSelectedRequest(proposed.request)
+        case .requestCompleted(let completed): return isSelectedRequest(completed.request)
+        case .requestRejected(let rejected): return isSelectedRequest(rejected.request)
+        case .readQueued(let queued): return isSelectedRequest(queued.request)
+        default: return record.causes.contains(where: isSelectedRequest)
         }
     }
-
-    private static let kinds = EventKinds(RequestReceived.kind, RequestProposed.kind, EntryApplied.kind)
 }
 
 extension LogIndex {
     /// The previous index, or 0.
     fileprivate var before: LogIndex { LogIndex(rawValue: rawValue == 0 ? 0 : rawValue - 1) }
     fileprivate func advanced(by count: Int) -> LogIndex { LogIndex(rawValue: rawValue &+ UInt64(count)) }
-}
-
-/// The sender and the receiver of a message.
-private struct Route: Hashable {
-    var from: MemberID
-    var to: MemberID
-}
-
-extension TraceMessage {
-    fileprivate var route: Route { Route(from: from, to: to) }
 }

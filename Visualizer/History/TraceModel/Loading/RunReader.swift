@@ -23,24 +23,37 @@ import Identifiers
 import Trace
 
 package struct RunReader<D: Disk> {
-    private let disk: D
-    private var traces: [TraceScanner] = []
-    private let budget: Int
-    private let isBounded: Bool
-    /// The member of each trace.
-    private var members: [Substring] = []
-    /// Empty if the traces are short enough to read completely.
-    private var outlines: [TraceOutline] = []
+    /// A window's radius is a sum of powers of two with these exponents, from about 67 ms to 137 s.
+    private static var radiusExponents: ClosedRange<Int> { 26...37 }
+    /// How far a window has to extend past the end of the focus. If it doesn't, the end gets a window of its own.
+    private static var marginAfterFocus: Int64 { 200_000_000 }
+    /// The events that say how much of a member's Raft log is written, durable, committed and applied.
+    private static var logProgressKinds: [EventKind] {
+        [EntriesAppended.kind, WriteDurable.kind, CommitAdvanced.kind, EntriesApplied.kind]
+    }
+
     /// The names of the members that are known to be running.
     package var running: Set<String> = []
     /// See `HistoryLoader.runningCheckedAt`.
     package var runningCheckedAt: Int64?
-    /// Enough to draw the end of each log, the election timers and the leader's view of its followers.
-    private var tails = RecentEventCache(
+
+    private let disk: D
+    private let budget: Int
+    private let isBounded: Bool
+
+    /// The member of each trace.
+    private var members: [Substring] = []
+    private var traces: [TraceScanner] = []
+    /// Empty if the traces are short enough to read completely.
+    private var outlines: [TraceOutline] = []
+
+    /// Finds enough events before an excerpt to draw the end of each Raft log, the election timers and the leader's
+    /// view of its followers.
+    private var recentEvents = RecentEventCache(
         kinds: [
             EntriesAppended.kind, WriteDurable.kind, CommitAdvanced.kind, EntriesApplied.kind, EntryApplied.kind,
             RevisionWritten.kind, ProgressChanged.kind, TimeoutDrawn.kind,
-        ], count: 8)
+        ], countPerKind: 8)
 
     /// Whether only an outline was read.
     package var isOutlined: Bool { !outlines.isEmpty }
@@ -56,24 +69,112 @@ package struct RunReader<D: Disk> {
 
     /// Catches up with files that have grown, appeared or been deleted.
     package mutating func update(_ paths: [String]) throws(DiskError) {
-        let name = { (path: String) in path.split(separator: "/").last ?? "" }
-        let files = Dictionary(grouping: paths.sorted { name($0) < name($1) }) { name($0).prefix { $0 != "-" } }
-        members += Set(files.keys).subtracting(members).sorted()
-        traces = try members.map { member throws(DiskError) in try TraceScanner(files[member] ?? [], on: disk) }
-        for deleted in Set(tails.files.keys).subtracting(paths) { tails.files[deleted] = nil }
-        guard isOutlined || traces.reduce(0, { $0 + $1.size }) > budget else { return }
-        outlines += traces.dropFirst(outlines.count).map { _ in TraceOutline(isBounded: isBounded) }
+        // New members go at the end, so that the existing outlines keep their indexes.
+        let sortedPaths = paths.sorted { Self.fileName(of: $0) < Self.fileName(of: $1) }
+        let pathsByMember = Dictionary(grouping: sortedPaths) { path in Self.fileName(of: path).prefix { $0 != "-" } }
+        members += Set(pathsByMember.keys).subtracting(members).sorted()
+        traces = try members.map { member throws(DiskError) in try TraceScanner(pathsByMember[member] ?? [], on: disk) }
+        recentEvents.forgetFiles(notIn: paths)
+
+        let totalSize = traces.reduce(0) { $0 + $1.size }
+        guard isOutlined || totalSize > budget else { return }
+        while outlines.count < traces.count { outlines.append(TraceOutline(isBounded: isBounded)) }
         for index in traces.indices { outlines[index].read(traces[index], on: disk) }
     }
 
+    private static func fileName(of path: String) -> Substring { path.split(separator: "/").last ?? "" }
+
     /// If a member has deleted its oldest files, the time from which all members still have theirs.
     package var deletedUntil: Int64? {
-        traces.filter { $0.files.first?.path.hasSuffix("-000001-000001.ndjson") == false }.compactMap {
-            $0.time(at: 0, on: disk)
-        }.max()
+        let firstFileSuffix = "-000001-000001.ndjson"
+        let trimmedTraces = traces.filter { $0.files.first?.path.hasSuffix(firstFileSuffix) == false }
+        return trimmedTraces.compactMap { $0.time(at: 0, on: disk) }.max()
     }
 
-    private func loader() -> HistoryLoader {
+    // MARK: - Building histories
+
+    /// Returns the whole run: every event if the traces are short, and otherwise the outline.
+    package func overview() throws(DiskError) -> CausalHistory {
+        var loader = loaderWithOutlines()
+        if !isOutlined {
+            for trace in traces { try loader.load(0..<trace.size, of: trace, on: disk) }
+        }
+        var history = loader.finish()
+
+        // The outlines reduced bulk requests to intervals, which don't go through the loader. They need the same clock
+        // correction as the member's events (DisplayOrder.swift).
+        for outline in outlines {
+            guard let member = outline.records.first?.member else { continue }
+            let span = history.span
+            let offset = history.clockOffset(of: member, at: span.upperBound)
+            let corrected = outline.load.map { Interval($0.start &+ offset, $0.end &+ offset, $0.value) }
+            history.skippedLoad += corrected.filter { $0.start >= span.lowerBound && $0.end <= span.upperBound }
+        }
+        return history
+    }
+
+    /// Returns the outline plus every event near the start and the end of `focus`. `episode` is the one to be drawn.
+    package func history(around focus: ClosedRange<Int64>, for episode: Episode?) throws(DiskError) -> CausalHistory {
+        var loader = loaderWithOutlines()
+        let firstWindow = window(around: focus.lowerBound)
+        let needsSecondWindow = focus.upperBound > firstWindow.upperBound - Self.marginAfterFocus
+        let lastWindow = needsSecondWindow ? window(around: focus.upperBound) : firstWindow
+        let windows = needsSecondWindow ? [firstWindow, lastWindow] : [firstWindow]
+
+        // Read each window, along with the state of the member's Raft log when the window opens.
+        for trace in traces {
+            for window in windows {
+                let bytes = trace.bytes(during: window, on: disk)
+                try loader.load(bytes, of: trace, on: disk)
+                let logProgress = trace.last(of: Self.logProgressKinds, before: bytes.lowerBound, on: disk)
+                for record in logProgress { loader.add(record) }
+            }
+        }
+
+        // When a leader repairs a follower's log, the two logs may have diverged long before the window.
+        if let episode, episode.kind == .replication, let index = divergenceIndex(in: episode, during: lastWindow) {
+            for record in appends(from: index, before: lastWindow) { loader.add(record) }
+        }
+
+        var history = loader.finish()
+        history.detailedRange = firstWindow.lowerBound...max(firstWindow.upperBound, lastWindow.upperBound)
+
+        // The outline shows how every election and individual request ended, but not how a log repair did.
+        let outlineHasOutcome = episode != nil && episode?.kind != .replication
+        history.mayContinue = !outlineHasOutcome && history.detailedRange.upperBound < (history.moments.max() ?? 0)
+        return history
+    }
+
+    /// Returns the outline plus about `bytes` of full detail starting at `moment`, or the newest events if that's nil.
+    package mutating func excerpt(from moment: Int64?, bytes: Int) throws(DiskError) -> CausalHistory {
+        var loader = loaderWithOutlines()
+        var detailStart = moment ?? .min
+        var detailEnd = Int64.max
+        for trace in traces {
+            let share = bytes / traces.count
+            let start: Int
+            if let moment {
+                start = trace.bytes(during: moment...moment, on: disk).lowerBound
+            } else {
+                start = trace.lineBoundary(from: max(0, trace.size - share), on: disk)
+            }
+            let end = trace.lineBoundary(from: min(trace.size, start + share), on: disk)
+            try loader.load(start..<max(start, end), of: trace, on: disk)
+            for record in recentEvents.records(of: trace, before: start, on: disk) { loader.add(record) }
+
+            // A busy member uses up its share sooner, and the excerpt is only complete where all the shares overlap.
+            if moment == nil, start > 0, let time = trace.time(at: start, on: disk) {
+                detailStart = max(detailStart, time)
+            }
+            if end < trace.size, let time = trace.time(at: end, on: disk) { detailEnd = min(detailEnd, time) }
+        }
+
+        var history = loader.finish()
+        history.detailedRange = detailStart...max(detailStart, detailEnd)
+        return history
+    }
+
+    private func loaderWithOutlines() -> HistoryLoader {
         var loader = HistoryLoader()
         loader.running = running
         loader.runningCheckedAt = runningCheckedAt
@@ -85,114 +186,65 @@ package struct RunReader<D: Disk> {
         return loader
     }
 
-    /// The whole run: every event of short traces, or the outline of long ones.
-    package func overview() throws(DiskError) -> CausalHistory {
-        var loader = loader()
-        for trace in traces where !isOutlined { try loader.load(0..<trace.size, of: trace, on: disk) }
-        var history = loader.finish()
-        for outline in outlines {
-            // The load's times need the same correction as the member's other events (DisplayOrder.swift).
-            guard let member = outline.records.first?.member else { continue }
-            let span = history.span
-            let skew = history.clockOffset(of: member, at: span.upperBound)
-            history.skippedLoad += outline.load.map { Interval($0.start &+ skew, $0.end &+ skew, $0.value) }
-                .filter { $0.start >= span.lowerBound && $0.end <= span.upperBound }
-        }
-        return history
-    }
-
-    /// The outline, plus every event near the start and the end of `focus`.
-    package func history(around focus: ClosedRange<Int64>, for episode: Episode?) throws(DiskError) -> CausalHistory {
-        var loader = loader()
-        var windows = [window(around: focus.lowerBound)]
-        if focus.upperBound > windows[0].upperBound - 200_000_000 { windows.append(window(around: focus.upperBound)) }
-        for trace in traces {
-            for window in windows {
-                let span = trace.bytes(during: window, on: disk)
-                try loader.load(span, of: trace, on: disk)
-                // How far the log was written, committed and applied when the window opens.
-                let progress = [EntriesAppended.kind, WriteDurable.kind, CommitAdvanced.kind, EntriesApplied.kind]
-                for record in trace.last(of: progress, before: span.lowerBound, on: disk) { loader.add(record) }
-            }
-        }
-        if let episode, episode.kind == .replication {
-            for record in appends(missedIn: episode, before: windows[windows.count - 1]) { loader.add(record) }
-        }
-        var history = loader.finish()
-        history.detailedRange =
-            windows[0].lowerBound...max(windows[0].upperBound, windows[windows.count - 1].upperBound)
-        // The outline has the outcome of every election and request, except for those of a load. It doesn't have the logs.
-        let isDecided = episode.map { $0.kind != .replication } ?? false
-        history.mayContinue = !isDecided && history.detailedRange.upperBound < history.moments.max() ?? 0
-        return history
-    }
-
-    /// The outline, plus about `bytes` of complete traces from a moment on. Without a moment, those are the newest events.
-    package mutating func excerpt(from moment: Int64?, bytes: Int) throws(DiskError) -> CausalHistory {
-        var loader = loader()
-        var first = moment ?? .min
-        var last = Int64.max
-        for trace in traces {
-            let share = bytes / traces.count
-            let start =
-                moment.map { trace.bytes(during: $0...$0, on: disk).lowerBound }
-                ?? trace.lineEnd(at: max(0, trace.size - share), on: disk)
-            let end = trace.lineEnd(at: min(trace.size, start + share), on: disk)
-            try loader.load(start..<max(start, end), of: trace, on: disk)
-            for record in tails.records(of: trace, before: start, on: disk) { loader.add(record) }
-
-            // A busy member uses up its share sooner, and the excerpt is only complete where all the shares overlap.
-            if moment == nil, start > 0, let time = trace.time(at: start, on: disk) { first = max(first, time) }
-            if end < trace.size, let time = trace.time(at: end, on: disk) { last = min(last, time) }
-        }
-        var history = loader.finish()
-        history.detailedRange = first...max(first, last)
-        return history
-    }
 
     /// The longest time around a moment whose events fit the budget.
     private func window(around moment: Int64) -> ClosedRange<Int64> {
-        var radius: Int64 = 1 << 26
-        for bit in (26...37).reversed() {
-            let wider = (moment - radius - 1 << bit)...(moment + radius + 1 << bit)
-            if traces.reduce(0, { $0 + $1.bytes(during: wider, on: disk).count }) <= budget { radius += 1 << bit }
+        // Binary search: try widening by ever smaller steps, and keep each step that still fits.
+        var radius: Int64 = 1 << Self.radiusExponents.lowerBound
+        for exponent in Self.radiusExponents.reversed() {
+            let step: Int64 = 1 << exponent
+            let wider = (moment - radius - step)...(moment + radius + step)
+            let size = traces.reduce(0) { $0 + $1.bytes(during: wider, on: disk).count }
+            if size <= budget { radius += step }
         }
         return (moment - radius)...(moment + radius)
     }
 
-    /// The logs began to differ long before the member came back. Returns everyone's appends since just before that index.
-    private func appends(missedIn episode: Episode, before window: ClosedRange<Int64>) -> [TraceRecord] {
-        let kind = [EntriesAppended.kind]
-        let since = episode.unavailableSince ?? episode.start
-        var firsts: [LogIndex] = []
+    /// Estimates where the log that `episode` repairs began to differ from the leader's. That's at the member's last
+    /// append before it became unavailable, or lower if it discarded entries during `window`. Nil if it did neither.
+    private func divergenceIndex(in episode: Episode, during window: ClosedRange<Int64>) -> LogIndex? {
+        let outageStart = episode.unavailableSince ?? episode.start
+        var candidates: [LogIndex] = []
         for (trace, outline) in zip(traces, outlines) where outline.records.first?.member == episode.members.first {
-            let last = trace.last(of: kind, before: trace.bytes(during: since...since, on: disk).lowerBound, on: disk)
-            firsts += last.compactMap { EntriesAppended.payload(of: $0.event)?.first }
-            firsts += outline.records.filter { window.contains($0.time?.wall ?? 0) }.compactMap {
-                EntriesTruncated.payload(of: $0.event)?.first
-            }
+            let outagePosition = trace.bytes(during: outageStart...outageStart, on: disk).lowerBound
+            let lastAppend = trace.last(of: [EntriesAppended.kind], before: outagePosition, on: disk)
+            candidates += lastAppend.compactMap { EntriesAppended.payload(of: $0.event)?.first }
+
+            let recordsInWindow = outline.records.filter { window.contains($0.time?.wall ?? 0) }
+            candidates += recordsInWindow.compactMap { EntriesTruncated.payload(of: $0.event)?.first }
         }
-        guard let first = firsts.min() else { return [] }
-        var found: [TraceRecord] = []
+        return candidates.min()
+    }
+
+    /// Every member's append events from just before a log index up to the start of `window`.
+    private func appends(from index: LogIndex, before window: ClosedRange<Int64>) -> [TraceRecord] {
+        var records: [TraceRecord] = []
         for trace in traces {
             let end = trace.bytes(during: window, on: disk).lowerBound
             for file in trace.files.reversed() where file.bytes.lowerBound < end {
-                let appends = trace.records(of: kind, in: file.bytes.clamped(to: 0..<end), on: disk)
-                let older = appends.lastIndex { EntriesAppended.payload(of: $0.event)?.first.after ?? first < first }
-                found += appends[(older ?? 0)...]
-                if older != nil { break }
+                let appends = trace.records(of: [EntriesAppended.kind], in: file.bytes.clamped(to: 0..<end), on: disk)
+                let oldestNeeded = appends.lastIndex { record in
+                    guard let appended = EntriesAppended.payload(of: record.event) else { return false }
+                    return appended.first.after < index
+                }
+                if let oldestNeeded {
+                    records += appends[oldestNeeded...]
+                    break
+                }
+                records += appends
             }
         }
-        return found
+        return records
     }
 }
 
 extension HistoryLoader {
     /// The whole run in any trace files. Long ones are outlined, if they still have the names that members gave them.
     package static func overview(of files: [String], on disk: some Disk) throws(DiskError) -> CausalHistory {
-        let areFromMembers = files.allSatisfy { $0.contains(/[0-9a-f]-\d{6}-\d{6}\.ndjson$/) }
-        if areFromMembers, case let reader = try RunReader(files, on: disk), reader.isOutlined {
-            return try reader.overview()
+        let haveOriginalNames = files.allSatisfy { $0.contains(/[0-9a-f]-\d{6}-\d{6}\.ndjson$/) }
+        if haveOriginalNames {
+            let reader = try RunReader(files, on: disk)
+            if reader.isOutlined { return try reader.overview() }
         }
         return try fullHistory(in: files, on: disk)
     }
@@ -203,17 +255,20 @@ extension HistoryLoader {
         return loader.finish()
     }
 
-    fileprivate mutating func load(_ span: Range<Int>, of trace: TraceScanner, on disk: some Disk) throws(DiskError) {
-        for file in trace.files where file.bytes.overlaps(span) {
-            // A running member may have deleted or thinned the file since it was listed.
-            guard try disk.status(of: file.path)?.size ?? 0 >= file.bytes.count else { continue }
-            let part = file.bytes.clamped(to: span)
+    /// Adds the records in part of a trace. `bytes` must start at a line boundary.
+    fileprivate mutating func load(_ bytes: Range<Int>, of trace: TraceScanner, on disk: some Disk) throws(DiskError) {
+        for file in trace.files where file.bytes.overlaps(bytes) {
+            // Since the file was listed, a running member may have deleted it or removed its idle events.
+            let currentSize = try disk.status(of: file.path)?.size ?? 0
+            guard currentSize >= file.bytes.count else { continue }
+
+            let part = file.bytes.clamped(to: bytes)
             let offset = part.lowerBound - file.bytes.lowerBound
             var text = ByteBuffer()
             _ = try disk.open(file.path, .reading).read(part.count, at: offset, into: &text)
             var lines = TraceLines()
-            lines.feed(TraceScanner.wholeLines(text.view, isStart: true))
-            _ = process(&lines, file.path)
+            lines.feed(TraceScanner.completeLines(in: text.view, startsAtLine: true))
+            addCompleteLines(&lines, from: file.path)
         }
     }
 }

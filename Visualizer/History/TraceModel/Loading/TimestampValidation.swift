@@ -10,22 +10,27 @@
 import Trace
 
 extension [TraceTime?] {
+    /// The years 1933 to 2116, in nanoseconds since 1970.
+    private static var plausibleWallTimes: Range<Int64> { -(1 << 60)..<(1 << 62) }
+    /// 73 years, in nanoseconds. Together with the range above, that stays below 292 years.
+    private static var maxTotalElapsed: UInt64 { 1 << 61 }
+
     /// The first event whose time cannot be true. The array has the times of the events of these lanes.
     func firstImplausible(in lanes: [Lane]) -> Int? {
-        // A moment is the wall time of a first event, plus some of these steps (DisplayOrder.swift).
-        let (year1933, year2116, years73): (Int64, Int64, UInt64) = (-(1 << 60), 1 << 62, 1 << 61)
-        var steps: UInt64 = 0
-        for (number, lane) in lanes.enumerated() {
+        var totalElapsed: UInt64 = 0
+        for (laneIndex, lane) in lanes.enumerated() {
             for event in lane.events {
                 guard let time = self[event] else { continue }
-                guard year1933..<year2116 ~= time.wall else { return event }
-                guard event > 0, let before = self[event - 1] else { continue }
+                guard Self.plausibleWallTimes.contains(time.wall) else { return event }
+
+                // Within a boot, the monotonic clock measures the interval. Across a restart, only the wall clock can.
+                guard event > 0, let previous = self[event - 1] else { continue }
                 if event > lane.events.lowerBound {
-                    steps += Int64(bitPattern: time.monotonic &- before.monotonic).magnitude
-                } else if lanes[number - 1].member == lane.member {
-                    steps += (time.wall - before.wall).magnitude
+                    totalElapsed += Int64(bitPattern: time.monotonic &- previous.monotonic).magnitude
+                } else if lanes[laneIndex - 1].member == lane.member {
+                    totalElapsed += (time.wall - previous.wall).magnitude
                 }
-                if steps > years73 { return event }
+                if totalElapsed > Self.maxTotalElapsed { return event }
             }
         }
         return nil

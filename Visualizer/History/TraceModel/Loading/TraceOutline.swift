@@ -18,12 +18,65 @@ import Disk
 import Trace
 
 struct TraceOutline: Sendable {
-    private let isBounded: Bool
-    private var kept: [TraceRecord] = []
-    private var last: TraceRecord?
-    var records: [TraceRecord] { kept + (last.map { [$0] } ?? []) }
+    /// How we're recording a request that hasn't finished yet.
+    private enum PendingRequest {
+        /// Its events are kept.
+        case individual
+        /// It's summarized at this index in `load`.
+        case sampledLoad(index: Int)
+        /// It's load that a bounded outline leaves out.
+        case skippedLoad
+    }
+
+    /// How many message events to keep after a role change or the `member-started` at the top of each file. A few are
+    /// enough to line up the members' clocks, and to show the member's role if the previous file is gone.
+    private static let messagesAfterRoleChange = 24
+    /// After those, we keep one in this many. They show that the sender was alive, even if its own files are gone.
+    private static let messageSamplingInterval = 101
+    /// The nanoseconds between load samples in a bounded outline.
+    private static let loadSamplingInterval: Int64 = 250_000_000
+    /// How many revisions and applied entries a bounded outline keeps from just before a restart.
+    private static let entriesBeforeRestart = 8
+    private static let loadPrefix = ByteSlice(utf8: LoadRequest.prefix)
+
+    // How many events a bounded outline retains. Higher limits would show more of the past, but slow down each update.
+    private static let maxMessageEvents = 60
+    private static let maxRequestEvents = 900
+    private static let maxStoreEvents = 600
+
     private(set) var load: [Interval<LoadRequest>] = []
     private(set) var problems = TraceProblems()
+
+    private let isBounded: Bool
+    private var keptRecords: [TraceRecord] = []
+    /// The newest record in the trace, whatever its kind.
+    private var newestRecord: TraceRecord?
+
+    // Where the next `read` resumes.
+    private var resumePath = ""
+    private var resumeOffset = 0
+
+    /// Keyed by the sequence number of the `request-received` event.
+    private var pendingRequests: [EventSequence: PendingRequest] = [:]
+    /// How many more message events to keep before we start sampling. It goes on counting down below zero.
+    private var messageCountdown = 0
+
+    // Which keys have been changed by the Raft log entry that's being applied.
+    private var entryChangedLoadKeys = false
+    private var entryChangedOtherKeys = false
+
+    // How many requests have arrived without a pause, and when the last one did.
+    private var burstLength = 0
+    private var lastRequestTime: Int64 = 0
+
+    init(isBounded: Bool) { self.isBounded = isBounded }
+
+    /// The events we kept, followed by the newest one so that the outline extends as far as the trace does.
+    var records: [TraceRecord] {
+        guard let newestRecord else { return keptRecords }
+        return keptRecords + [newestRecord]
+    }
+
 
     /// What an outline does with an event.
     private enum Treatment {
@@ -87,137 +140,174 @@ struct TraceOutline: Sendable {
         return exceptions + byKind.filter { $0.treatment != .skip }
     }()
 
-    /// The requests we're following. For those of a load, the value is an index into `load`, or -1 if it wasn't sampled.
-    private var open: [EventSequence: Int?] = [:]
-    /// How many more messages to keep. A few after each role change are enough to line up the members' clocks, and a few at
-    /// the top of each file show the member's role if the previous file is gone.
-    private var wantedMessages = 0
-    /// Which keys the entry that is being applied has changed.
-    private var changes = (ofLoad: false, other: false)
-
-    /// The file we read last, and how far.
-    private var cursor = (path: "", offset: 0)
-    /// How many requests have arrived without a pause, and when the last one did.
-    private var burst = (count: 0, time: Int64.zero)
-
-    init(isBounded: Bool) { self.isBounded = isBounded }
 
     /// Reads whatever was added since the last call.
     mutating func read(_ trace: TraceScanner, on disk: some Disk) {
+        let patterns = Self.rules.map(\.pattern)
         let treatments = Self.rules.map(\.treatment)
-        for file in trace.files.drop(while: { [cursor] in $0.path < cursor.path }) {
-            let offset = file.path == cursor.path ? cursor.offset : 0
+        for file in trace.files.drop(while: { [resumePath] in $0.path < resumePath }) {
+            let offset = file.path == resumePath ? resumeOffset : 0
             guard offset < file.bytes.count else { continue }
-            let edges = trace.firstAndLastRecords(of: file.bytes, on: disk)
-            if offset == 0, let first = edges.first { checkContinuity(from: last, to: first) }
-            if offset == 0, let first = edges.first, first.epoch != last?.epoch {
-                // Without the last revision before a restart, the load's revisions would look like lost history.
-                // The live page also needs to label the last few entries of the recovered log.
-                var tails = RecentEventCache(
-                    kinds: [RevisionWritten.kind] + (isBounded ? [EntryApplied.kind] : []), count: isBounded ? 8 : 1)
-                kept += tails.records(of: trace, before: file.bytes.lowerBound, on: disk)
-                open = [:]
+
+            let fileEnds = trace.firstAndLastRecords(of: file, on: disk)
+            if offset == 0, let first = fileEnds.first {
+                checkContinuity(from: newestRecord, to: first)
+                if first.epoch != newestRecord?.epoch { beginBoot(at: file.bytes.lowerBound, of: trace, on: disk) }
             }
-            let count = trace.scan(file.bytes.dropFirst(offset), for: Self.rules.map(\.pattern), on: disk) {
-                take($1, treatments[$0], file.path)
+
+            let bytesScanned = trace.scan(file.bytes.dropFirst(offset), for: patterns, on: disk) { ruleIndex, line in
+                process(line, as: treatments[ruleIndex], from: file.path)
             }
-            cursor = (file.path, offset + count)
-            if count > 0 { last = edges.last ?? kept.last }
+            resumePath = file.path
+            resumeOffset = offset + bytesScanned
+            if bytesScanned > 0 { newestRecord = fileEnds.last ?? keptRecords.last }
             if isBounded { forgetOldest() }
         }
     }
 
-    /// The oldest events go first. That can hide a key, but it never leaves an outdated value behind.
-    private mutating func forgetOldest() {
-        var room = [60, 900, 600]
-        kept = kept.reversed().filter { record in
-            let group: Int
-            switch Self.treatment(of: record.event) {
-            case .message: group = 0
-            case .request: group = 1
-            case .applied, .change, .loadChange, .keepRecent: group = 2
-            case .keep, .roleChange, .skip: return true
-            }
-            room[group] -= 1
-            return room[group] >= 0
-        }.reversed()
-    }
+    /// Inserts a `gap` event if anything is missing between one file's last record and the next file's first.
+    private mutating func checkContinuity(from previous: TraceRecord?, to first: TraceRecord) {
+        // A new boot should continue at 2, after the `member-started` header. Idle events that the member removed on
+        // purpose don't count as missing.
+        var expected: UInt64 = 2
+        if let previous, previous.epoch == first.epoch { expected = previous.sequence.rawValue &+ 1 }
+        let actual = IdleRemoved.payload(of: first.event)?.first ?? first.sequence
+        let hasGap = actual.rawValue > expected
 
-    private mutating func checkContinuity(from last: TraceRecord?, to first: TraceRecord) {
-        let expected = last.flatMap { $0.epoch == first.epoch ? $0.sequence.rawValue &+ 1 : nil } ?? 2
-        let found = (IdleRemoved.payload(of: first.event)?.first ?? first.sequence).rawValue
         // The last event before a restart or a gap tells us how long the member was known to be alive.
-        if let last, last.epoch != first.epoch || found > expected { kept.append(last) }
-        guard found > expected else { return }
-        let lost = Gap(first: EventSequence(rawValue: expected), last: EventSequence(rawValue: found - 1))
-        kept.append(
+        if let previous, previous.epoch != first.epoch || hasGap { keptRecords.append(previous) }
+        guard hasGap else { return }
+
+        let gap = Gap(first: EventSequence(rawValue: expected), last: EventSequence(rawValue: actual.rawValue - 1))
+        keptRecords.append(
             TraceRecord(
-                member: first.member, epoch: first.epoch, sequence: lost.last, time: first.time, event: .gap(lost)))
+                member: first.member, epoch: first.epoch, sequence: gap.last, time: first.time, event: .gap(gap)))
     }
 
-    private mutating func take(_ line: ByteView, _ treatment: Treatment, _ path: String) {
+    /// Handles a start or restart of the member at a position in its trace.
+    private mutating func beginBoot(at position: Int, of trace: TraceScanner, on disk: some Disk) {
+        // Without the last revision before a restart, the load's revisions would look like lost history. The live page
+        // also needs to label the last few entries in the recovered Raft log.
+        let kinds = isBounded ? [RevisionWritten.kind, EntryApplied.kind] : [RevisionWritten.kind]
+        var recentEvents = RecentEventCache(kinds: kinds, countPerKind: isBounded ? Self.entriesBeforeRestart : 1)
+        keptRecords += recentEvents.records(of: trace, before: position, on: disk)
+        pendingRequests = [:]
+    }
+
+    /// Applies a treatment to one line, decoding it only if necessary.
+    private mutating func process(_ line: ByteView, as treatment: Treatment, from path: String) {
         switch treatment {
         case .skip: return
         case .message:
-            // An occasional extra message shows that its sender was alive even if the sender's files are gone.
-            wantedMessages -= 1
-            if wantedMessages < 0, wantedMessages % 101 != 0 { return }
-        case .loadChange: return changes.ofLoad = true
-        case .change: changes.other = true
+            messageCountdown -= 1
+            if messageCountdown < 0, messageCountdown % Self.messageSamplingInterval != 0 { return }
+        case .loadChange:
+            entryChangedLoadKeys = true
+            return
+        case .change: entryChangedOtherKeys = true
         case .applied:
-            defer { changes = (false, false) }
-            if changes.ofLoad, !changes.other { return }
-        case .roleChange: wantedMessages = 24
+            // An entry's changes are traced before its apply event, so by now we've seen them all.
+            let isOnlyLoad = entryChangedLoadKeys && !entryChangedOtherKeys
+            entryChangedLoadKeys = false
+            entryChangedOtherKeys = false
+            if isOnlyLoad { return }
+        case .roleChange: messageCountdown = Self.messagesAfterRoleChange
         case .request, .keep, .keepRecent: break
         }
+
         do {
             let record = try TraceRecord(line: line)
-            if treatment != .request || follow(record) { kept.append(record) }
-        } catch { problems.note("\(path): \(error)") }
+            if treatment != .request || trackRequest(record) { keptRecords.append(record) }
+        } catch {
+            problems.note("\(path): \(error)")
+        }
     }
 
-    private static let loadPrefix = ByteSlice(utf8: LoadRequest.prefix)
-
-    /// Returns the request's value for `open`. A burst counts as load by the same rule as in RunRequests.swift.
-    private mutating func addIfLoad(_ request: RequestReceived, at time: Int64) -> Int? {
-        let key = request.key.slice
-        let isWrite = request.method != .range
-        if !key.view.starts(with: Self.loadPrefix.view) {
-            guard isBounded, [.range, .put, .deleteRange, .txn].contains(request.method) else { return nil }
-            burst = (time &- burst.time < RunRequests.burst.pause ? burst.count + 1 : 1, time)
-            if burst.count <= RunRequests.burst.count + 1 { return nil }
+    /// Enforces a bounded outline's limits. Dropping the oldest events first can hide a key, but it never leaves an
+    /// outdated value behind.
+    private mutating func forgetOldest() {
+        var messageEvents = 0
+        var requestEvents = 0
+        var storeEvents = 0
+        let newestFirst = keptRecords.reversed().filter { record in
+            switch Self.treatment(of: record.event) {
+            case .message:
+                messageEvents += 1
+                return messageEvents <= Self.maxMessageEvents
+            case .request:
+                requestEvents += 1
+                return requestEvents <= Self.maxRequestEvents
+            case .applied, .change, .loadChange, .keepRecent:
+                storeEvents += 1
+                return storeEvents <= Self.maxStoreEvents
+            case .keep, .roleChange, .skip: return true
+            }
         }
-        if isBounded,
-            load.suffix(2).contains(where: { time &- $0.start < 250_000_000 && ($0.value.isWrite || !isWrite) })
-        {
-            return -1
-        }
-        load.append(Interval(time, time, LoadRequest(isWrite: isWrite)))
-        return load.count - 1
+        keptRecords = newestFirst.reversed()
     }
+
+    // MARK: - Client requests
 
     /// Tracks one step of a request, and returns whether to keep the event.
-    private mutating func follow(_ record: TraceRecord) -> Bool {
+    private mutating func trackRequest(_ record: TraceRecord) -> Bool {
         let time = record.time?.wall ?? 0
-        func end(_ request: EventSequence, _ reply: ClientReply) -> Bool {
-            guard let known = open.removeValue(forKey: request) else { return false }
-            guard let index = known else { return true }
-            if index >= 0 {
-                load[index].end = max(time, load[index].start)
-                load[index].value.reply = reply
-            }
-            return false
-        }
         switch record.event {
         case .requestReceived(let request):
-            let index = addIfLoad(request, at: time)
-            open.updateValue(index, forKey: record.sequence)
-            return index == nil
-        case .requestProposed(let proposal): return (open[proposal.request] ?? nil) == nil
-        case .requestCompleted(let reply): return end(reply.request, reply.code == 0 ? .success : .failure(nil))
-        case .requestRejected(let reply): return end(reply.request, .failure(nil))
-        case .requestCancelled(let cancelled): return end(cancelled.request, .failure(nil))
+            let isLoad = detectLoad(request, at: time)
+            let pending = isLoad ? sampleLoad(request, at: time) : .individual
+            pendingRequests[record.sequence] = pending
+            return !isLoad
+        case .requestProposed(let proposal):
+            switch pendingRequests[proposal.request] {
+            case .individual, nil: return true
+            case .sampledLoad, .skippedLoad: return false
+            }
+        case .requestCompleted(let completed):
+            return finishRequest(completed.request, with: completed.code == 0 ? .success : .failure(nil), at: time)
+        case .requestRejected(let rejected): return finishRequest(rejected.request, with: .failure(nil), at: time)
+        case .requestCancelled(let cancelled): return finishRequest(cancelled.request, with: .failure(nil), at: time)
         default: return true
+        }
+    }
+
+    /// Returns whether a new request counts as load. Besides requests for the `load` command's keys, a bounded outline
+    /// counts long bursts of key-value requests, by the same rule as RunRequests.swift.
+    private mutating func detectLoad(_ request: RequestReceived, at time: Int64) -> Bool {
+        let key = request.key.slice
+        if key.view.starts(with: Self.loadPrefix.view) { return true }
+        guard isBounded, [.range, .put, .deleteRange, .txn].contains(request.method) else { return false }
+
+        let continuesBurst = time &- lastRequestTime < RunRequests.burst.pause
+        burstLength = continuesBurst ? burstLength + 1 : 1
+        lastRequestTime = time
+
+        // Keep one request more than the limit, so that `RunRequests` also sees the ones we kept as a burst.
+        return burstLength > RunRequests.burst.count + 1
+    }
+
+    /// Adds a request to `load`, unless the outline is bounded and already has a recent sample.
+    private mutating func sampleLoad(_ request: RequestReceived, at time: Int64) -> PendingRequest {
+        let isWrite = request.method != .range
+        if isBounded {
+            // A recent write can stand in for any request, but a recent read only for another read. So an interval has
+            // at most two samples.
+            for sample in load.suffix(2) where time &- sample.start < Self.loadSamplingInterval {
+                if sample.value.isWrite || !isWrite { return .skippedLoad }
+            }
+        }
+        load.append(Interval(time, time, LoadRequest(isWrite: isWrite)))
+        return .sampledLoad(index: load.count - 1)
+    }
+
+    /// Records a request's outcome, and returns whether to keep the event that reported it.
+    private mutating func finishRequest(_ request: EventSequence, with reply: ClientReply, at time: Int64) -> Bool {
+        switch pendingRequests.removeValue(forKey: request) {
+        case .individual: return true
+        case .sampledLoad(let index):
+            load[index].end = max(time, load[index].start)
+            load[index].value.reply = reply
+            return false
+        case .skippedLoad, nil: return false
         }
     }
 }

@@ -11,75 +11,119 @@ import Trace
 
 /// The files of one member, as one sequence of bytes.
 struct TraceScanner: Sendable {
-    let files: [(path: String, bytes: Range<Int>)]
-    var size: Int { files.last?.bytes.upperBound ?? 0 }
-    /// How much is read to find the time at one offset.
+    struct File {
+        let path: String
+        /// The positions that this file occupies in the whole trace.
+        let bytes: Range<Int>
+    }
+
+    /// The size of a probe, which is also the precision of a search by time.
     private static let probeBytes = 16 << 10
+    /// How much `scan` reads at once. Chunks that fit in the CPU cache are several times faster than whole files.
+    private static let chunkBytes = 256 << 10
+    private static let newline = UInt8(ascii: "\n")
+
+    /// Oldest first, with the sizes they had when the scanner was created.
+    let files: [File]
+    var size: Int { files.last?.bytes.upperBound ?? 0 }
 
     init(_ paths: [String], on disk: some Disk) throws(DiskError) {
-        var files: [(path: String, bytes: Range<Int>)] = []
+        var files: [File] = []
         for path in paths {
             let start = files.last?.bytes.upperBound ?? 0
-            files.append((path, start..<(start + (try disk.status(of: path)?.size ?? 0))))
+            let fileSize = try disk.status(of: path)?.size ?? 0
+            files.append(File(path: path, bytes: start..<(start + fileSize)))
         }
         self.files = files
     }
 
-    /// The text without incomplete lines at both ends.
-    static func wholeLines(_ text: ByteView, isStart: Bool) -> ByteView {
-        var first = 0
+    // MARK: - Line boundaries
+
+    /// Trims a partial line from the end of `text`. The first line may be partial too, so it's dropped unless the
+    /// caller knows that the text starts at a line boundary.
+    static func completeLines(in text: ByteView, startsAtLine: Bool) -> ByteView {
+        var start = 0
         var end = text.count
-        if !isStart {
-            while first < end, text[first] != UInt8(ascii: "\n") { first += 1 }
-            first = min(end, first + 1)
+        if !startsAtLine {
+            while start < end, text[start] != newline { start += 1 }
+            start = min(end, start + 1)
         }
-        while end > first, text[end - 1] != UInt8(ascii: "\n") { end -= 1 }
-        return text[first..<end]
+        while end > start, text[end - 1] != newline { end -= 1 }
+        return text[start..<end]
     }
 
-    /// The whole lines in a piece of the trace. The first one may be the start of the run, which every file repeats, so
-    /// the time of a piece is that of the second.
-    private func records(at position: Int, on disk: some Disk, atMost limit: Int = .max) -> [TraceRecord] {
-        // The line with the log of a restarted member is longer than many pieces.
-        for next in stride(from: position, to: size, by: Self.probeBytes) {
-            let records = records(within: next, on: disk, atMost: limit)
-            if !records.isEmpty { return records }
-        }
-        return []
-    }
-
-    /// Where the line ends that contains the byte before a position.
-    func lineEnd(at position: Int, on disk: some Disk) -> Int {
+    /// Rounds a position up to the start of a line, or to the end of its file if no line starts before then.
+    func lineBoundary(from position: Int, on disk: some Disk) -> Int {
         guard let file = files.first(where: { $0.bytes.contains(position - 1) }),
             let handle = try? disk.open(file.path, .reading)
         else { return position }
-        for next in stride(from: position - 1, to: file.bytes.upperBound, by: Self.probeBytes) {
+
+        for probeStart in stride(from: position - 1, to: file.bytes.upperBound, by: Self.probeBytes) {
             var text = ByteBuffer()
-            _ = try? handle.read(Self.probeBytes, at: next - file.bytes.lowerBound, into: &text)
-            if let end = text.view.firstIndex(of: UInt8(ascii: "\n")) { return min(size, next + end + 1) }
+            _ = try? handle.read(Self.probeBytes, at: probeStart - file.bytes.lowerBound, into: &text)
+            if let lineEnd = text.view.firstIndex(of: Self.newline) { return min(size, probeStart + lineEnd + 1) }
         }
         return file.bytes.upperBound
     }
 
-    /// The first event of a file after the `member-started` that every file repeats, and its last event.
-    func firstAndLastRecords(of file: Range<Int>, on disk: some Disk) -> (first: TraceRecord?, last: TraceRecord?) {
-        if file.isEmpty { return (nil, nil) }
-        let tail = max(file.lowerBound, file.upperBound - Self.probeBytes)
-        return (
-            records(within: file.lowerBound, on: disk, atMost: 2).last,
-            records(within: tail, on: disk, atMost: .max).last
-        )
+    // MARK: - Searching by time
+
+    /// The complete lines that cover a range of wall-clock times, with up to about one probe extra at each end.
+    func bytes(during times: ClosedRange<Int64>, on disk: some Disk) -> Range<Int> {
+        let firstInside = firstProbe(on: disk) { $0 >= times.lowerBound }
+        let firstAfter = firstProbe(on: disk) { $0 > times.upperBound }
+
+        // A probe is dated by its beginning, so the range may start partway through the previous one.
+        let start = min(size, max(0, firstInside - 1) * Self.probeBytes)
+        let end = min(size, firstAfter * Self.probeBytes)
+        return lineBoundary(from: start, on: disk)..<lineBoundary(from: max(start, end), on: disk)
     }
 
-    private func records(within position: Int, on disk: some Disk, atMost limit: Int) -> [TraceRecord] {
+    /// Roughly when the line at a position was written, in wall-clock nanoseconds. Nil if there's no timestamp to read.
+    func time(at position: Int, on disk: some Disk) -> Int64? {
+        // A probe may not contain a complete line. The one that lists a restarted member's Raft log can span many.
+        for probeStart in stride(from: position, to: size, by: Self.probeBytes) {
+            if let record = leadingRecord(inProbeAt: probeStart, on: disk) { return record.time?.wall }
+        }
+        return nil
+    }
+
+    /// A file's first event after its `member-started` header, and its last event. Each is nil if one probe can't find
+    /// it.
+    func firstAndLastRecords(of file: File, on disk: some Disk) -> (first: TraceRecord?, last: TraceRecord?) {
+        if file.bytes.isEmpty { return (nil, nil) }
+        let lastProbeStart = max(file.bytes.lowerBound, file.bytes.upperBound - Self.probeBytes)
+        let first = leadingRecord(inProbeAt: file.bytes.lowerBound, on: disk)
+        let last = records(inProbeAt: lastProbeStart, on: disk, atMost: .max).last
+        return (first, last)
+    }
+
+    /// Binary-searches for the index of the first probe whose time satisfies `isLateEnough`.
+    private func firstProbe(on disk: some Disk, where isLateEnough: (Int64) -> Bool) -> Int {
+        let probeCount = (size + Self.probeBytes - 1) / Self.probeBytes
+        return (0..<probeCount).partitioningIndex { probe in
+            guard let time = time(at: probe * Self.probeBytes, on: disk) else { return true }
+            return isLateEnough(time)
+        }
+    }
+
+    /// A probe's second record, or its only one. We avoid the first because it may be the old `member-started` event
+    /// that every file repeats as a header.
+    private func leadingRecord(inProbeAt position: Int, on disk: some Disk) -> TraceRecord? {
+        records(inProbeAt: position, on: disk, atMost: 2).last
+    }
+
+    /// Decodes the complete lines in one probe.
+    private func records(inProbeAt position: Int, on disk: some Disk, atMost limit: Int) -> [TraceRecord] {
         guard let file = files.last(where: { $0.bytes.lowerBound <= position && !$0.bytes.isEmpty }),
             let handle = try? disk.open(file.path, .reading)
         else { return [] }
         let offset = position - file.bytes.lowerBound
         var text = ByteBuffer()
         guard (try? handle.read(Self.probeBytes, at: offset, into: &text)) != nil else { return [] }
+
         var lines = TraceLines()
-        lines.feed(Self.wholeLines(text.view, isStart: offset == 0))
+        lines.feed(Self.completeLines(in: text.view, startsAtLine: offset == 0))
         var records: [TraceRecord] = []
         while records.count < limit, lines.unfinishedBytes > 0 {
             if let record = try? lines.next() { records.append(record) }
@@ -87,24 +131,11 @@ struct TraceScanner: Sendable {
         return records
     }
 
-    private var probeCount: Int { (size + Self.probeBytes - 1) / Self.probeBytes }
-
-    /// The whole lines that cover a time range.
-    func bytes(during time: ClosedRange<Int64>, on disk: some Disk) -> Range<Int> {
-        let first = min(size, max(0, find(on: disk) { $0 >= time.lowerBound } - 1) * Self.probeBytes)
-        let last = min(size, find(on: disk) { $0 > time.upperBound } * Self.probeBytes)
-        return lineEnd(at: first, on: disk)..<lineEnd(at: max(first, last), on: disk)
-    }
-
-    /// Roughly when the line at a position was written.
-    func time(at position: Int, on disk: some Disk) -> Int64? {
-        records(at: position, on: disk, atMost: 2).last?.time?.wall
-    }
 
     /// The last event of each kind before an offset.
     func last(of kinds: [EventKind], before end: Int, on disk: some Disk) -> [TraceRecord] {
-        var tails = RecentEventCache(kinds: kinds, count: 1)
-        return tails.records(of: self, before: end, on: disk)
+        var recentEvents = RecentEventCache(kinds: kinds, countPerKind: 1)
+        return recentEvents.records(of: self, before: end, on: disk)
     }
 
     func records(of kinds: [EventKind], in bytes: Range<Int>, on disk: some Disk) -> [TraceRecord] {
@@ -118,55 +149,82 @@ struct TraceScanner: Sendable {
     /// Calls `found` with each line in a part of the trace that matches one of the patterns, and that pattern's index.
     /// Returns how many bytes of complete lines there were.
     @discardableResult
-    func scan(_ bytes: Range<Int>, for patterns: [String], on disk: some Disk, _ found: (Int, ByteView) -> Void) -> Int
-    {
-        var scanned = 0
+    func scan(
+        _ bytes: Range<Int>, for patterns: [String], on disk: some Disk,
+        onMatch: (_ patternIndex: Int, _ line: ByteView) -> Void
+    ) -> Int {
         let patterns = patterns.map { ByteSlice(utf8: $0) }
-        var text = ByteBuffer()
+        var bytesScanned = 0
+        var chunk = ByteBuffer()
         for file in files where file.bytes.overlaps(bytes) {
             guard let handle = try? disk.open(file.path, .reading) else { continue }
-            // Pieces that fit into the processor's cache are read several times as fast as whole files.
-            var rest = file.bytes.clamped(to: bytes)
-            var size = 256 << 10
-            while !rest.isEmpty {
-                text.removeAll()
-                let offset = rest.lowerBound - file.bytes.lowerBound
-                let count = (try? handle.read(min(size, rest.count), at: offset, into: &text)) ?? 0
-                let lines = Self.wholeLines(text.view, isStart: true)
-                TraceLines.scan(lines, for: patterns, found)
-                scanned += lines.count
-                if count < size { break }
-                if lines.isEmpty { size *= 2 }
-                rest = rest.dropFirst(lines.count)
+            var remaining = file.bytes.clamped(to: bytes)
+            var chunkSize = Self.chunkBytes
+            while !remaining.isEmpty {
+                chunk.removeAll()
+                let offset = remaining.lowerBound - file.bytes.lowerBound
+                let bytesRead = (try? handle.read(min(chunkSize, remaining.count), at: offset, into: &chunk)) ?? 0
+                let lines = Self.completeLines(in: chunk.view, startsAtLine: true)
+                TraceLines.scan(lines, for: patterns, onMatch)
+                bytesScanned += lines.count
+                if bytesRead < chunkSize { break }
+
+                // The next chunk starts with the line that this one cut off. If that line filled the whole chunk, we
+                // need a bigger one to make progress.
+                if lines.isEmpty { chunkSize *= 2 }
+                remaining = remaining.dropFirst(lines.count)
             }
         }
-        return scanned
-    }
-
-    /// The first probe whose time satisfies a condition which all later ones satisfy too.
-    private func find(on disk: some Disk, _ isPast: (Int64) -> Bool) -> Int {
-        (0..<probeCount).partitioningIndex { time(at: $0 * Self.probeBytes, on: disk).map(isPast) ?? true }
+        return bytesScanned
     }
 }
 
 /// Finds the last few events of some kinds before an offset. A rare kind can be 200 MB back, so we remember what each file had.
 struct RecentEventCache: Sendable {
-    let kinds: [EventKind]
-    let count: Int
-    var files: [String: (size: Int, lines: [[ByteSlice]])] = [:]
+    private struct ScannedFile {
+        /// How many bytes were scanned. The result can only be reused for exactly the same part of the file.
+        let size: Int
+        let linesByKind: [[ByteSlice]]
+    }
+
+    private let kinds: [EventKind]
+    private let countPerKind: Int
+    private var filesByPath: [String: ScannedFile] = [:]
+
+    init(kinds: [EventKind], countPerKind: Int) {
+        self.kinds = kinds
+        self.countPerKind = countPerKind
+    }
 
     mutating func records(of trace: TraceScanner, before end: Int, on disk: some Disk) -> [TraceRecord] {
-        var lines: [[ByteSlice]] = kinds.map { _ in [] }
-        for file in trace.files.reversed()
-        where file.bytes.lowerBound < end && lines.contains(where: { $0.count < count }) {
-            let part = file.bytes.clamped(to: 0..<end)
-            if files[file.path]?.size != part.count {
-                var found: [[ByteSlice]] = kinds.map { _ in [] }
-                trace.scan(part, for: kinds.map(\.pattern), on: disk) { found[$0].append(ByteSlice(copying: $1)) }
-                files[file.path] = (part.count, found.map { $0.suffix(count) })
-            }
-            lines = zip(files[file.path]!.lines, lines).map { ($0 + $1).suffix(count) }
+        // Work backward through the files until we have enough of every kind.
+        var linesByKind: [[ByteSlice]] = kinds.map { _ in [] }
+        for file in trace.files.reversed() where file.bytes.lowerBound < end {
+            guard linesByKind.contains(where: { $0.count < countPerKind }) else { break }
+            let olderLines = lastLines(in: file, of: trace, before: end, on: disk)
+            linesByKind = zip(olderLines, linesByKind).map { older, newer in (older + newer).suffix(countPerKind) }
         }
-        return lines.joined().compactMap { try? TraceRecord(line: $0.view) }
+        return linesByKind.joined().compactMap { try? TraceRecord(line: $0.view) }
+    }
+
+    /// Drops the cached results for files that no longer exist.
+    mutating func forgetFiles(notIn paths: [String]) {
+        for deleted in Set(filesByPath.keys).subtracting(paths) { filesByPath[deleted] = nil }
+    }
+
+    /// The last lines of each kind in one file, from the cache if possible.
+    private mutating func lastLines(
+        in file: TraceScanner.File, of trace: TraceScanner, before end: Int, on disk: some Disk
+    ) -> [[ByteSlice]] {
+        let part = file.bytes.clamped(to: 0..<end)
+        if let cached = filesByPath[file.path], cached.size == part.count { return cached.linesByKind }
+
+        var matches: [[ByteSlice]] = kinds.map { _ in [] }
+        trace.scan(part, for: kinds.map(\.pattern), on: disk) { kindIndex, line in
+            matches[kindIndex].append(ByteSlice(copying: line))
+        }
+        let scanned = ScannedFile(size: part.count, linesByKind: matches.map { $0.suffix(countPerKind) })
+        filesByPath[file.path] = scanned
+        return scanned.linesByKind
     }
 }

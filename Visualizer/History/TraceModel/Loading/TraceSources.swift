@@ -16,60 +16,67 @@ package import Disk
 import Trace
 
 extension HistoryLoader {
-    /// How many undecodable lines of one file are skipped before reading stops.
-    private static var maxBadLines: Int { 100 }
+    /// A file with more invalid lines than this probably isn't a trace, so we stop reading it.
+    private static var maxInvalidLines: Int { 100 }
+    private static var chunkBytes: Int { 1 << 20 }
 
     package mutating func load(_ path: String, on disk: some Disk) throws(DiskError) {
         for file in try Self.files(at: path, on: disk) { try loadFile(file, on: disk) }
     }
 
+    /// Adds the records from a trace that's already in memory. `source` identifies it in problem reports.
+    package mutating func load(_ text: ByteView, named source: String) {
+        var lines = TraceLines()
+        lines.feed(text)
+        addCompleteLines(&lines, from: source)
+        reportIncompleteLine(bytes: lines.unfinishedBytes, in: source)
+    }
+
     /// The trace files of a source.
     package static func files(at path: String, on disk: some Disk) throws(DiskError) -> [String] {
         guard try disk.status(of: path)?.isDirectory == true else { return [path] }
-        return try disk.list(path).sorted().filter { $0.hasSuffix(".ndjson") }.map { "\(path)/\($0)" }
-    }
-
-    private mutating func noteEnd(_ bytes: Int, of source: String) {
-        if bytes > 0 { note("\(source) ends with an incomplete line of \(bytes) bytes") }
+        let names = try disk.list(path).sorted().filter { $0.hasSuffix(".ndjson") }
+        return names.map { "\(path)/\($0)" }
     }
 
     private mutating func loadFile(_ path: String, on disk: some Disk) throws(DiskError) {
         let file = try disk.open(path, .reading)
         var lines = TraceLines()
-        var piece = ByteBuffer()
+        var chunk = ByteBuffer()
         var offset = 0
-        var bad = 0
+        var invalidLines = 0
         while true {
-            piece.removeAll()
-            let count = try file.read(1 << 20, at: offset, into: &piece)
-            if count == 0 { break }
-            offset += count
-            lines.feed(piece.view)
-            bad += process(&lines, path)
-            if bad > Self.maxBadLines { return }
+            chunk.removeAll()
+            let bytesRead = try file.read(Self.chunkBytes, at: offset, into: &chunk)
+            if bytesRead == 0 { break }
+            offset += bytesRead
+
+            // A chunk usually ends in the middle of a line, which `lines` holds on to until the next one completes it.
+            lines.feed(chunk.view)
+            invalidLines += addCompleteLines(&lines, from: path)
+            if invalidLines > Self.maxInvalidLines { return }
         }
-        noteEnd(lines.unfinishedBytes, of: path)
+        reportIncompleteLine(bytes: lines.unfinishedBytes, in: path)
     }
 
-    package mutating func load(_ text: ByteView, named source: String) {
-        var lines = TraceLines()
-        lines.feed(text)
-        _ = process(&lines, source)
-        noteEnd(lines.unfinishedBytes, of: source)
-    }
-
-    /// Adds all complete lines. Returns the number of lines that could not be decoded.
-    mutating func process(_ lines: inout TraceLines, _ source: String) -> Int {
-        var bad = 0
-        while bad <= Self.maxBadLines {
+    /// Adds a record for each complete line, stopping early if too many are invalid. Returns how many were invalid.
+    @discardableResult
+    mutating func addCompleteLines(_ lines: inout TraceLines, from source: String) -> Int {
+        var invalidLines = 0
+        while invalidLines <= Self.maxInvalidLines {
             do {
-                let found: Void? = try lines.nextLine { (line) throws(TraceLineError) in try add(line: line) }
-                guard found != nil else { break }
+                // `nextLine` returns the closure's result, or nil once there are no complete lines left.
+                let result: Void? = try lines.nextLine { (line) throws(TraceLineError) in try add(line: line) }
+                guard result != nil else { break }
             } catch {
                 note("\(source), line \(error.line): \(error.reason)")
-                bad += 1
+                invalidLines += 1
             }
         }
-        return bad
+        return invalidLines
+    }
+
+    private mutating func reportIncompleteLine(bytes: Int, in source: String) {
+        if bytes > 0 { note("\(source) ends with an incomplete line of \(bytes) bytes") }
     }
 }

@@ -38,10 +38,12 @@ package struct Lane: Hashable, Sendable {
 
 /// A set of event kinds.
 package struct EventKinds: Sendable {
-    /// Indexed by the number of a kind.
-    private var flags = [Bool](repeating: false, count: 256)
+    /// One flag for each possible kind number.
+    private var flags = [Bool](repeating: false, count: Int(UInt8.max) + 1)
 
-    package init(_ kinds: EventKind...) { for kind in kinds { flags[Int(kind.number)] = true } }
+    package init(_ kinds: EventKind...) {
+        for kind in kinds { flags[Int(kind.number)] = true }
+    }
 
     func contains(_ number: UInt8) -> Bool { flags[Int(number)] }
 }
@@ -63,6 +65,9 @@ package struct CausalHistory: Sendable {
     /// The positions of all events, causes before effects. What a member did during a pause comes after it, because
     /// nothing of it left the member earlier.
     package internal(set) var order: [Int32]
+
+    // MARK: - How complete the history is
+
     /// Problems found while loading. A diagram should mention them.
     package let problems: TraceProblems
     /// Members whose traces end before those of the others, who received later messages from them. A killed member
@@ -78,6 +83,7 @@ package struct CausalHistory: Sendable {
     package var detailedRange = Int64.min...Int64.max
     /// The requests of a load whose events weren't read (TraceOutline.swift).
     var skippedLoad: [Interval<LoadRequest>] = []
+
 
     package let sequences: [UInt64]
     let kinds: [UInt8]
@@ -98,6 +104,9 @@ package struct CausalHistory: Sendable {
     let releases: [Int: Int?]
     /// Messages that were received, although the trace of their sender does not contain them.
     let unrecordedSends: Set<TraceMessage>
+
+    // MARK: - Derived from the events
+
     /// When each event happened (DisplayOrder.swift).
     var moments: [Int64] = []
     /// How each lane's clock relates to those moments. Empty without times.
@@ -116,13 +125,16 @@ package struct CausalHistory: Sendable {
     var gaps: [MemberID: [Range<Int64>]] = [:]
     /// For each member that was removed, the moment at which another one first applied that.
     var removals: [MemberID: Int64] = [:]
-    /// What the user of a prompt has asked for, oldest first (PromptRequest.swift).
-    package var promptRequests: [PromptRequest] = [] { didSet { promptRequestsByArrival = matchPromptRequests() } }
+    /// The requests entered at a playground prompt, oldest first (PromptRequest.swift). The caller supplies these.
+    package var promptRequests: [PromptRequest] = [] {
+        didSet { promptRequestsByArrival = matchPromptRequests() }
+    }
     var promptRequestsByArrival: [Int: PromptRequest] = [:]
     /// For each event about a watcher, the event that created the watcher.
     var watchers: [Int: Int] = [:]
     /// How complete the trace of each member is.
     var coverage: [MemberID: Coverage] = [:]
+
 
     package var count: Int { kinds.count }
 
@@ -139,13 +151,18 @@ package struct CausalHistory: Sendable {
 
     /// Whether an event reports the receipt of a message that had been received before.
     package func isDuplicateReceive(_ event: Int) -> Bool {
-        partner(of: event).map { partner(of: $0) != event } ?? false
+        guard let send = partner(of: event) else { return false }
+        return partner(of: send) != event
     }
 
-    /// The event at which a message left: the sending itself, or the sync that it waited for. Nil if it never left.
-    package func departure(of sending: Int) -> Int? {
-        // If a trace was cut off, the message may have arrived although no sync was reported. Use the sending.
-        (releases[sending] ?? sending) ?? (partner(of: sending) == nil ? nil : sending)
+    /// The event at which a message left: the send event itself, or the fsync it waited for. Nil if it never left.
+    package func departure(of send: Int) -> Int? {
+        guard let release = releases[send] else { return send }
+        if let release { return release }
+
+        // The trace doesn't have the fsync. If the message arrived anyway, the trace must have been cut off, and the
+        // send event is the closest we have.
+        return partner(of: send) == nil ? nil : send
     }
 
     /// When the event was recorded, by its own machine's clocks. Nil in simulations without a clock.
@@ -161,6 +178,7 @@ package struct CausalHistory: Sendable {
     /// The event with this sequence number, or nil if it is missing from the traces.
     package func event(_ sequence: EventSequence, inLane lane: Int) -> Int? {
         let events = lanes[lane].events
+
         // Usually no number is missing, so the position can be computed. Otherwise, use binary search.
         let guess = events.lowerBound &+ Int(clamping: sequence.rawValue) &- 1
         if events.contains(guess), sequences[guess] == sequence.rawValue { return guess }
@@ -172,7 +190,8 @@ package struct CausalHistory: Sendable {
     /// changed anything.
     func earlier(than event: Int, within limit: Int) -> some Sequence<Int> {
         let first = max(lanes[lane(of: event)].events.lowerBound, event - limit)
-        return (first..<event).reversed().lazy.prefix { [sequences] in sequences[$0] &+ 1 == sequences[$0 + 1] }
+        let newestFirst = (first..<event).reversed()
+        return newestFirst.lazy.prefix { [sequences] in sequences[$0] &+ 1 == sequences[$0 + 1] }
     }
 
     /// The content of an event, or nil if the event is of another kind. Other kinds are not decoded.
@@ -188,7 +207,7 @@ package struct CausalHistory: Sendable {
         do {
             return try TraceRecord(
                 compact: record.view, from: TraceOrigin(member: lane.member, epoch: lane.epoch),
-                at: times.isEmpty ? nil : times[event])
+                at: time(of: event))
         } catch {
             preconditionFailure("TraceModel-H1: an event that was kept cannot be read: \(error)")
         }

@@ -21,77 +21,93 @@ import Trace
 
 /// Assigns a Lamport number to every event.
 struct CausalOrder {
+    private static let noDependency: Int32 = -1
+    private static let noTimestamp: UInt32 = 0
+
     private let lanes: [Lane]
-    /// The Lamport number of each event, or 0 if it has not been computed yet.
-    private(set) var numbers: [UInt32]
+    /// Each event's Lamport timestamp, or `noTimestamp` if it hasn't been computed yet.
+    private(set) var timestamps: [UInt32]
     /// What must precede an event in addition to the previous event of its lane; -1 if there is nothing.
     private(set) var dependencies: [Int32]
     /// For each lane, the next event to number.
     private var cursors: [Int]
-    /// The lanes that are waiting for an event to get its number.
-    private var waiting: [Int: [Int]] = [:]
+    /// For an event without a timestamp, the lanes that can't continue until it gets one.
+    private var waitingLanes: [Int: [Int]] = [:]
 
     init(lanes: [Lane], count: Int) {
         self.lanes = lanes
-        numbers = Array(repeating: 0, count: count)
-        dependencies = Array(repeating: -1, count: count)
+        timestamps = Array(repeating: Self.noTimestamp, count: count)
+        dependencies = Array(repeating: Self.noDependency, count: count)
         cursors = lanes.map(\.events.lowerBound)
+
         // A later boot comes after all events of the earlier one.
         for (earlier, later) in zip(lanes, lanes.dropFirst()) where earlier.member == later.member {
             if let last = earlier.events.last, let first = later.events.first { dependencies[first] = Int32(last) }
         }
     }
 
-    /// The event at `to` comes after the one at `from`. Each event can store one arrow. That is enough, because the
-    /// first event of a boot, which already has an arrow from the previous boot, is never a receipt. Only in a damaged
-    /// trace can it be one, and then the second arrow is ignored.
-    mutating func addDependency(from: Int, to: Int) { if dependencies[to] < 0 { dependencies[to] = Int32(from) } }
-
-    /// Numbers all events. Returns the receipts whose arrow was dropped to break a cycle.
-    mutating func run() -> [Int] {
-        var left: [Int] = []
-        var ready = Array(lanes.indices.reversed())
-        while true {
-            while let lane = ready.popLast() { walk(lane, &ready) }
-            guard let stuck = lanes.indices.first(where: { cursors[$0] < lanes[$0].events.upperBound }) else { break }
-            let event = cursors[stuck]
-            left.append(event)
-            waiting[Int(dependencies[event])]?.removeAll { $0 == stuck }
-            dependencies[event] = -1
-            ready.append(stuck)
-        }
-        return left
+    /// Orders `effect` after `cause`, unless it already has a dependency. It could only need two if a boot began with a
+    /// receive event, and that only happens in a corrupt trace.
+    mutating func addDependency(from cause: Int, to effect: Int) {
+        if dependencies[effect] == Self.noDependency { dependencies[effect] = Int32(cause) }
     }
 
-    private mutating func walk(_ lane: Int, _ ready: inout [Int]) {
+    /// Computes all the timestamps. Returns the events whose dependency was dropped to break a cycle.
+    mutating func assignTimestamps() -> [Int] {
+        var detachedEvents: [Int] = []
+        var readyLanes = Array(lanes.indices.reversed())
+        while true {
+            while let lane = readyLanes.popLast() { advance(lane, readyLanes: &readyLanes) }
+
+            // No lane can continue, so either they've all finished or there's a cycle. We always unblock the first
+            // stuck lane, so that the same traces give the same result.
+            let stuckLane = lanes.indices.first { cursors[$0] < lanes[$0].events.upperBound }
+            guard let stuckLane else { return detachedEvents }
+            let event = cursors[stuckLane]
+            detachedEvents.append(event)
+            waitingLanes[Int(dependencies[event])]?.removeAll { $0 == stuckLane }
+            dependencies[event] = Self.noDependency
+            readyLanes.append(stuckLane)
+        }
+    }
+
+    /// Assigns timestamps along a lane until it ends or has to wait. Pushes any lanes it unblocks onto `readyLanes`.
+    private mutating func advance(_ lane: Int, readyLanes: inout [Int]) {
         let events = lanes[lane].events
         while cursors[lane] < events.upperBound {
             let event = cursors[lane]
-            var number: UInt32 = event > events.lowerBound ? numbers[event - 1] : 0
-            if dependencies[event] >= 0 {
-                let other = Int(dependencies[event])
-                if numbers[other] == 0 {
-                    waiting[other, default: []].append(lane)
+            var latestPredecessor: UInt32 = event > events.lowerBound ? timestamps[event - 1] : 0
+            if dependencies[event] != Self.noDependency {
+                let dependency = Int(dependencies[event])
+                if timestamps[dependency] == Self.noTimestamp {
+                    waitingLanes[dependency, default: []].append(lane)
                     return
                 }
-                number = max(number, numbers[other])
+                latestPredecessor = max(latestPredecessor, timestamps[dependency])
             }
-            numbers[event] = number + 1
+
+            timestamps[event] = latestPredecessor + 1
             cursors[lane] += 1
-            if !waiting.isEmpty, let woken = waiting.removeValue(forKey: event) { ready += woken.reversed() }
+            if !waitingLanes.isEmpty, let unblocked = waitingLanes.removeValue(forKey: event) {
+                readyLanes += unblocked.reversed()
+            }
         }
     }
 
     /// All events by Lamport number, and by position where the numbers are equal.
     func sorted() -> [Int32] {
-        // Lamport numbers are never larger than the number of events, so a counting sort takes linear time.
-        var starts = [Int](repeating: 0, count: Int(numbers.max() ?? 0) + 2)
-        for number in numbers { starts[Int(number) + 1] += 1 }
-        for position in starts.indices.dropFirst() { starts[position] += starts[position - 1] }
-        var order = [Int32](repeating: 0, count: numbers.count)
-        for (event, number) in numbers.enumerated() {
-            order[starts[Int(number)]] = Int32(event)
-            starts[Int(number)] += 1
+        // No timestamp exceeds the number of events, so a counting sort takes linear time. First count the events with
+        // each timestamp, one element to the right. The running totals then say where each timestamp's events start.
+        let maxTimestamp = Int(timestamps.max() ?? 0)
+        var nextSlots = [Int](repeating: 0, count: maxTimestamp + 2)
+        for timestamp in timestamps { nextSlots[Int(timestamp) + 1] += 1 }
+        for timestamp in nextSlots.indices.dropFirst() { nextSlots[timestamp] += nextSlots[timestamp - 1] }
+
+        // Then put each event in the next free slot for its timestamp.
+        var order = [Int32](repeating: 0, count: timestamps.count)
+        for (event, timestamp) in timestamps.enumerated() {
+            order[nextSlots[Int(timestamp)]] = Int32(event)
+            nextSlots[Int(timestamp)] += 1
         }
         return order
     }
@@ -103,13 +119,14 @@ struct CausalOrder {
 }
 
 extension RandomAccessCollection where Index == Int {
-    /// The first index whose element satisfies a condition that all elements after it satisfy too (binary search).
-    package func partitioningIndex(where isPast: (Element) -> Bool) -> Int {
+    /// Binary-searches for the first element that satisfies `predicate`, and returns `endIndex` if there's none. Every
+    /// element after that one must satisfy it too.
+    package func partitioningIndex(where predicate: (Element) -> Bool) -> Int {
         var low = startIndex
         var high = endIndex
         while low < high {
             let middle = (low + high) / 2
-            if isPast(self[middle]) { high = middle } else { low = middle + 1 }
+            if predicate(self[middle]) { high = middle } else { low = middle + 1 }
         }
         return low
     }

@@ -31,6 +31,19 @@ struct ClockOffsets {
         let receiver: Int
     }
 
+    /// The range of offsets that a lane's messages allow.
+    private struct OffsetBounds {
+        /// Nil if the lane received nothing from a lane with an estimate.
+        var lowest: Int64?
+        /// Nil if the lane sent nothing to a lane with an estimate.
+        var highest: Int64?
+        /// The largest error among those other lanes, or nil if any of them is unknown.
+        var inheritedError: Int64? = 0
+
+        /// How many of the two bounds are unknown.
+        var missingCount: Int { [lowest, highest].count { $0 == nil } }
+    }
+
     private static let messagesPerLink = 1000
     /// Wall-clock times are derived from the monotonic clock, so they're slightly off even on one machine.
     private static let tolerance: Int64 = 1_000_000
@@ -38,81 +51,97 @@ struct ClockOffsets {
     private let lanes: [Lane]
     /// The shortest time that a message seemed to take. With offset clocks, it can be negative.
     private var latencies: [Link: Int64] = [:]
-    private var placed: [LaneClock?]
+    /// Each lane's clock, or nil if it hasn't been estimated.
+    private var estimates: [LaneClock?]
 
-    /// One for each lane.
-    var clocks: [LaneClock] { placed.map { $0 ?? LaneClock() } }
+    /// The result for each lane. A lane that couldn't be estimated gets a zero offset and an unknown error.
+    var clocks: [LaneClock] { estimates.map { $0 ?? LaneClock() } }
 
     /// `times` has each event's time by its own process's clock.
     init(_ history: CausalHistory, times: [Int64]) {
         lanes = history.lanes
-        placed = lanes.map { _ in nil }
-        measureLatencies(history, times)
+        estimates = lanes.map { _ in nil }
+        measureLatencies(in: history, times: times)
 
         // Any process that heard from another can be the reference. Inferred lanes already have moments as times.
         var remaining = lanes.indices.filter { !lanes[$0].isInferred }
-        guard let first = remaining.first(where: { lane in latencies.keys.contains { $0.receiver == lane } }) else {
-            return
-        }
-        placed[first] = LaneClock(error: 0)
-        remaining.removeAll { $0 == first }
-        while let next = remaining.min(by: { uncertainty(of: $0) < uncertainty(of: $1) }) {
-            placed[next] = estimate(next)
+        let reference = remaining.first { lane in latencies.keys.contains { $0.receiver == lane } }
+        guard let reference else { return }
+        estimates[reference] = LaneClock(error: 0)
+        remaining.removeAll { $0 == reference }
+
+        // Take the lanes with both bounds first. Each new estimate may supply a bound that another lane was missing.
+        while let next = remaining.min(by: { bounds(of: $0).missingCount < bounds(of: $1).missingCount }) {
+            estimates[next] = estimateClock(of: next)
             remaining.removeAll { $0 == next }
         }
     }
 
-    private mutating func measureLatencies(_ history: CausalHistory, _ times: [Int64]) {
+    /// Finds the fastest of the first messages on each link, since that one gives the tightest bound.
+    private mutating func measureLatencies(in history: CausalHistory, times: [Int64]) {
         var counts: [Link: Int] = [:]
         for (receiver, lane) in lanes.enumerated() where !lane.isInferred {
             for event in lane.events where history.kinds[event] == RaftMessageReceived.kind.number {
-                guard let sending = history.partner(of: event) else { continue }
-                let link = Link(sender: history.lane(of: sending), receiver: receiver)
+                guard let send = history.partner(of: event) else { continue }
+                let link = Link(sender: history.lane(of: send), receiver: receiver)
                 guard !lanes[link.sender].isInferred, counts[link, default: 0] < Self.messagesPerLink else { continue }
                 counts[link, default: 0] += 1
-                latencies[link] = min(latencies[link] ?? .max, times[event] &- times[sending])
+                latencies[link] = min(latencies[link] ?? .max, times[event] &- times[send])
             }
         }
     }
 
-    /// The offsets that a lane's messages allow, given the lanes placed so far, and the largest error among those.
-    private func limits(of lane: Int) -> (lowest: Int64?, highest: Int64?, error: Int64?) {
-        var lowest: Int64?
-        var highest: Int64?
-        var error: Int64? = 0
+    /// Bounds a lane's offset, using its messages to and from the lanes estimated so far.
+    private func bounds(of lane: Int) -> OffsetBounds {
+        var bounds = OffsetBounds()
         for (link, latency) in latencies where link.receiver == lane || link.sender == lane {
-            guard let other = placed[link.receiver == lane ? link.sender : link.receiver] else { continue }
-            if link.receiver == lane {
-                lowest = max(lowest ?? .min, other.offset &- latency)
+            let isIncoming = link.receiver == lane
+            guard let peer = estimates[isIncoming ? link.sender : link.receiver] else { continue }
+
+            // The true latency is the apparent one plus the receiver's offset minus the sender's, and can't be
+            // negative.
+            if isIncoming {
+                bounds.lowest = max(bounds.lowest ?? .min, peer.offset &- latency)
             } else {
-                highest = min(highest ?? .max, other.offset &+ latency)
+                bounds.highest = min(bounds.highest ?? .max, peer.offset &+ latency)
             }
-            error = error.flatMap { known in other.error.map { max(known, $0) } }
+
+            if let errorSoFar = bounds.inheritedError, let peerError = peer.error {
+                bounds.inheritedError = max(errorSoFar, peerError)
+            } else {
+                bounds.inheritedError = nil
+            }
         }
-        return (lowest, highest, error)
+        return bounds
     }
 
-    /// How many of its two limits a lane still lacks.
-    private func uncertainty(of lane: Int) -> Int {
-        let limits = limits(of: lane)
-        return [limits.lowest, limits.highest].count { $0 == nil }
-    }
+    /// Chooses an offset within a lane's bounds.
+    private func estimateClock(of lane: Int) -> LaneClock {
+        let expected = expectedOffset(of: lane)
+        let bounds = bounds(of: lane)
 
-    private func estimate(_ lane: Int) -> LaneClock {
-        // A restarted member most likely has the same clock as before.
-        let relatives = lanes.indices.filter { lanes[$0].member == lanes[lane].member && placed[$0] != nil }
-        let nearest = relatives.min { abs($0 - lane) < abs($1 - lane) }
-        let expected = nearest.flatMap { placed[$0]?.offset } ?? 0
-
-        let limits = limits(of: lane)
-        guard let lowest = limits.lowest, let highest = limits.highest else {
-            return LaneClock(offset: min(max(expected, limits.lowest ?? .min), limits.highest ?? .max))
+        // Without a round trip, all we can do is respect whichever bound we have. The error stays unknown.
+        guard let lowest = bounds.lowest, let highest = bounds.highest else {
+            let raised = max(expected, bounds.lowest ?? .min)
+            return LaneClock(offset: min(raised, bounds.highest ?? .max))
         }
+
+        // The true offset could be anywhere between the bounds, so their whole width counts toward the error.
         let width = highest &- lowest
+        let midpoint = lowest &+ width / 2
         let isPlausible = lowest &- Self.tolerance <= expected && expected <= highest &+ Self.tolerance
         return LaneClock(
-            offset: isPlausible ? expected : lowest &+ width / 2,
-            error: limits.error.map { $0 &+ Int64(clamping: width.magnitude) &+ Self.tolerance })
+            offset: isPlausible ? expected : midpoint,
+            error: bounds.inheritedError.map { $0 &+ Int64(clamping: width.magnitude) &+ Self.tolerance })
+    }
+
+    /// Our guess before looking at any messages. A restarted member most likely has the same clock as before, so this
+    /// is the offset of its nearest boot that has an estimate, or else zero.
+    private func expectedOffset(of lane: Int) -> Int64 {
+        let otherBoots = lanes.indices.filter { lanes[$0].member == lanes[lane].member && estimates[$0] != nil }
+        let nearestBoot = otherBoots.min { abs($0 - lane) < abs($1 - lane) }
+        guard let nearestBoot, let clock = estimates[nearestBoot] else { return 0 }
+        return clock.offset
     }
 }
 
@@ -125,24 +154,33 @@ extension CausalHistory {
     /// A lower bound for the nanoseconds from one event to another, which may be on different machines. Nil if their
     /// clocks can't be compared.
     func minimumElapsed(from start: Int, to end: Int) -> Int64? {
-        guard hasTimes, let first = time(of: start), let last = time(of: end) else { return nil }
-        let one = clocks[lane(of: start)]
-        let other = clocks[lane(of: end)]
-        let monotonic = Int64(bitPattern: last.monotonic &- first.monotonic)
-        let wall = last.wall &- first.wall
-        if one.offset == other.offset, (wall &- monotonic).magnitude < Self.bootTolerance { return monotonic }
+        guard hasTimes, let startTime = time(of: start), let endTime = time(of: end) else { return nil }
+        let startClock = clocks[lane(of: start)]
+        let endClock = clocks[lane(of: end)]
 
-        guard let startError = one.error, let endError = other.error else { return nil }
-        let origin = lanes.map { moments[$0.events.lowerBound] }.min() ?? 0
-        let drift = (moments[end] - origin) / Self.driftRatio
+        // A monotonic clock counts from when its machine booted. If it agrees with the wall clock about the interval,
+        // both events happened on one machine and the interval is exact.
+        let monotonicElapsed = Int64(bitPattern: endTime.monotonic &- startTime.monotonic)
+        let wallElapsed = endTime.wall &- startTime.wall
+        let bootTimesMatch = (wallElapsed &- monotonicElapsed).magnitude < Self.bootTolerance
+        if startClock.offset == endClock.offset, bootTimesMatch { return monotonicElapsed }
+
+        // Otherwise assume the worst about both offsets, and about the drift since the history began.
+        guard let startError = startClock.error, let endError = endClock.error else { return nil }
+        let historyStart = lanes.map { moments[$0.events.lowerBound] }.min() ?? 0
+        let drift = (moments[end] - historyStart) / Self.driftRatio
         return recordedMoment(of: end) &- recordedMoment(of: start) &- startError &- endError &- drift
     }
 
     /// What to add to a member's wall-clock time to get a moment, around this moment.
     package func clockOffset(of member: MemberID, at moment: Int64) -> Int64 {
-        let own = lanes.filter { $0.member == member }
-        guard let lane = own.last(where: { moments[$0.events.lowerBound] <= moment }) ?? own.first else { return 0 }
-        let event = min(lane.events.partitioningIndex { moments[$0] >= moment }, lane.events.upperBound - 1)
-        return time(of: event).map { recordedMoment(of: event) &- $0.wall } ?? 0
+        let boots = lanes.filter { $0.member == member }
+        let currentBoot = boots.last { moments[$0.events.lowerBound] <= moment }
+        guard let lane = currentBoot ?? boots.first else { return 0 }
+
+        let nextEvent = lane.events.partitioningIndex { moments[$0] >= moment }
+        let event = min(nextEvent, lane.events.upperBound - 1)
+        guard let time = time(of: event) else { return 0 }
+        return recordedMoment(of: event) &- time.wall
     }
 }

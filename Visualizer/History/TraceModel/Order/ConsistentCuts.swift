@@ -60,25 +60,33 @@ extension CausalHistory {
     package func isConsistent(_ cut: Cut) -> Bool { consistentPart(of: cut) == cut }
 
     private func consistentPart(of cut: Cut) -> Cut {
-        var part = cut
+        // End each lane just before its first event whose cause is outside the cut. That can remove the causes of
+        // events in other lanes, so repeat until nothing changes.
+        var trimmed = cut
         var previous: Cut
         repeat {
-            previous = part
-            for (number, lane) in lanes.enumerated() {
-                let effect = (lane.events.lowerBound..<part.ends[number]).first { event in
-                    dependencies[event] >= 0
-                        && dependencies[event] >= part.ends[self.lane(of: Int(dependencies[event]))]
+            previous = trimmed
+            for (laneIndex, lane) in lanes.enumerated() {
+                let included = lane.events.lowerBound..<trimmed.ends[laneIndex]
+                if let effect = included.first(where: { hasDependency($0, outside: trimmed) }) {
+                    trimmed.ends[laneIndex] = effect
                 }
-                part.ends[number] = effect ?? part.ends[number]
             }
-        } while part != previous
-        return part
+        } while trimmed != previous
+        return trimmed
     }
 
-    /// The state of all members at a cut.
-    package func state(at wanted: Cut) -> ClusterState {
-        // If a damaged trace lacks the end of a pause, the order has effects before their causes (TraceModel-U1).
-        let cut = consistentPart(of: wanted)
+    private func hasDependency(_ event: Int, outside cut: Cut) -> Bool {
+        let dependency = Int(dependencies[event])
+        return dependency >= 0 && dependency >= cut.ends[lane(of: dependency)]
+    }
+
+    /// Replays the events up to a cut, and returns the resulting state of every member.
+    package func state(at requestedCut: Cut) -> ClusterState {
+        // Even a prefix of `order` can be inconsistent. If a corrupt trace has lost the end of a pause, that member's
+        // later events get moved after their effects (DisplayOrder.swift). So we trim the cut first (TraceModel-U1).
+        let cut = consistentPart(of: requestedCut)
+
         var state = ClusterState()
         for (lane, end) in zip(lanes, cut.ends) {
             for event in lane.events.lowerBound..<end { state.apply(record(at: event)) }

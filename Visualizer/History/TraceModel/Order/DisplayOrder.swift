@@ -40,9 +40,12 @@ extension CausalHistory {
 
     /// The included events, sorted by moment. Causes come before effects.
     package func displayOrder(where isIncluded: (Int) -> Bool = { _ in true }) -> [DisplayedEvent] {
-        order.indices.filter { isIncluded(Int(order[$0])) }
-            .map { DisplayedEvent(position: $0, event: Int(order[$0]), moment: moments[Int(order[$0])]) }
-            .sorted { ($0.moment, $0.position) < ($1.moment, $1.position) }
+        let positions = order.indices.filter { isIncluded(Int(order[$0])) }
+        let events = positions.map { position in
+            let event = Int(order[position])
+            return DisplayedEvent(position: position, event: event, moment: moments[event])
+        }
+        return events.sorted { ($0.moment, $0.position) < ($1.moment, $1.position) }
     }
 
     /// When an event happened: nanoseconds, or steps where `hasTimes` is false.
@@ -60,76 +63,49 @@ extension CausalHistory {
 
     /// Everything that happened up to an event.
     package func cut(through event: Int) -> Cut {
-        let limit = (moments[event], lamport[event], event)
-        return Cut(
-            ends: lanes.map { lane in
-                lane.events.partitioningIndex { (moments[$0], lamport[$0], $0) > limit }
-            })
+        let ends = lanes.map { lane in lane.events.partitioningIndex { isDisplayed(event, before: $0) } }
+        return Cut(ends: ends)
     }
 
     /// From the first event to the last.
     package var span: ClosedRange<Int64> { (moments.min() ?? 0)...(moments.max() ?? 0) }
 
+    // MARK: - Computing moments
+
     /// Computes the moments, and moves what happened during pauses.
     mutating func computeDisplayOrder(sharesClock: Bool) {
-        if hasTimes {
-            let local = sharesClock ? times.compactMap { $0?.wall } : localTimes()
-            clocks = sharesClock ? lanes.map { _ in LaneClock(error: 0) } : ClockOffsets(self, times: local).clocks
-            moments = corrected(local, sharesClock: sharesClock)
+        if !hasTimes {
+            moments = logicalMoments()
+        } else if sharesClock {
+            clocks = lanes.map { _ in LaneClock(error: 0) }
+            moments = correctedMoments(from: times.compactMap { $0?.wall }, sharesClock: true)
         } else {
-            moments = steps()
+            let localTimes = steadyLocalTimes()
+            clocks = ClockOffsets(self, times: localTimes).clocks
+            moments = correctedMoments(from: localTimes, sharesClock: false)
         }
-        let newest = moments.max() ?? 0
-        for (during, resume) in pauses() where !during.isEmpty {
-            let moved = order.filter { during.contains(Int($0)) }
-            order.removeAll { during.contains(Int($0)) }
-            let slot = resume.flatMap { order.firstIndex(of: Int32($0)) }.map { $0 + 1 } ?? order.count
-            order.insert(contentsOf: moved, at: slot)
-            for event in during { moments[event] = resume.map { moments[$0] } ?? newest }
-            if resume == nil { suspended.append(during) }
-        }
+        postponePausedEvents()
     }
 
-    /// Whether an event happened in a paused process that never continued, so that no other member could notice it.
-    package func isSuspended(_ event: Int) -> Bool { suspended.contains { $0.contains(event) } }
-
-    /// What each process recorded during its pauses, and the end of the pause.
-    private func pauses() -> [(during: Range<Int>, resume: Int?)] {
-        var found: [(during: Range<Int>, resume: Int?)] = []
-        for lane in lanes {
-            var pause: Int?
-            for event in lane.events {
-                // The end of a pause may have been lost.
-                let isLoss = pause != nil && eventsAfterGaps.contains(event)
-                guard let fault = isLoss ? .resume : payload(FaultInjected.self, at: event)?.fault else { continue }
-                if fault == .pause { pause = pause ?? event }
-                guard let begin = pause, fault == .resume else { continue }
-                found.append((begin + 1..<event, event))
-                pause = nil
-            }
-            // A paused process can be killed.
-            guard let pause, let last = lane.events.last else { continue }
-            found.append((pause + 1..<max(pause + 1, isProcessExit(last) ? last : last + 1), nil))
-        }
-        return found
-    }
-
-    /// Each event's time by its own process's clock. We read the wall clock only at the start, because it can jump.
-    private func localTimes() -> [Int64] {
-        var local = times.compactMap { $0?.wall }
+    /// Each event's time by its own process's clock. The wall clock can jump, so we only use it for a lane's first
+    /// event and follow the monotonic clock from there.
+    private func steadyLocalTimes() -> [Int64] {
+        var localTimes = times.compactMap { $0?.wall }
         for lane in lanes {
             for event in lane.events.dropFirst() {
-                local[event] = local[event - 1] &+ max(0, elapsed(from: event - 1, to: event) ?? 0)
+                let interval = elapsed(from: event - 1, to: event) ?? 0
+                localTimes[event] = localTimes[event - 1] &+ max(0, interval)
             }
         }
-        return local
+        return localTimes
     }
 
-    private func corrected(_ local: [Int64], sharesClock: Bool) -> [Int64] {
-        var moments = local
-        for slot in order {
-            let event = Int(slot)
-            let cause = Int(dependencies[event])
+    /// Applies the formula at the top of this file. Going in causal order means that an event's predecessors already
+    /// have their moments.
+    private func correctedMoments(from localTimes: [Int64], sharesClock: Bool) -> [Int64] {
+        var moments = localTimes
+        for position in order.indices {
+            let event = Int(order[position])
             let lane = lane(of: event)
             if event == lanes[lane].events.lowerBound {
                 moments[event] &+= clocks[lane].offset
@@ -137,20 +113,89 @@ extension CausalHistory {
                 // The corrections below add up, and depend on which messages were read. Two excerpts of a run would drift apart.
                 moments[event] = max(moments[event], moments[event - 1])
             } else {
-                moments[event] = moments[event - 1] &+ (local[event] &- local[event - 1])
+                moments[event] = moments[event - 1] &+ (localTimes[event] &- localTimes[event - 1])
             }
-            if cause >= 0 { moments[event] = max(moments[event], moments[cause]) }
+
+            let dependency = Int(dependencies[event])
+            if dependency >= 0 { moments[event] = max(moments[event], moments[dependency]) }
         }
         return moments
     }
 
-    private func steps() -> [Int64] {
+    /// The moments for a history without clocks, which are based on the Lamport timestamps (CausalOrder.swift).
+    private func logicalMoments() -> [Int64] {
         var moments = lamport.map(Int64.init)
-        let traffic = [RaftMessageSent.kind.number, RaftMessageReceived.kind.number]
-        for (earlier, lane) in zip(lanes, lanes.dropFirst()) where earlier.member == lane.member {
-            guard let first = lane.events.first(where: { traffic.contains(kinds[$0]) }) else { continue }
-            for event in lane.events.lowerBound..<first { moments[event] = moments[first] }
+
+        // By Lamport timestamp, a restart directly follows the previous boot, however long the member was down. We show
+        // it where the member next sends or receives a message instead.
+        let messageKinds = [RaftMessageSent.kind.number, RaftMessageReceived.kind.number]
+        for (previousLane, lane) in zip(lanes, lanes.dropFirst()) where previousLane.member == lane.member {
+            guard let firstMessage = lane.events.first(where: { messageKinds.contains(kinds[$0]) }) else { continue }
+            for event in lane.events.lowerBound..<firstMessage { moments[event] = moments[firstMessage] }
         }
         return moments
+    }
+
+    // MARK: - Pauses
+
+    /// An injected fault that makes a process appear frozen.
+    private struct InjectedPause {
+        /// The events that the process recorded while it was paused.
+        let events: Range<Int>
+        /// The event that ended the pause, or nil if the process never resumed.
+        let resume: Int?
+    }
+
+    /// Whether an event was recorded during a pause that never ended, so that no other member could notice it.
+    package func isSuspended(_ event: Int) -> Bool { suspended.contains { $0.contains(event) } }
+
+    /// Moves the events recorded during each pause to its end, or to the end of the history if it has none.
+    ///
+    /// A frozen process would do nothing, but a server with an injected pause still records what it receives. Its
+    /// messages and disk writes are held until it resumes, so that's when the other members can first notice anything.
+    private mutating func postponePausedEvents() {
+        let lastMoment = moments.max() ?? 0
+        for pause in injectedPauses() where !pause.events.isEmpty {
+            let postponed = order.filter { pause.events.contains(Int($0)) }
+            order.removeAll { pause.events.contains(Int($0)) }
+
+            var newPosition = order.count
+            var newMoment = lastMoment
+            if let resume = pause.resume {
+                if let resumePosition = order.firstIndex(of: Int32(resume)) { newPosition = resumePosition + 1 }
+                newMoment = moments[resume]
+            } else {
+                suspended.append(pause.events)
+            }
+            order.insert(contentsOf: postponed, at: newPosition)
+            for event in pause.events { moments[event] = newMoment }
+        }
+    }
+
+    /// Pairs each pause event with the event that ended the pause.
+    private func injectedPauses() -> [InjectedPause] {
+        var pauses: [InjectedPause] = []
+        for lane in lanes {
+            var pauseEvent: Int?
+            for event in lane.events {
+                let fault = payload(FaultInjected.self, at: event)?.fault
+                guard let start = pauseEvent else {
+                    if fault == .pause { pauseEvent = event }
+                    continue
+                }
+
+                // A gap in the trace also ends the pause, since the resume event may have been lost in it.
+                if fault == .resume || eventsAfterGaps.contains(event) {
+                    pauses.append(InjectedPause(events: (start + 1)..<event, resume: event))
+                    pauseEvent = nil
+                }
+            }
+
+            // The lane may end while paused. If that's because the process was killed, its exit stays where it is.
+            guard let start = pauseEvent, let last = lane.events.last else { continue }
+            let end = isProcessExit(last) ? last : last + 1
+            pauses.append(InjectedPause(events: (start + 1)..<max(start + 1, end), resume: nil))
+        }
+        return pauses
     }
 }
