@@ -4,21 +4,23 @@
 //     put /users/bob secret     -->   put 3 1
 //     get /users/ --prefix            get 1 … 4
 //
-// Keys and the ends of ranges are numbered in their sorted order, with leading zeros. A range or a watcher therefore
-// contains the same keys as before. Values are numbered as they appear, and the hashes of the store too, because a hash
-// would confirm a guess about its contents.
+// Keys and range ends are numbered in sorted order, with leading zeros so that the numbers sort the same way. A range
+// read or a watch therefore covers the same keys as before. Values are numbered in order of appearance. So are hashes
+// of the store, because a hash would let someone confirm a guess about its contents.
 //
-// No kind of event is named here. Keys and values are the only fields of the type `TraceBytes`, and a visitor reaches
-// every such field, also those of events that are added later.
+// This file doesn't list any event kinds. Keys and values are the only fields of type `TraceBytes`, and a visitor
+// reaches every such field, so events that are added later get redacted too.
 //
-// WHAT REMAINS: times, sizes, the order of keys, which values begin alike, and the names of members.
+// A redacted trace still reveals times, sizes, the order of the keys, the members' names, and which values start with
+// the same bytes.
 
 import Bytes
 import Trace
 
 extension CausalHistory {
-    /// The same history with numbers instead of keys and values.
+    /// Returns the same history with numbers in place of keys, values and hashes.
     package func redacted() -> CausalHistory {
+        // A key's number depends on all the other keys, so the first pass only collects them.
         var redactor = Redactor()
         for event in order { _ = redactor.redact(record(at: Int(event))) }
         redactor.numberKeys()
@@ -29,7 +31,7 @@ extension CausalHistory {
     }
 }
 
-/// Visits all events twice: first to collect the keys, then to replace them.
+/// Visits an event's fields and replaces the sensitive ones. Equal inputs get equal replacements.
 private struct Redactor: FieldVisiting {
     /// The replacement for each key seen so far. They're all empty until `numberKeys` is called.
     private var keyReplacements: [TraceBytes: TraceBytes] = [:]
@@ -52,6 +54,7 @@ private struct Redactor: FieldVisiting {
         return redacted
     }
 
+    /// Numbers the collected keys from 1 in sorted order, padded to the same width.
     mutating func numberKeys() {
         let width = String(keyReplacements.count).count
         let sortedKeys = keyReplacements.keys.map(\.slice).sorted()
@@ -62,7 +65,9 @@ private struct Redactor: FieldVisiting {
         }
     }
 
+    // MARK: - Visiting fields
 
+    /// Replaces a value, key or range end. `name` is the field's name in the trace schema.
     mutating func data(_ name: StaticString?, _ value: inout TraceBytes) {
         if value.isEmpty { return }
         if name?.description == "value" {
@@ -78,6 +83,7 @@ private struct Redactor: FieldVisiting {
         value = keyReplacements[value]!
     }
 
+    /// Replaces a hash, and leaves other identifiers alone.
     mutating func identifier(_ name: StaticString?, _ value: inout UInt64) {
         guard name?.description == "hash" else { return }
         let number = hashNumbers[value] ?? UInt64(hashNumbers.count + 1)
@@ -93,7 +99,7 @@ private struct Redactor: FieldVisiting {
 
     mutating func group(_ name: StaticString?, _ body: (inout Self) -> Void) { body(&self) }
 
-    // Texts are names of members, and reasons from fixed lists.
+    // The other field types stay as they are. Text fields only hold member names and reasons from fixed lists.
     func text(_ name: StaticString?, _ value: inout String) {}
     func unsigned(_ name: StaticString?, _ value: inout UInt64) {}
     func signed(_ name: StaticString?, _ value: inout Int64) {}

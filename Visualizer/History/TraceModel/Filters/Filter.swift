@@ -1,8 +1,11 @@
 // Filter.swift: selecting a part of a history by terms, indexes, keys or requests.
 //
-// A filter selects a contiguous part of the causal order, from the first matching event to the last. Events in
-// between are included, because an arrow without its surroundings explains little. Events before this part are not
-// drawn, but they are replayed, so that the diagram begins with the correct state.
+// A history is usually too long to draw in full, so the user can narrow it down: to certain terms (Raft's numbered
+// election periods), indexes in the Raft log, keys or client requests.
+//
+// A filter selects a contiguous part of the causal order, from the first matching event to the last. The events in
+// between are included, because a message explains little without its context. Earlier events aren't drawn, but they're
+// still replayed so that the diagram starts from the correct state.
 //
 // Filters for keys and requests also select events within that part (Selection.swift), because thousands of other
 // writes may come between two writes of one key. Each diagram decides what to do with this selection. An election,
@@ -14,7 +17,7 @@ import Bytes
 package import Identifiers
 package import Trace
 
-/// Which part of a history to draw. An empty filter selects everything.
+/// Which part of a history to draw. A criterion that's nil or empty doesn't restrict anything.
 package struct Filter: Hashable, Sendable {
     /// Only events about these terms.
     package var terms: ClosedRange<UInt64>?
@@ -30,7 +33,7 @@ package struct Filter: Hashable, Sendable {
     package var members: [String] = []
     /// Only these positions in `CausalHistory.order`.
     package var window: ClosedRange<Int>?
-    /// Only this part of a timeline, in nanoseconds as its axis counts them.
+    /// Only this range on a timeline's axis, in nanoseconds.
     package var time: ClosedRange<Int64>?
     /// Whether repeated events and early steps are drawn, too.
     package var showsAll = false
@@ -39,7 +42,8 @@ package struct Filter: Hashable, Sendable {
 }
 
 extension Filter {
-    /// The selected part of `CausalHistory.order`.
+    /// The positions in `CausalHistory.order` from the first matching event to the last, or an empty range if nothing
+    /// matches. `selection` has the events that match the keys and request, and is nil if those aren't restricted.
     package func range(in history: CausalHistory, of selection: Selection?) -> Range<Int> {
         var range = 0..<history.count
         if let window { range = range.clamped(to: Range(window.clamped(to: 0...history.count))) }
@@ -65,7 +69,7 @@ extension Filter {
         return eventIndexes.overlaps(indexes)
     }
 
-    /// Whether a key begins with one of the selected prefixes.
+    /// Whether a key starts with one of the prefixes in `keys`. If there are none, any key that isn't hidden passes.
     package func allows(key: TraceBytes) -> Bool {
         if keys.isEmpty, hiddenKeys.isEmpty { return true }
         let slice = key.slice
@@ -74,20 +78,20 @@ extension Filter {
         return keys.contains { text.hasPrefix($0) }
     }
 
-    /// Whether a range contains keys that begin with one of the selected prefixes.
+    /// Whether a key range overlaps one of the prefixes in `keys`. If there are none, only its first key is checked.
     package func allows(_ key: TraceBytes, upTo rangeEnd: TraceBytes) -> Bool {
         if keys.isEmpty { return allows(key: key) }
         return keys.contains { KeyRange(key, rangeEnd).overlaps(prefix: ByteSlice(utf8: $0)) }
     }
 
-    /// Whether the filter asks for keys that a watcher watches.
+    /// Whether a watcher covers any key that the filter explicitly asks for. A filter for one request selects none.
     func selects(_ watcher: WatcherCreated) -> Bool {
         request == nil && !keys.isEmpty && allows(watcher.key, upTo: watcher.rangeEnd)
     }
 }
 
 extension Event {
-    /// The terms that a term filter compares: those of roles, votes, messages and entries.
+    /// The terms that this event is about, for matching against `Filter.terms`.
     package var terms: [Term] {
         switch self {
         case .roleChanged(let event): [event.term]
@@ -103,6 +107,7 @@ extension Event {
         }
     }
 
+    /// The key that this event is about, or the start of its key range. Nil for other kinds of event.
     package var key: TraceBytes? {
         switch self {
         case .requestReceived(let request): request.key
@@ -114,7 +119,7 @@ extension Event {
         }
     }
 
-    /// The log indexes that an event is about.
+    /// The Raft log indexes that this event is about, for matching against `Filter.indexes`. Nil if there are none.
     package var indexes: ClosedRange<UInt64>? {
         let bounds: (first: LogIndex, last: LogIndex)? =
             switch self {
@@ -132,7 +137,8 @@ extension Event {
 }
 
 extension TraceMessage {
-    /// The entries that an append contains, or the index that its response is about.
+    /// The first and last index of the log entries in an append message, whose own `index` is the entry just before
+    /// them. For a response, both are the index it refers to. Nil for empty appends and all other messages.
     package var indexBounds: (LogIndex, LogIndex)? {
         switch type {
         case .app where entries > 0:

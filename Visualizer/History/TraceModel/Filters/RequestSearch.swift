@@ -1,12 +1,16 @@
-// RequestSearch.swift: choosing one request out of a million.
+// RequestSearch.swift: finding the client requests that match a filter.
 //
-// Some diagrams show a single request. Following one request means reading thousands of events after it, so not all
-// of them can be followed. The search starts with the newest request, applies the filter before following anything,
-// and returns a limited number of candidates.
+// Some diagrams show a single request, out of perhaps a million. Following a request through the cluster means reading
+// thousands of events, so we can't follow them all and choose afterward. Instead we apply the filter first, looking at
+// just three kinds of event on the member that the client contacted:
 //
-// COST     One pass over the kinds of all events. If the filter names keys, indexes or terms, one more pass over
-//          the requests.
-// This is the last file of the module. The diagrams begin in Diagrams/Diagrams.swift.
+//     request-received     The request arrives. We identify a request by this event.
+//     request-proposed     A write is proposed as a Raft log entry.
+//     entry-applied        The entry is applied to the key-value store.
+//
+// This is the last file in the module. The diagrams begin in Diagrams/Diagrams.swift.
+//
+// COST     One pass over the kinds of all events, plus one if the filter has keys and one if it has indexes or terms.
 
 package import Identifiers
 package import Trace
@@ -16,7 +20,7 @@ extension CausalHistory {
     private static let requestLimit = 200
     private static let requestKinds = EventKinds(RequestReceived.kind, RequestProposed.kind, EntryApplied.kind)
 
-    /// The `request-received` events of some members that match the filter, newest first.
+    /// Returns the requests that `members` received with one of `methods` and that match the filter, newest first.
     package func newestRequests(_ methods: Set<TraceMethod>, _ filter: Filter, at members: [MemberID]) -> [Int] {
         // Some criteria depend on a request's later events, so we evaluate those up front. Nil means unrestricted.
         let entryMatches = requestsWithEntries(matching: filter)
@@ -43,8 +47,7 @@ extension CausalHistory {
         return matches
     }
 
-    /// The `request-received` events with the keys and the number in the filter. A transaction has only its first key
-    /// in that event. The others appear when its entry is applied.
+    /// Returns the requests that match the filter's keys and request number.
     func requests(matching filter: Filter) -> [Int] {
         var matches: [Int] = []
         for lane in lanes {

@@ -1,18 +1,20 @@
-// Selection.swift: the log entries of selected requests, and the events about them.
+// Selection.swift: finding all the events that concern certain keys or one client request.
 //
-// Raft does not interpret commands, so no event about the log contains a key. But the member that received a request
-// reports which entry it became, and each store reports which keys an entry wrote. With these events, a filter for
-// keys or requests can select log entries:
+// A user who filters by key wants to see how the writes to that key were replicated. But Raft treats a write as an
+// opaque log entry, identified by its index and term, so none of its events mention a key. We bridge that in two
+// passes.
+//
+// The first pass finds the entries. The member that received a request reports which entry it became, and each member's
+// store reports which keys an entry wrote:
 //
 //     request-received (its key)  --number---->  request-proposed  --index, term-->  the entry
 //     revision-written (a key)    --revision-->  entry-applied     --index, term-->  the entry
 //
-// The entries then select all events that move them forward: append, send, write, acknowledge, commit and apply. Some
-// events report only a limit, such as "durable up to 7". The first such event that reaches the entry is selected.
+// The second pass selects the events that move those entries along: append, send, fsync, acknowledge, commit and apply.
+// Many of them only report a high-water mark, such as "durable up to index 7". We want the first one that reaches the
+// entry, so we replay each member's state to know where the mark was before.
 //
-// A WATCHER is selected if it watches a selected key, and a watch event if it reports a selected write.
-//
-// The history is read twice: first to find the entries, then, with a replica of each member, to find the events.
+// A watcher's events are selected if it watches a selected key, and a notification if it reports a selected write.
 //
 // COST     Memory for one number per selected event. The second pass decodes every event once. Without a filter for
 //          keys or requests, nothing is computed.
@@ -32,9 +34,10 @@ package struct Selection: Sendable {
     private var termsByIndex: [LogIndex: Set<Term>] = [:]
     /// The indexes of the selected entries, sorted.
     package private(set) var indexes: [LogIndex] = []
+    /// The selected events, as indexes into the history.
     private var events: Set<Int> = []
 
-    /// Nil if the filter selects neither keys nor a request.
+    /// Returns nil if the filter asks for neither keys nor a request.
     package init?(_ filter: Filter, in history: CausalHistory) {
         if filter.keys.isEmpty, filter.request == nil { return nil }
         self.filter = filter
@@ -49,6 +52,7 @@ package struct Selection: Sendable {
 
     package var isEmpty: Bool { events.isEmpty }
 
+    // MARK: - First pass: entries
 
     /// Selects the entries that one boot of one member can link to the filter.
     private mutating func findEntries(of lane: Lane, in history: CausalHistory) {
@@ -65,8 +69,9 @@ package struct Selection: Sendable {
                 } else {
                     termsByIndex[proposal.index, default: []].insert(proposal.term)
                 }
-            // The member that received the request may have no trace, and a lease deletes keys without one.
             case .entryApplied(let entry):
+                // Check the entry's keys too, since there may be no request to start from. The member that received it
+                // may have no trace, and an expiring lease deletes keys without any request.
                 let keys = filter.request == nil ? history.keys(of: history.appliedEntry(at: event)) : []
                 guard forwardedProposalIDs.contains(entry.id) || keys.contains(where: filter.allows) else { continue }
                 termsByIndex[entry.index, default: []].insert(entry.term)
@@ -76,7 +81,6 @@ package struct Selection: Sendable {
     }
 
     private func isSelected(_ index: LogIndex, term: Term) -> Bool { termsByIndex[index]?.contains(term) ?? false }
-    // MARK: - Events
 
     /// The selected indexes above `low`, up to and including `high`.
     private func indexes(after low: LogIndex, through high: LogIndex) -> ArraySlice<LogIndex> {
@@ -179,6 +183,7 @@ package struct Selection: Sendable {
         let sender = state.replicas[message.from]
         if message.type == .app { return hasSelectedEntry(after: first.before, through: last, in: sender) }
 
+        // It's a response to an append. Acknowledgments are cumulative, so only the newly covered indexes count.
         guard !message.reject else { return false }
         let route = Route(from: message.from, to: message.to)
         let alreadyAcknowledged = state.acknowledged[route] ?? .zero
@@ -242,8 +247,9 @@ package struct Selection: Sendable {
     }
 }
 
+// A corrupt trace can contain any index, so this arithmetic must not trap.
 extension LogIndex {
-    /// The previous index, or 0.
+    /// The previous index, or 0 if there's none.
     fileprivate var before: LogIndex { LogIndex(rawValue: rawValue == 0 ? 0 : rawValue - 1) }
     fileprivate func advanced(by count: Int) -> LogIndex { LogIndex(rawValue: rawValue &+ UInt64(count)) }
 }

@@ -1,25 +1,23 @@
-// HistoryLoader.swift: building a history from records that arrive in any order.
+// HistoryLoader.swift: building a history from trace records that arrive in any order.
 //
-//     add, add, add ...       records from any number of files: boots interleaved, files in any order, some read twice
-//        |
-//        v  finish            1  group the events by member and boot, and sort each group by sequence number
-//        |                    2  drop duplicates and report missing numbers
-//        |                    3  match the two ends of each message: both record its connection and its position there
-//        |                    4  compute Lamport numbers (CausalOrder.swift)
-//        |                    5  repeat this with the events that members could not record: their own crash
-//        |                       (`addCrashes`), or everything (InferredMembers.swift)
-//        v
-//     CausalHistory
+// A caller adds records from any number of files. Members may be interleaved, files may be out of order, and some
+// records may be read twice. `finish` then turns them into a `CausalHistory`:
 //
-// Clocks play no part in the causal order. Recorded times only date events, and show that a trace ended early.
+//     1  Group the events into lanes, one per boot of a member, and sort each lane.    LaneLayout.swift
+//     2  Match the send event and the receive event of each message.                   MessageMatching.swift
+//     3  Order the events so that causes come before their effects.                    CausalOrder.swift
+//     4  Deduce events that are missing from the traces, such as crashes,              UnrecordedEvents.swift
+//        or everything done by a member that has no trace.                             InferredMembers.swift
+//     5  If there were any, add them and build the history again.
 //
-// COST     About 100 bytes per event while loading. The time is linear, except for sorting log writes, lost messages
-//          and the events of boots that did not arrive in order. For a million events, see the benchmark
-//          `bench: a million events`.
-// RULES    TraceModel-H1  Every stored record can be decoded again: only records that were read without an error are
-//                         stored.
+// Clocks play no part in the causal order. Timestamps only date the events and reveal that a trace ended early.
+//
+// COST     About 100 bytes per event while loading. The time is linear, except for sorting WAL writes and lanes that
+//          arrived out of order. See the benchmark `bench: a million events`.
+// RULES    TraceModel-H1  Every stored record can be decoded again, because only records that were read without an
+//                         error are stored.
 //          TraceModel-H2  No input can make this code trap. People edit traces, and crashes cut them off.
-// READ NEXT  TimestampValidation.swift
+// READ NEXT  CollectedRecords.swift
 
 package import Bytes
 import Identifiers
@@ -27,13 +25,14 @@ package import Trace
 
 /// Collects trace records and turns them into a `CausalHistory`.
 package struct HistoryLoader: ~Copyable {
-    /// Whether all members have ended and recorded everything, as in a scenario of the simulator.
+    /// Whether the run is over and the members recorded everything, as in a simulator scenario.
     package var isComplete = false
-    /// Whether only a part of the traces is read, so that it is no problem if events are missing.
+    /// Whether we're deliberately reading only part of the traces, so missing events are expected.
     package var isExcerpt = false
-    /// The names of members that are known to run. Their silence is no sign of a crash.
+    /// The names of members that are known to be running. We don't take their silence for a crash.
     package var running: Set<String> = []
-    /// For members on this machine, which share our clock: the time at which exactly those in `running` were running.
+    /// The wall-clock time, in nanoseconds, at which exactly the members in `running` were running. Nil unless the
+    /// members are on this machine and so share our clock.
     package var runningCheckedAt: Int64?
 
     /// The boots that went silent and were followed by a restart. They must have crashed, but we don't know when.
@@ -48,8 +47,10 @@ package struct HistoryLoader: ~Copyable {
     /// The problems found so far.
     package var problems: TraceProblems { records.problems }
 
+    /// Decodes one line of a trace file and adds its record.
     package mutating func add(line: ByteView) throws(TraceLineError) { add(try TraceRecord(line: line)) }
 
+    /// Adds a record. Its causes must be earlier events in the same lane, so any others are dropped as corrupt.
     package mutating func add(_ record: TraceRecord) {
         var record = record
         let invalidCause = record.causes.first { $0 >= record.sequence }
@@ -94,6 +95,7 @@ package struct HistoryLoader: ~Copyable {
         return build()
     }
 
+    /// Builds a history from exactly the records added so far.
     private mutating func build() -> CausalHistory {
         let layout = LaneLayout(&records, isExcerpt: isExcerpt)
         let messages = MessageMatching(&records, layout: layout, isExcerpt: isExcerpt)

@@ -1,19 +1,21 @@
 // RunReader.swift: reading only as much of long traces as a diagram needs.
 //
-// Thirty seconds of load leave 80 MB of traces, and decoding them all takes longer than anyone wants to wait. So we read long
-// traces at two levels of detail:
+// Thirty seconds of heavy load leave 80 MB of traces, and decoding them all takes longer than anyone wants to wait. So
+// we read long traces at two levels of detail:
 //
-//     n1   |..|.......|....[#########]....|.....|.     |    the outline: roles, faults, requests and keys (TraceOutline.swift)
-//     n2   |..|.......|....[#########]....|.....|.     [#]  every event around the chosen episode
+//     n1   |..|.......|....[#########]....|.....|.      |   the outline: roles, faults, requests and keys
+//     n2   |..|.......|....[#########]....|.....|.     [#]  a window in which we read every event
 //     n3   |..|.......|          [###]....|.....|.
 //
-// The outline is enough to draw the timeline and number the episodes. An episode's diagram gets the outline too, so it knows
-// about a fault that began minutes earlier or a write that took effect minutes later.
+// The outline (TraceOutline.swift) is enough to draw the timeline and list the run's episodes, such as elections and
+// writes. A diagram of one episode gets a window around it. It gets the outline too, so it knows about a fault that
+// began minutes earlier or a write that took effect minutes later.
 //
-// The live page works the same way. It keeps one reader, calls `update` as the files grow, and asks for an `excerpt` of the moment
-// it's showing.
+// The playground's live page works the same way. It keeps one reader, calls `update` as the files grow, and asks for an
+// `excerpt` at the time it's showing.
 //
-// We find the detailed part by wall-clock time, which assumes the members share a machine, as they do in a playground.
+// All times are in nanoseconds. We locate windows by wall-clock time, which assumes that the members share a machine,
+// as they do in a playground.
 //
 // READ NEXT  TraceOutline.swift
 
@@ -22,6 +24,7 @@ package import Disk
 import Identifiers
 import Trace
 
+/// Builds histories from the trace files of one cluster run, however long it was.
 package struct RunReader<D: Disk> {
     /// A window's radius is a sum of powers of two with these exponents, from about 67 ms to 137 s.
     private static var radiusExponents: ClosedRange<Int> { 26...37 }
@@ -41,10 +44,9 @@ package struct RunReader<D: Disk> {
     private let budget: Int
     private let isBounded: Bool
 
-    /// The member of each trace.
+    // These arrays have one element per member, except that `outlines` is empty while the traces fit the budget.
     private var members: [Substring] = []
     private var traces: [TraceScanner] = []
-    /// Empty if the traces are short enough to read completely.
     private var outlines: [TraceOutline] = []
 
     /// Finds enough events before an excerpt to draw the end of each Raft log, the election timers and the leader's
@@ -55,11 +57,11 @@ package struct RunReader<D: Disk> {
             RevisionWritten.kind, ProgressChanged.kind, TimeoutDrawn.kind,
         ], countPerKind: 8)
 
-    /// Whether only an outline was read.
+    /// Whether the traces exceeded the budget, so that only an outline was read.
     package var isOutlined: Bool { !outlines.isEmpty }
 
-    /// `paths` are files as members write them, named `<member>-<epoch>-<number>.ndjson`. At most about `budget` bytes of
-    /// them are decoded in full. TraceOutline.swift explains `isBounded`.
+    /// `paths` must have the names that members give their files, `<member>-<epoch>-<number>.ndjson`. `budget` is
+    /// roughly how many bytes to decode in full. With `isBounded`, the outlines forget old requests to stay small.
     package init(_ paths: [String], on disk: D, budget: Int = 6_000_000, isBounded: Bool = false) throws(DiskError) {
         self.disk = disk
         self.budget = budget
@@ -84,7 +86,7 @@ package struct RunReader<D: Disk> {
 
     private static func fileName(of path: String) -> Substring { path.split(separator: "/").last ?? "" }
 
-    /// If a member has deleted its oldest files, the time from which all members still have theirs.
+    /// The time from which every member still has its trace, or nil if none has deleted its oldest files.
     package var deletedUntil: Int64? {
         let firstFileSuffix = "-000001-000001.ndjson"
         let trimmedTraces = traces.filter { $0.files.first?.path.hasSuffix(firstFileSuffix) == false }
@@ -186,8 +188,9 @@ package struct RunReader<D: Disk> {
         return loader
     }
 
+    // MARK: - Choosing what to read
 
-    /// The longest time around a moment whose events fit the budget.
+    /// The widest window centered on `moment` whose events fit the budget, or the minimum window if none does.
     private func window(around moment: Int64) -> ClosedRange<Int64> {
         // Binary search: try widening by ever smaller steps, and keep each step that still fits.
         var radius: Int64 = 1 << Self.radiusExponents.lowerBound
@@ -220,6 +223,7 @@ package struct RunReader<D: Disk> {
     private func appends(from index: LogIndex, before window: ClosedRange<Int64>) -> [TraceRecord] {
         var records: [TraceRecord] = []
         for trace in traces {
+            // Work backward through the files until we reach an append that starts at least two entries earlier.
             let end = trace.bytes(during: window, on: disk).lowerBound
             for file in trace.files.reversed() where file.bytes.lowerBound < end {
                 let appends = trace.records(of: [EntriesAppended.kind], in: file.bytes.clamped(to: 0..<end), on: disk)
@@ -239,7 +243,7 @@ package struct RunReader<D: Disk> {
 }
 
 extension HistoryLoader {
-    /// The whole run in any trace files. Long ones are outlined, if they still have the names that members gave them.
+    /// Loads a whole run from arbitrary trace files. Long traces are outlined, provided the files haven't been renamed.
     package static func overview(of files: [String], on disk: some Disk) throws(DiskError) -> CausalHistory {
         let haveOriginalNames = files.allSatisfy { $0.contains(/[0-9a-f]-\d{6}-\d{6}\.ndjson$/) }
         if haveOriginalNames {
@@ -249,6 +253,7 @@ extension HistoryLoader {
         return try fullHistory(in: files, on: disk)
     }
 
+    /// Loads every event in the files, however long they are.
     package static func fullHistory(in files: [String], on disk: some Disk) throws(DiskError) -> CausalHistory {
         var loader = HistoryLoader()
         for file in files { try loader.load(file, on: disk) }

@@ -1,8 +1,11 @@
-// TimestampValidation.swift: recognizes times that no clock has shown.
+// TimestampValidation.swift: rejecting timestamps that could make time arithmetic overflow.
 //
-// Pictures add and subtract nanoseconds in many places, and 64 bits hold only 292 years of them. A trace that was edited
-// or damaged can exceed that. Its history is then shown without times, like that of members without a clock, so no
-// other code has to expect an overflow.
+// Diagrams add and subtract nanoseconds in many places, and an Int64 holds only 292 years' worth. An edited or corrupt
+// trace can exceed that, and Swift traps on overflow. Rather than guard every calculation, the loader checks the
+// timestamps once. If any is implausible it discards them all, as if the members had no clocks.
+//
+// An event is displayed at its moment, which is a starting wall-clock time plus a sum of intervals between consecutive
+// events (DisplayOrder.swift). So we limit both parts: each wall-clock time, and the total of all the intervals.
 //
 // RULES    TraceModel-T1  If a history has times, each of its moments is between the years 1933 and 2190.
 // READ NEXT  InferredMembers.swift
@@ -15,7 +18,8 @@ extension [TraceTime?] {
     /// 73 years, in nanoseconds. Together with the range above, that stays below 292 years.
     private static var maxTotalElapsed: UInt64 { 1 << 61 }
 
-    /// The first event whose time cannot be true. The array has the times of the events of these lanes.
+    /// Returns the index of the first implausible timestamp, or nil if they're all fine. The array must have one
+    /// element for each event in `lanes`. A lane is one boot of one member.
     func firstImplausible(in lanes: [Lane]) -> Int? {
         var totalElapsed: UInt64 = 0
         for (laneIndex, lane) in lanes.enumerated() {

@@ -1,15 +1,16 @@
 // TraceOutline.swift: the few events of one member's long trace that describe the whole run.
 //
-// Most of a trace is Raft messages and bookkeeping, and under load most of the rest is about the load's own keys. We make one
-// pass over the text, look only at each event's name, and decode the lines we keep. A request from the `load` command shrinks to
-// its start, end and outcome, which is all a rate needs.
+// A long trace takes too long to decode, and a timeline needs very little of it. Most of a trace is Raft messages and
+// bookkeeping. Most of the rest is often load: the bulk requests that the playground's `load` command generates. So we
+// make one pass over the text, recognize each event by its name, and decode only the lines we need. A load request
+// shrinks to its start, end and outcome, which is enough to plot throughput.
 //
-// Because an outline skips events on purpose, a jump in sequence numbers no longer reveals a lost file. So we check that each
-// file continues the previous one, and insert a `gap` event where it doesn't.
+// Because an outline skips events on purpose, a jump in sequence numbers no longer reveals a lost file. Instead we
+// check that each file continues the previous one, and insert a `gap` event where it doesn't.
 //
-// The live page updates its outlines twice a second for hours, whatever the clients do. So an outline continues where it left off,
-// and a bounded one keeps only samples of a load and the latest few hundred requests. It never forgets a role, a
-// symptom or a fault.
+// The playground's live page updates its outlines twice a second for hours, whatever the clients do. So an outline
+// resumes where it left off, and it can be bounded. A bounded outline keeps only samples of the load and the latest few
+// hundred other requests, but never forgets a role change, a fault, or trouble that the member observed.
 //
 // READ NEXT  TraceScanner.swift
 
@@ -17,6 +18,7 @@ import Bytes
 import Disk
 import Trace
 
+/// A summary of one member's trace, which can be updated as the trace grows.
 struct TraceOutline: Sendable {
     /// How we're recording a request that hasn't finished yet.
     private enum PendingRequest {
@@ -44,6 +46,7 @@ struct TraceOutline: Sendable {
     private static let maxRequestEvents = 900
     private static let maxStoreEvents = 600
 
+    /// The load requests, timed by the member's wall clock.
     private(set) var load: [Interval<LoadRequest>] = []
     private(set) var problems = TraceProblems()
 
@@ -77,6 +80,7 @@ struct TraceOutline: Sendable {
         return keptRecords + [newestRecord]
     }
 
+    // MARK: - Which events to keep
 
     /// What an outline does with an event.
     private enum Treatment {
@@ -140,8 +144,9 @@ struct TraceOutline: Sendable {
         return exceptions + byKind.filter { $0.treatment != .skip }
     }()
 
+    // MARK: - Reading
 
-    /// Reads whatever was added since the last call.
+    /// Reads whatever has been added to the trace since the last call.
     mutating func read(_ trace: TraceScanner, on disk: some Disk) {
         let patterns = Self.rules.map(\.pattern)
         let treatments = Self.rules.map(\.treatment)

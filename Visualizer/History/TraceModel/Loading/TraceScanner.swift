@@ -1,7 +1,14 @@
-// TraceScanner.swift: searching the files of one member without decoding them.
+// TraceScanner.swift: searching one member's trace files without decoding all of them.
 //
-// Times never decrease within a trace, so a binary search finds a moment with a few small reads. Events of one kind are found
-// by their name, and only those lines are decoded.
+// A trace has one line of JSON per event and can run to hundreds of megabytes, which would take too long to decode. The
+// scanner treats a member's files as one long text, in which a position is a byte offset, and offers two shortcuts:
+//
+//   - Search by time. Timestamps never decrease within a trace, so a binary search finds one with a few small reads,
+//     called probes.
+//   - Search by event kind. We look for the event's name in the raw text, and decode only the lines that match.
+//
+// The member may still be running, so a file can end in the middle of a line or disappear at any time. The searches
+// skip whatever they can't read.
 //
 // READ NEXT  TraceProblems.swift
 
@@ -9,7 +16,7 @@ import Bytes
 import Disk
 import Trace
 
-/// The files of one member, as one sequence of bytes.
+/// One member's trace files, addressed as a single sequence of bytes.
 struct TraceScanner: Sendable {
     struct File {
         let path: String
@@ -54,6 +61,7 @@ struct TraceScanner: Sendable {
 
     /// Rounds a position up to the start of a line, or to the end of its file if no line starts before then.
     func lineBoundary(from position: Int, on disk: some Disk) -> Int {
+        // Start one byte early, in case the position is already just past a newline.
         guard let file = files.first(where: { $0.bytes.contains(position - 1) }),
             let handle = try? disk.open(file.path, .reading)
         else { return position }
@@ -131,13 +139,15 @@ struct TraceScanner: Sendable {
         return records
     }
 
+    // MARK: - Searching by event kind
 
-    /// The last event of each kind before an offset.
+    /// The last event of each kind before a position.
     func last(of kinds: [EventKind], before end: Int, on disk: some Disk) -> [TraceRecord] {
         var recentEvents = RecentEventCache(kinds: kinds, countPerKind: 1)
         return recentEvents.records(of: self, before: end, on: disk)
     }
 
+    /// Every event of the given kinds in part of the trace.
     func records(of kinds: [EventKind], in bytes: Range<Int>, on disk: some Disk) -> [TraceRecord] {
         var records: [TraceRecord] = []
         scan(bytes, for: kinds.map(\.pattern), on: disk) { _, line in
@@ -146,8 +156,8 @@ struct TraceScanner: Sendable {
         return records
     }
 
-    /// Calls `found` with each line in a part of the trace that matches one of the patterns, and that pattern's index.
-    /// Returns how many bytes of complete lines there were.
+    /// Calls `onMatch` for each line in `bytes` that matches a pattern. The line is only valid during the call. Returns
+    /// the total size of the complete lines that were scanned.
     @discardableResult
     func scan(
         _ bytes: Range<Int>, for patterns: [String], on disk: some Disk,
@@ -179,7 +189,8 @@ struct TraceScanner: Sendable {
     }
 }
 
-/// Finds the last few events of some kinds before an offset. A rare kind can be 200 MB back, so we remember what each file had.
+/// Finds the last few events of certain kinds before a position. A rare kind can be 200 MB back, so we cache what each
+/// file contained instead of scanning it again on every call.
 struct RecentEventCache: Sendable {
     private struct ScannedFile {
         /// How many bytes were scanned. The result can only be reused for exactly the same part of the file.
@@ -196,6 +207,7 @@ struct RecentEventCache: Sendable {
         self.countPerKind = countPerKind
     }
 
+    /// Returns up to `countPerKind` events of each kind, grouped by kind and oldest first.
     mutating func records(of trace: TraceScanner, before end: Int, on disk: some Disk) -> [TraceRecord] {
         // Work backward through the files until we have enough of every kind.
         var linesByKind: [[ByteSlice]] = kinds.map { _ in [] }

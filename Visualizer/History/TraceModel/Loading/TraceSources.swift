@@ -1,14 +1,12 @@
 // TraceSources.swift: reading traces from files and directories.
 //
-// A source is either one file of trace lines or a directory. In a directory, all files whose names end in `.ndjson`
-// are read, sorted by name. A running member may still be writing its file, so the last line can be incomplete. It is
-// reported as a problem and ignored.
+// This is how text gets into a `HistoryLoader`. A trace has one line of JSON per event, and can come from a file, a
+// directory of `.ndjson` files, or memory.
 //
-// A line that cannot be decoded is reported and skipped. After more than 100 such lines, the file is probably not a
-// trace, and the rest of it is not read.
+// A line that can't be decoded is reported as a problem and skipped. So is an incomplete last line, which is common
+// when a running member is still writing the file. If there are too many invalid lines, we give up on the file.
 //
-// COST     A file is read in pieces of 1 MiB, so memory use depends on the number of events, not on the size of the
-//          text.
+// COST     Files are read in chunks, so memory use depends on the number of events rather than the size of the text.
 // READ NEXT  RunReader.swift
 
 package import Bytes
@@ -20,6 +18,7 @@ extension HistoryLoader {
     private static var maxInvalidLines: Int { 100 }
     private static var chunkBytes: Int { 1 << 20 }
 
+    /// Adds the records from a trace file, or from every trace file in a directory.
     package mutating func load(_ path: String, on disk: some Disk) throws(DiskError) {
         for file in try Self.files(at: path, on: disk) { try loadFile(file, on: disk) }
     }
@@ -32,7 +31,7 @@ extension HistoryLoader {
         reportIncompleteLine(bytes: lines.unfinishedBytes, in: source)
     }
 
-    /// The trace files of a source.
+    /// Lists the trace files in a directory, sorted by name. Any other path is returned as it is.
     package static func files(at path: String, on disk: some Disk) throws(DiskError) -> [String] {
         guard try disk.status(of: path)?.isDirectory == true else { return [path] }
         let names = try disk.list(path).sorted().filter { $0.hasSuffix(".ndjson") }

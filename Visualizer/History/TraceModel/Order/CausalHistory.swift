@@ -1,7 +1,7 @@
 // CausalHistory.swift: the events of a whole cluster, in an order that respects cause and effect.
 //
 // Each member numbers its own events. The clocks of two machines never agree exactly, so sorting all events by time
-// could put the receipt of a message before its sending. But some events must have happened before others, whatever
+// could show a message arriving before it was sent. But some events must have happened before others, whatever
 // the clocks say:
 //
 //     n1, first boot    1 -> 2 -> 3 -> 4          within one boot: by sequence number
@@ -15,10 +15,12 @@
 // Distributed System"). Two events that no chain of arrows connects are concurrent, and a diagram may show them in
 // either order.
 //
-// LAMPORT NUMBERS. The Lamport number of an event is the length of the longest chain of arrows that ends at it. `order`
-// sorts all events by this number, then by member, boot and sequence number. Each event therefore comes after all
-// events that could have caused it, and the same traces give the same order no matter how their files were read. Any
-// prefix of `order` is a consistent cut: it contains no effect without its cause (ConsistentCuts.swift).
+// An event's Lamport timestamp is the number of events in the longest chain of arrows that ends at it. `order` sorts
+// the events by that timestamp, then by member, boot and sequence number. So each event comes after everything that
+// could have caused it, and the same traces give the same order no matter how their files were read.
+//
+// `HistoryLoader` builds a history. This file has its storage and basic lookups, and the rest of the module adds
+// queries in extensions.
 //
 // COST     See the benchmark `bench: a million events` in TraceModelTests.
 // READ NEXT  CausalOrder.swift
@@ -30,13 +32,13 @@ package import Trace
 /// One boot of one member. A diagram usually draws it as one horizontal line.
 package struct Lane: Hashable, Sendable {
     package let member: MemberID
-    /// The first boot is 1.
+    /// Which boot this is, counting from 1.
     package let epoch: BootEpoch
-    /// The positions of its events in the history.
+    /// The indexes of its events in the history.
     package let events: Range<Int>
 }
 
-/// A set of event kinds.
+/// A set of event kinds, with a lookup that's cheap enough to run on every event.
 package struct EventKinds: Sendable {
     /// One flag for each possible kind number.
     private var flags = [Bool](repeating: false, count: Int(UInt8.max) + 1)
@@ -50,11 +52,11 @@ package struct EventKinds: Sendable {
 
 /// All events of all traced members, with their causal order.
 ///
-/// A million events are not stored as a million objects. An event is a position in a few parallel arrays, in which the
-/// events of one boot of one member are next to each other and form a LANE. The record of an event is kept in one
-/// shared buffer in compact form, about 30 bytes, and is decoded on request:
+/// There can be a million events, so they aren't stored as objects. An event is just an `Int`, an index into a few
+/// parallel arrays in which each lane's events are contiguous. Its full record takes about 30 bytes in a shared buffer
+/// and is decoded on demand:
 ///
-///     position     0   1   2   3 | 4   5   6 ...      lane by lane, each lane sorted by sequence number
+///     event        0   1   2   3 | 4   5   6 ...      lane by lane, each lane sorted by sequence number
 ///     sequences    1   2   3   4 | 1   2   3
 ///     kinds       21  24  22  37 |21  24  38          event kinds, searchable without decoding
 ///     partners     -   -   -   6 | -   -   3          the other end of a message
@@ -62,94 +64,101 @@ package struct EventKinds: Sendable {
 package struct CausalHistory: Sendable {
     /// Sorted by member, then by boot.
     package let lanes: [Lane]
-    /// The positions of all events, causes before effects. What a member did during a pause comes after it, because
-    /// nothing of it left the member earlier.
+    /// All the events, with causes before effects. Events recorded while a member was paused are moved to the end of
+    /// the pause, because no other member could notice them earlier (DisplayOrder.swift).
     package internal(set) var order: [Int32]
 
     // MARK: - How complete the history is
 
     /// Problems found while loading. A diagram should mention them.
     package let problems: TraceProblems
-    /// Members whose traces end before those of the others, who received later messages from them. A killed member
-    /// could not write its last events, and a running one writes them a moment later.
+    /// Members whose last messages were received by others but are missing from their own traces. That's normal: a
+    /// killed member can't write out its last events, and a running one may not have done so yet.
     package let truncatedMembers: [MemberID]
-    /// Whether every event has a time.
+    /// Whether every event has a timestamp.
     package let hasTimes: Bool
-    /// Whether only a part of the traces was read (RunReader.swift).
+    /// Whether only part of the traces was read (RunReader.swift).
     package let isExcerpt: Bool
-    /// Whether that part may end before the traces do, so that a later outcome is not known.
+    /// Whether the traces may go on after that part, with an outcome that we haven't read.
     package internal(set) var mayContinue = false
-    /// The moments for which every event was read.
+    /// The range of `moments` in which every event was read.
     package var detailedRange = Int64.min...Int64.max
-    /// The requests of a load whose events weren't read (TraceOutline.swift).
+    /// Bulk requests that were summarized instead of being loaded as events (TraceOutline.swift).
     var skippedLoad: [Interval<LoadRequest>] = []
 
+    // MARK: - Event storage
 
+    /// Each event's sequence number within its lane.
     package let sequences: [UInt64]
+    /// Each event's kind number.
     let kinds: [UInt8]
-    /// Where each event's record begins in `records`. Has one element more than there are events.
+    /// Where each event's record starts in `records`, followed by where the last one ends.
     let offsets: [Int]
     let records: ByteSlice
-    /// The other end of each message. For a receipt, the sending; for a sending, the first receipt. -1 if unknown.
+    /// For a receive event, the send event. For a send event, the first receive event. Otherwise, or if unknown, -1.
     let partners: [Int32]
-    /// What must precede an event in addition to the previous event of its lane. For a receipt, this is the sending.
-    /// If the message had to wait until a log write was durable, it is the event that reports that write. For the
-    /// first event of a boot, it is the last event of the previous boot. Otherwise -1.
+    /// The event that each event must follow besides the previous one in its lane, or -1. A receive event follows the
+    /// event at which its message left (MessageMatching.swift), and a boot's first event follows the previous boot.
     let dependencies: [Int32]
     let lamport: [UInt32]
-    /// Empty when no event has a time.
+    /// Each event's timestamp as it was recorded. Empty if there are no usable timestamps.
     let times: [TraceTime?]
-    /// For each message that had to wait until a log write was durable, the event that reports that write. Nil if the
-    /// trace has no such event.
+    /// Has a key for each send event whose message had to wait for an fsync. The value is the event that reports that
+    /// fsync, or nil if the trace has none.
     let releases: [Int: Int?]
-    /// Messages that were received, although the trace of their sender does not contain them.
+    /// Messages that were received but are missing from their sender's trace.
     let unrecordedSends: Set<TraceMessage>
 
     // MARK: - Derived from the events
 
-    /// When each event happened (DisplayOrder.swift).
+    /// Each event's moment: its timestamp, corrected for differences between the clocks (DisplayOrder.swift).
     var moments: [Int64] = []
-    /// How each lane's clock relates to those moments. Empty without times.
+    /// How each lane's clock relates to those moments. Empty without timestamps.
     var clocks: [LaneClock] = []
-    /// What the members observed, oldest first, and when a silent member recorded nothing (Symptoms.swift).
+    /// Trouble that the members observed, such as a silent peer, oldest first (Symptoms.swift).
     var symptoms: [Interval<Symptom>] = []
+    /// The periods in which a member recorded nothing and its peers found it silent (UnrecordedEvents.swift).
     var disappearances: [Interval<MemberID>] = []
-    /// What paused processes did that never continued.
+    /// The events recorded during pauses that never ended.
     var suspended: [Range<Int>] = []
-    /// What experiments did to the members, oldest first (InjectedFaults.swift).
+    /// Injected faults and crashes, oldest first (InjectedFaults.swift).
     package internal(set) var faults: [Fault] = []
-    /// The members' roles over time, the events that follow lost history, and when a member's state is unknown
-    /// (MemberIntervals.swift).
+    /// The members' roles over time.
     var roles: [RoleInterval] = []
+    /// The events at which a trace resumes after losing some.
     var eventsAfterGaps: Set<Int> = []
+    /// The periods in which each member's state is unknown.
     var gaps: [MemberID: [Range<Int64>]] = [:]
-    /// For each member that was removed, the moment at which another one first applied that.
+    /// For each member that was removed from the cluster, the moment at which another first applied the removal.
     var removals: [MemberID: Int64] = [:]
     /// The requests entered at a playground prompt, oldest first (PromptRequest.swift). The caller supplies these.
     package var promptRequests: [PromptRequest] = [] {
         didSet { promptRequestsByArrival = matchPromptRequests() }
     }
+    /// Those requests, keyed by the event at which a member received them.
     var promptRequestsByArrival: [Int: PromptRequest] = [:]
     /// For each event about a watcher, the event that created the watcher.
     var watchers: [Int: Int] = [:]
-    /// How complete the trace of each member is.
+    /// How much of the run each member's trace covers.
     var coverage: [MemberID: Coverage] = [:]
 
+    // MARK: - Looking up events
 
     package var count: Int { kinds.count }
 
+    /// The index of the lane that contains an event.
     package func lane(of event: Int) -> Int { CausalOrder.lane(of: event, in: lanes) }
 
-    /// Whether an event is of one of these kinds. The record is not decoded.
+    /// Checks an event's kind without decoding its record.
     package func isAny(of wanted: EventKinds, _ event: Int) -> Bool { wanted.contains(kinds[event]) }
 
-    /// The length of the longest chain of causes that ends at this event.
+    /// An event's Lamport timestamp.
     package func lamport(of event: Int) -> Int { Int(lamport[event]) }
 
-    /// The other end of a message: for a receipt, the sending; for a sending, the first receipt. Nil if unknown.
+    /// The send event for a receive event, or the first receive event for a send event. Nil if unknown.
     package func partner(of event: Int) -> Int? { partners[event] < 0 ? nil : Int(partners[event]) }
 
-    /// Whether an event reports the receipt of a message that had been received before.
+    /// Whether an event receives a message that had already been delivered.
     package func isDuplicateReceive(_ event: Int) -> Bool {
         guard let send = partner(of: event) else { return false }
         return partner(of: send) != event
@@ -168,8 +177,8 @@ package struct CausalHistory: Sendable {
     /// When the event was recorded, by its own machine's clocks. Nil in simulations without a clock.
     package func time(of event: Int) -> TraceTime? { times.isEmpty ? nil : times[event] }
 
-    /// The nanoseconds from one event to another, measured by the clock of their member. Nil if an event is missing or
-    /// has no time. The clocks of two members must not be compared, so both events must be of the same member.
+    /// The nanoseconds between two events, or nil if either is nil or has no timestamp. Both must belong to the same
+    /// member, because different members' monotonic clocks can't be compared.
     package func elapsed(from start: Int?, to end: Int?) -> Int64? {
         guard let start, let end, let first = time(of: start), let last = time(of: end) else { return nil }
         return Int64(bitPattern: last.monotonic &- first.monotonic)
@@ -186,15 +195,15 @@ package struct CausalHistory: Sendable {
         return position < events.upperBound && sequences[position] == sequence.rawValue ? position : nil
     }
 
-    /// The events before this one in its lane, newest first. They end at a gap, because the missing events may have
-    /// changed anything.
+    /// The events before this one in its lane, newest first. The sequence stops after `limit` events or at a gap,
+    /// because the missing events may have changed anything.
     func earlier(than event: Int, within limit: Int) -> some Sequence<Int> {
         let first = max(lanes[lane(of: event)].events.lowerBound, event - limit)
         let newestFirst = (first..<event).reversed()
         return newestFirst.lazy.prefix { [sequences] in sequences[$0] &+ 1 == sequences[$0 + 1] }
     }
 
-    /// The content of an event, or nil if the event is of another kind. Other kinds are not decoded.
+    /// Decodes an event's payload. Returns nil, without decoding anything, if the event is nil or of another kind.
     package func payload<Payload: EventCase>(_ type: Payload.Type, at event: Int?) -> Payload? {
         guard let event, kinds[event] == Payload.kind.number else { return nil }
         return Payload.payload(of: record(at: event).event)

@@ -1,25 +1,25 @@
-// CausalOrder.swift: computing Lamport numbers.
+// CausalOrder.swift: ordering events by Lamport timestamp, so that causes come before their effects.
 //
-// The algorithm walks along one lane after the other. If it reaches a receipt whose sending has no number yet, it
-// leaves that lane, and returns to it when the sending has been numbered:
+// Events are grouped into lanes, one for each boot of a member. An event comes after the previous one in its lane, and
+// may also depend on an event in another lane. Receiving a message, for example, depends on sending it. An event's
+// Lamport timestamp is one more than the larger of those two predecessors' timestamps:
 //
 //     n1    1 ---> 2 ---> 3
 //                          \
-//     n2    1 ---> 2 -----> 4 ---> 5          4 = 1 + the larger of 3 (the sending) and 2 (the previous event)
+//     n2    1 ---> 2 -----> 4 ---> 5          4 = 1 + the larger of 3 (the send) and 2 (the previous event)
 //
-// The number of an event is one more than the largest number among its direct predecessors. Each event and each arrow
-// is visited once.
+// We work along one lane at a time. If we reach an event whose dependency has no timestamp yet, the lane waits until it
+// does, and we switch to another. The work is linear in the number of events.
 //
-// CYCLES. If every unfinished lane is waiting for another, the arrows form a cycle. Real machines cannot produce one,
-// but files can, for example when the traces of two runs are mixed. The algorithm then drops one arrow, reports it,
-// and continues. It always chooses the first waiting lane, so the same traces give the same result.
+// If every unfinished lane is waiting, the dependencies form a cycle. Real machines can't produce one, but files can,
+// for example when traces from two runs get mixed up. We then drop one dependency, report it and continue.
 //
 // READ NEXT  HistoryLoader.swift
 
 import Identifiers
 import Trace
 
-/// Assigns a Lamport number to every event.
+/// Assigns a Lamport timestamp to every event. An event is identified by its index in the history.
 struct CausalOrder {
     private static let noDependency: Int32 = -1
     private static let noTimestamp: UInt32 = 0
@@ -27,20 +27,21 @@ struct CausalOrder {
     private let lanes: [Lane]
     /// Each event's Lamport timestamp, or `noTimestamp` if it hasn't been computed yet.
     private(set) var timestamps: [UInt32]
-    /// What must precede an event in addition to the previous event of its lane; -1 if there is nothing.
+    /// The event that each event must follow besides the previous one in its lane, or `noDependency`.
     private(set) var dependencies: [Int32]
-    /// For each lane, the next event to number.
+    /// For each lane, the first event that has no timestamp yet.
     private var cursors: [Int]
     /// For an event without a timestamp, the lanes that can't continue until it gets one.
     private var waitingLanes: [Int: [Int]] = [:]
 
+    /// `lanes` must be sorted by member and then by boot, and hold `count` events in total.
     init(lanes: [Lane], count: Int) {
         self.lanes = lanes
         timestamps = Array(repeating: Self.noTimestamp, count: count)
         dependencies = Array(repeating: Self.noDependency, count: count)
         cursors = lanes.map(\.events.lowerBound)
 
-        // A later boot comes after all events of the earlier one.
+        // A restart comes after everything the member did in its previous boot.
         for (earlier, later) in zip(lanes, lanes.dropFirst()) where earlier.member == later.member {
             if let last = earlier.events.last, let first = later.events.first { dependencies[first] = Int32(last) }
         }
@@ -94,7 +95,7 @@ struct CausalOrder {
         }
     }
 
-    /// All events by Lamport number, and by position where the numbers are equal.
+    /// Returns all the events sorted by timestamp, with ties broken by index.
     func sorted() -> [Int32] {
         // No timestamp exceeds the number of events, so a counting sort takes linear time. First count the events with
         // each timestamp, one element to the right. The running totals then say where each timestamp's events start.
@@ -112,7 +113,7 @@ struct CausalOrder {
         return order
     }
 
-    /// The lane that contains an event.
+    /// The index of the lane that contains an event.
     static func lane(of event: Int, in lanes: [Lane]) -> Int {
         lanes.partitioningIndex { $0.events.lowerBound > event } - 1
     }

@@ -1,13 +1,15 @@
 // ClockOffsets.swift: estimates how far apart the members' clocks are.
 //
-// A message can't arrive before it was sent, so each one limits the offset between two clocks in one direction:
+// To draw events from several machines on one time axis, we need to know the offsets between their clocks. A message
+// can't arrive before it was sent, so each one bounds the offset in one direction, and a round trip bounds it in both:
 //
 //     n1   sends at 10.000          receives at 10.004
 //                    \               /
 //     n2      receives at 90.001, replies at 90.003          n2's clock is between 79.999 and 80.001 s ahead
 //
-// If the clocks fit within those limits, we believe them. Otherwise we take the middle, as NTP does. We start from one
-// process and place the others one by one, each against those that are already placed.
+// If the bounds allow for the clocks being in sync, we assume they are. Otherwise we take the midpoint, as NTP does.
+// Each lane (one boot of one member) gets its own offset. We pick one lane as the reference and estimate the others one
+// by one, each against those that already have an estimate. A timestamp on the common axis is called a moment.
 //
 // Clocks also drift, so no single offset fits a long trace. We use only the first messages here, and leave the drift to
 // DisplayOrder.swift.
@@ -21,11 +23,13 @@ import Trace
 struct LaneClock: Sendable {
     /// What to add to its wall-clock times.
     var offset: Int64 = 0
-    /// How wrong that can be, or nil if no round trip links this process to the first one.
+    /// The offset's maximum error, or nil if no round trips link this process to the reference lane.
     var error: Int64?
 }
 
+/// Estimates a `LaneClock` for every lane in a history.
 struct ClockOffsets {
+    /// One direction between two lanes, given by their indexes.
     private struct Link: Hashable {
         let sender: Int
         let receiver: Int
@@ -44,12 +48,14 @@ struct ClockOffsets {
         var missingCount: Int { [lowest, highest].count { $0 == nil } }
     }
 
+    /// How many messages to measure on each link. More could tighten the bounds, but would also let in more drift.
     private static let messagesPerLink = 1000
-    /// Wall-clock times are derived from the monotonic clock, so they're slightly off even on one machine.
+    /// The slack we allow, in nanoseconds. Wall-clock times are derived from the monotonic clock, so they're slightly
+    /// off even on one machine.
     private static let tolerance: Int64 = 1_000_000
 
     private let lanes: [Lane]
-    /// The shortest time that a message seemed to take. With offset clocks, it can be negative.
+    /// The shortest time that a message seemed to take on each link. If the clocks differ, it can be negative.
     private var latencies: [Link: Int64] = [:]
     /// Each lane's clock, or nil if it hasn't been estimated.
     private var estimates: [LaneClock?]
@@ -63,7 +69,8 @@ struct ClockOffsets {
         estimates = lanes.map { _ in nil }
         measureLatencies(in: history, times: times)
 
-        // Any process that heard from another can be the reference. Inferred lanes already have moments as times.
+        // Any lane that received a message can be the reference. Inferred lanes need no offset, since we generated
+        // their events ourselves and dated them with moments (InferredMembers.swift).
         var remaining = lanes.indices.filter { !lanes[$0].isInferred }
         let reference = remaining.first { lane in latencies.keys.contains { $0.receiver == lane } }
         guard let reference else { return }
@@ -148,7 +155,7 @@ struct ClockOffsets {
 extension CausalHistory {
     /// Two quartz clocks drift apart by less than one part in this many.
     private static let driftRatio: Int64 = 5000
-    /// Processes whose machines seem to have booted within this many nanoseconds are on the same machine.
+    /// If two processes' machines seem to have booted within this many nanoseconds, we take them for the same machine.
     private static let bootTolerance: Int64 = 1_000_000
 
     /// A lower bound for the nanoseconds from one event to another, which may be on different machines. Nil if their
@@ -172,7 +179,8 @@ extension CausalHistory {
         return recordedMoment(of: end) &- recordedMoment(of: start) &- startError &- endError &- drift
     }
 
-    /// What to add to a member's wall-clock time to get a moment, around this moment.
+    /// What to add to a member's wall-clock time to get a moment, or 0 if unknown. The correction changes over a run,
+    /// so we use the one that was applied to an event near `moment`.
     package func clockOffset(of member: MemberID, at moment: Int64) -> Int64 {
         let boots = lanes.filter { $0.member == member }
         let currentBoot = boots.last { moments[$0.events.lowerBound] <= moment }

@@ -1,18 +1,18 @@
 // ConsistentCuts.swift: the state of all members at one moment.
 //
-// Machines share no clock, so "the state of the cluster at 12:00:00" is not well defined. What can be defined is a
-// CUT: for each lane, how many of its events are included. A cut is CONSISTENT if it contains no effect without its
-// cause: every message received inside the cut was also sent inside it. An observer who could see all members at once
-// could only ever see consistent cuts.
+// Machines don't share a clock, so "the state of the cluster at 12:00:00" isn't well defined. What we can define is a
+// cut, which divides each lane (the events from one boot of one member) into a past and a future. A cut is consistent
+// if it contains no effect without its cause, so every message received before the cut was also sent before it. An
+// observer who could see all the members at once would only ever see consistent cuts.
 //
-//     n1    1 ---> 2 ---> 3 -|-> 4             the cut | is consistent: the message sent at 3 is in flight
-//                          \ |
-//     n2    1 ---> 2 --|->  3 '--> 4
+//     n1    1 ---> 2 ---> 3 -|-> 4             this cut is consistent: the message sent at 3 is in flight
+//                          \
+//     n2    1 ---> 2 -|-----> 3 ---> 4
 //
-// Any prefix of `order` is a consistent cut, so it is a state that the cluster may have been in.
+// Any prefix of the history's causal order is a consistent cut, so it's a state that the cluster could have been in.
 //
-// To get the STATE AT A CUT, the events of each member are replayed up to the cut. `Replica` replays Raft's events
-// and `Keyspace` replays changes of keys.
+// To get that state, we replay each member's events up to the cut. `Replica` replays the Raft events, and `Keyspace`
+// replays the changes to keys.
 //
 // RULES    TraceModel-U1  `state(at:)` replays no effect without its cause.
 // READ NEXT  Replica.swift
@@ -20,9 +20,9 @@
 package import Identifiers
 package import Trace
 
-/// How much of each lane is included.
+/// A point in the history, given by how far each lane has advanced.
 package struct Cut: Hashable, Sendable {
-    /// For each lane, the position after the last event that is included.
+    /// For each lane, the index just past the last event that the cut includes.
     package var ends: [Int]
 }
 
@@ -30,6 +30,7 @@ package struct Cut: Hashable, Sendable {
 package struct ClusterState: Hashable, Sendable {
     /// Each member's Raft state: role, term, log, commit and applied index, and a leader's progress for each follower.
     package internal(set) var replicas: [MemberID: Replica] = [:]
+    /// Each member's key-value store.
     package internal(set) var keyspaces: [MemberID: Keyspace] = [:]
 
     package init() {}
@@ -43,7 +44,7 @@ package struct ClusterState: Hashable, Sendable {
 }
 
 extension CausalHistory {
-    /// The first `count` events of the causal order.
+    /// The cut that includes the first `count` events in the causal order.
     package func cut(prefix count: Int) -> Cut {
         var ends = lanes.map(\.events.lowerBound)
         for event in order.prefix(count) {
@@ -53,12 +54,13 @@ extension CausalHistory {
         return Cut(ends: ends)
     }
 
-    /// All events.
+    /// The cut that includes every event.
     package var finalCut: Cut { Cut(ends: lanes.map(\.events.upperBound)) }
 
     /// Whether every effect in the cut has its cause in the cut.
     package func isConsistent(_ cut: Cut) -> Bool { consistentPart(of: cut) == cut }
 
+    /// The largest consistent cut that's contained in `cut`.
     private func consistentPart(of cut: Cut) -> Cut {
         // End each lane just before its first event whose cause is outside the cut. That can remove the causes of
         // events in other lanes, so repeat until nothing changes.

@@ -1,10 +1,10 @@
-// DisplayOrder.swift: the order in which an event list lists the events of several machines.
+// DisplayOrder.swift: putting events from several machines on one time axis.
 //
 // Causality leaves the order of many events open. `CausalHistory.order` then puts the event with the shorter chain of
-// causes first, which can be misleading. A quiet member has short chains, so its election timeout would come before the
-// crash that led to it. The recorded times usually show the real order, but the clocks of two machines may differ by
-// hours. Clocks therefore serve only to measure durations on one machine, and messages correct the differences between
-// machines:
+// causes first, which can be misleading: a quiet member has short chains, so its election timeout would come before the
+// crash that led to it. Timestamps usually show the real order, but two machines' clocks may differ by hours. So we
+// give each event a corrected timestamp, called its moment. Clocks measure the durations within a lane (one boot of one
+// member), and messages line the lanes up:
 //
 //     n1   10:00:00 sends      10:00:07 crashes
 //              \
@@ -16,12 +16,7 @@
 // An effect is therefore never earlier than its cause, whatever the clocks say. A process's first event has no
 // previous one, so it gets its wall-clock time plus an estimated offset (ClockOffsets.swift).
 //
-// A PAUSED process works on nothing, but a server whose pause is injected still records what it receives meanwhile.
-// Since its messages and disk writes leave when the pause ends, these events move there, where the other members can
-// first notice them. If the pause does not end, they are at the end of the order, and `isSuspended`.
-//
-// WITHOUT TIMES, the moment is the length of the longest chain of causes (`lamport`), and a restart is shown where the
-// member next sends or receives a message.
+// If the traces have no timestamps, moments count logical steps instead of nanoseconds (`logicalMoments`).
 //
 // READ NEXT  ClockOffsets.swift
 
@@ -29,7 +24,7 @@ package import Identifiers
 import Trace
 
 extension CausalHistory {
-    /// An event at its position in a display.
+    /// An event and where it belongs on the time axis.
     package struct DisplayedEvent: Sendable {
         /// Its position in `order`.
         package let position: Int
@@ -51,28 +46,29 @@ extension CausalHistory {
     /// When an event happened: nanoseconds, or steps where `hasTimes` is false.
     package func moment(of event: Int) -> Int64 { moments[event] }
 
-    /// Whether one event comes before another in a display. Of events with the same moment, either may be the first.
+    /// Whether one event is displayed before another. Ties between moments go by Lamport timestamp, then by index.
     func isDisplayed(_ event: Int, before other: Int) -> Bool {
         (moments[event], lamport[event], event) < (moments[other], lamport[other], other)
     }
 
-    /// Whether the trace of a member shows in which state it was when an event happened.
+    /// Whether a member's trace covers the moment of an event, so that we know what state the member was in.
     package func isRecorded(_ member: MemberID, at event: Int) -> Bool {
         coverage[member]?.covers(moments[event]) ?? false
     }
 
-    /// Everything that happened up to an event.
+    /// The cut that includes an event and everything displayed before it.
     package func cut(through event: Int) -> Cut {
         let ends = lanes.map { lane in lane.events.partitioningIndex { isDisplayed(event, before: $0) } }
         return Cut(ends: ends)
     }
 
-    /// From the first event to the last.
+    /// The range from the earliest moment to the latest.
     package var span: ClosedRange<Int64> { (moments.min() ?? 0)...(moments.max() ?? 0) }
 
     // MARK: - Computing moments
 
-    /// Computes the moments, and moves what happened during pauses.
+    /// Fills in `moments` and `clocks`, and adjusts `order` for pauses. `sharesClock` means that all the members are
+    /// known to be on one machine.
     mutating func computeDisplayOrder(sharesClock: Bool) {
         if !hasTimes {
             moments = logicalMoments()
@@ -110,7 +106,8 @@ extension CausalHistory {
             if event == lanes[lane].events.lowerBound {
                 moments[event] &+= clocks[lane].offset
             } else if sharesClock {
-                // The corrections below add up, and depend on which messages were read. Two excerpts of a run would drift apart.
+                // With a shared clock we don't carry corrections forward. They add up and depend on which messages were
+                // read, so two excerpts of the same run would drift apart.
                 moments[event] = max(moments[event], moments[event - 1])
             } else {
                 moments[event] = moments[event - 1] &+ (localTimes[event] &- localTimes[event - 1])
