@@ -25,7 +25,14 @@ package enum MemberChange {
 
 /// Why a leader handed over or stepped down.
 package enum StepDownReason {
-    case clientRequest, stopping, overdueDisk, lostQuorum
+    /// A client asked it to move the leadership.
+    case clientRequest
+    /// It was shutting down gracefully.
+    case stopping
+    /// Its disk took too long to finish a write.
+    case overdueDisk
+    /// It hadn't heard from a majority of the voters.
+    case lostQuorum
     case laterTerm(Term, from: MemberID)
 }
 
@@ -33,34 +40,42 @@ extension ElectionEpisode {
     /// How many of a member's events we search for one that belongs to the same election.
     static let searchLimit = 20_000
 
-    /// The pre-votes, the votes or the first append that follow a change of role.
-    func broadcast(after change: Int) -> Broadcast {
+    /// How many events before a leadership transfer we search for the client request that asked for it.
+    private static let moveLeaderSearchLimit = 50
+
+    // MARK: - Messages and votes
+
+    /// The messages that follow a role change: a pre-candidate's pre-vote requests, a candidate's vote requests or a
+    /// leader's first appends, and the replies that arrived while the member still had that role.
+    func broadcast(after roleChange: Int) -> Broadcast {
         let replyTypes: [TraceMessageType: TraceMessageType] = [
             .preVote: .preVoteResp, .vote: .voteResp, .app: .appResp,
         ]
-        let end = history.roleChange(after: change) ?? .max
-        var found = Broadcast()
-        var requests: [MemberID: TraceMessage] = [:]
-        var answered: Set<MemberID> = []
-        for event in history.events(after: change, limit: Self.searchLimit).prefix(while: { $0 < end }) {
-            if let sent = history.payload(RaftMessageSent.self, at: event)?.message {
-                guard replyTypes[sent.type] != nil, requests[sent.to] == nil,
-                    !history.isNoticeablyLater(event, than: found.requests.first ?? event)
-                else { continue }
-                requests[sent.to] = sent
-                found.requests.append(event)
-            } else if let reply = history.content(event), let request = requests[reply.from],
-                reply.type == replyTypes[request.type], reply.reject || reply.term == request.term,
-                answered.insert(reply.from).inserted
-            {
-                found.replies.append(event)
+        let nextRoleChange = history.roleChange(after: roleChange) ?? .max
+        var broadcast = Broadcast()
+        var requestsByPeer: [MemberID: TraceMessage] = [:]
+        var repliedPeers: Set<MemberID> = []
+        for event in history.events(after: roleChange, limit: Self.searchLimit) {
+            guard event < nextRoleChange else { break }
+            if let request = history.payload(RaftMessageSent.self, at: event)?.message {
+                guard replyTypes[request.type] != nil, requestsByPeer[request.to] == nil else { continue }
+
+                // A broadcast goes out all at once, so a much later request isn't part of it.
+                if let first = broadcast.requests.first, history.isNoticeablyLater(event, than: first) { continue }
+                requestsByPeer[request.to] = request
+                broadcast.requests.append(event)
+            } else if let reply = history.content(event), let request = requestsByPeer[reply.from] {
+                // A rejection carries its sender's term, which may differ from the request's.
+                let answersRequest =
+                    reply.type == replyTypes[request.type] && (reply.reject || reply.term == request.term)
+                if answersRequest, repliedPeers.insert(reply.from).inserted { broadcast.replies.append(event) }
             }
         }
-        return found
+        return broadcast
     }
 
-    /// The votes with which a member won. `victory` is one of the stage's events.
-    func count(ofVotesAt victory: Int, _ stage: ElectionStage) -> EpisodeStep.QuorumCount {
+    /// The votes that elected a leader. `victory` is its change to that role, and one of the events in `stage`.
+    func winningVotes(at victory: Int, in stage: ElectionStage) -> EpisodeStep.QuorumCount {
         let winner = history.member(at: victory)
         let tally = history.tallies(in: [stage]).first { $0.candidate == winner }
         let campaign = history.roleChange(before: victory)
@@ -68,78 +83,92 @@ extension ElectionEpisode {
         // A student's program doesn't report what it counts, but the trace has the votes that it received.
         var supporters = tally?.supporters ?? [winner]
         if tally?.replies.isEmpty == true, let campaign {
-            supporters += broadcast(after: campaign).replies.compactMap(history.content).filter { !$0.reject }.map(
-                \.from)
+            let replies = broadcast(after: campaign).replies.compactMap(history.content)
+            supporters += replies.filter { !$0.reject }.map(\.from)
         }
 
         // Too few votes only mean something if we've seen the whole campaign and know the voters.
         let configuration = stage.before[winner]?.configuration ?? TraceConfiguration()
-        let isKnown =
-            campaign != nil && !history.isInferred(winner) && !configuration.voters.isEmpty
-            && configuration.outgoing.isEmpty
-        return EpisodeStep.QuorumCount(members: supporters, voters: isKnown ? configuration.voters.count : nil)
+        let sawCampaign = campaign != nil && !history.isInferred(winner)
+        let knowsVoters = !configuration.voters.isEmpty && configuration.outgoing.isEmpty
+        let voterCount = sawCampaign && knowsVoters ? configuration.voters.count : nil
+        return EpisodeStep.QuorumCount(members: supporters, voters: voterCount)
     }
 
     /// Whether the winner's own trace shows that it took office with too few votes.
     package var wonWithoutQuorum: Bool {
         guard let election else { return false }
-        let count = count(ofVotesAt: election.events[0], election)
-        return count.voters != nil && !count.isMajority
+        let votes = winningVotes(at: election.firstEvent, in: election)
+        return votes.voters != nil && !votes.isMajority
     }
+
+    /// What a diagram of this election asserts, for tests to check against the simulator (Claims.swift).
+    package var claims: [Claim] {
+        guard let election, let winner, case .elected(let term) = election.kind else { return [] }
+        var claims = [Claim.elected(winner, term, true)]
+        for voter in winningVotes(at: election.firstEvent, in: election).members {
+            claims.append(.voted(voter, for: winner, term, granted: true))
+        }
+        if let staleLeader { claims.append(.leads(staleLeader.member, staleLeader.term, at: election.firstEvent)) }
+        return claims
+    }
+
+    // MARK: - Membership changes, transfers and step-downs
 
     /// Nil unless the stage changes exactly one member.
     package func change(in stage: ElectionStage) -> MemberChange? {
-        guard let new = history.payload(ConfigurationChanged.self, at: stage.events[0])?.configuration,
-            let old = stage.before[history.member(at: stage.events[0])]?.configuration, !old.voters.isEmpty,
-            new.outgoing.isEmpty
+        guard let new = history.payload(ConfigurationChanged.self, at: stage.firstEvent)?.configuration,
+            let old = stage.before[history.member(at: stage.firstEvent)]?.configuration
         else { return nil }
-        let removed = Set(old.voters + old.outgoing + old.learners).subtracting(new.voters + new.learners)
-        let changes =
-            removed.map(MemberChange.removal) + Set(new.learners).subtracting(old.learners).map(MemberChange.newLearner)
-            + Set(new.voters).subtracting(old.voters).map(MemberChange.newVoter)
+
+        // We can't compare them if the old voters are unknown, or the change is still in its joint configuration.
+        guard !old.voters.isEmpty, new.outgoing.isEmpty else { return nil }
+
+        let oldMembers = Set(old.voters + old.outgoing + old.learners)
+        var changes = oldMembers.subtracting(new.voters + new.learners).map(MemberChange.removal)
+        changes += Set(new.learners).subtracting(old.learners).map(MemberChange.newLearner)
+        changes += Set(new.voters).subtracting(old.voters).map(MemberChange.newVoter)
         return changes.count == 1 ? changes[0] : nil
     }
 
     /// The member to which the leader hands over in this stage.
     package func transferTarget(in stage: ElectionStage) -> MemberID? {
-        history.payload(TransferChanged.self, at: stage.events[0])?.target
+        history.payload(TransferChanged.self, at: stage.firstEvent)?.target
     }
 
     /// Whether a stage is a failed transfer. A successor that receives the request campaigns at once, without pre-votes.
     package func isFailedTransfer(_ stage: ElectionStage) -> Bool {
-        guard let successor = transferTarget(in: stage), history.isLongAgo(stage.events[0]) else { return false }
-        let next = (stages + laterStages).drop { $0.events != stage.events }.first(where: \.isCampaign)
-        guard let campaign = next?.events.first(where: { history.member(at: $0) == successor }) else {
+        guard let target = transferTarget(in: stage), history.isLongAgo(stage.firstEvent) else { return false }
+
+        // The target should be the next to campaign, though that may be in a part of the traces we haven't read.
+        let stagesFromTransfer = (stages + laterStages).drop { $0.events != stage.events }
+        let nextCampaigns = stagesFromTransfer.first(where: \.isCampaign)?.events ?? []
+        guard let campaign = nextCampaigns.first(where: { history.member(at: $0) == target }) else {
             return !history.mayContinue
         }
+
         return history.payload(VoteCounted.self, at: history.cause(of: campaign)?.event) != nil
     }
 
     /// The reason for a transfer or a step-down. Nil if the traces do not show it.
     package func stepDownReason(of stage: ElectionStage) -> StepDownReason? {
-        let event = stage.events[0]
-        let cause = history.cause(of: event)?.event
+        let cause = history.cause(of: stage.firstEvent)?.event
         if history.payload(DiskOverdue.self, at: cause) != nil { return .overdueDisk }
         if history.payload(QuorumLost.self, at: cause) != nil { return .lostQuorum }
-        guard stage.kind == .transfer else {
-            guard let message = cause.flatMap(history.content), stage.kind != .stepDown(message.term) else {
-                return nil
-            }
-            return .laterTerm(message.term, from: message.from)
-        }
-        let requests = history.events(before: event, limit: 50).compactMap {
-            history.payload(RequestReceived.self, at: $0)
-        }
-        if requests.contains(where: { $0.method == .moveLeader }) { return .clientRequest }
-        return history.faults.contains { history.leadershipTransfer(before: $0.begin) == event } ? .stopping : nil
+        if stage.kind == .transfer { return reason(forTransferAt: stage.firstEvent) }
+
+        // A message from the leader's own term doesn't explain why it stepped down.
+        guard let cause, let message = history.content(cause), stage.kind != .stepDown(message.term) else { return nil }
+        return .laterTerm(message.term, from: message.from)
     }
 
-    package var claims: [Claim] {
-        guard let election, let winner, case .elected(let term) = election.kind else { return [] }
-        let votes = count(ofVotesAt: election.events[0], election).members.map {
-            Claim.voted($0, for: winner, term, granted: true)
+    /// Deduces the reason for a transfer from a client request just before it, or a graceful stop just after it.
+    private func reason(forTransferAt transfer: Int) -> StepDownReason? {
+        let wasRequested = history.events(before: transfer, limit: Self.moveLeaderSearchLimit).contains {
+            history.request(at: $0)?.method == .moveLeader
         }
-        return [.elected(winner, term, true)] + votes
-            + (staleLeader.map { [.leads($0.member, $0.term, at: election.events[0])] } ?? [])
+        if wasRequested { return .clientRequest }
+        let precedesStop = history.faults.contains { history.leadershipTransfer(before: $0.begin) == transfer }
+        return precedesStop ? .stopping : nil
     }
 }

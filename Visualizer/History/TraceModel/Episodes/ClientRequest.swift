@@ -30,8 +30,8 @@ package struct ClientRequest {
         self.init(arrival, endingWith: history.cancellation(of: arrival, before: response) ?? response, in: history)
     }
 
-    /// `response` may also be the request's cancellation.
-    init(_ arrival: Int, endingWith response: Int?, in history: CausalHistory) {
+    /// `endEvent` is the event that completes, rejects or cancels the request, if any.
+    init(_ arrival: Int, endingWith endEvent: Int?, in history: CausalHistory) {
         self.arrival = arrival
         number = history.sequences[arrival]
 
@@ -40,38 +40,39 @@ package struct ClientRequest {
         start.instant = Instant(moment: history.recordedMoment(of: arrival), depth: start.instant.depth)
         self.start = start
 
-        // A member can respond after its client has left, and a killed one loses its last events. So if a prompt saw
-        // another outcome than the trace has, we believe the prompt.
-        let cancellation = history.payload(RequestCancelled.self, at: response) == nil ? nil : response
-        let isDelivered = cancellation == nil && response.map(history.isSuspended) != true
-        let recorded = isDelivered ? history.reply(at: response) : .missing
-        let sent = response.flatMap(history.time)?.wall ?? .max
-        if let typed = history.promptRequest(at: arrival), typed.reply != .missing,
-            sent > typed.time.upperBound || typed.reply.isFailure != recorded.isFailure
-        {
-            let wait = typed.time.upperBound &- (history.time(of: arrival)?.wall ?? typed.time.lowerBound)
-            reply = typed.reply
-            end = typed.lastStep(at: start.member, moment: start.moment + max(0, wait))
-            return
+        // A member can respond after its client has left, and a killed one loses its last events. So if the prompt
+        // and the trace disagree about the outcome, we believe the prompt.
+        let tracedReply = history.deliveredReply(at: endEvent)
+        if let prompt = history.promptRequest(at: arrival), prompt.reply != .missing {
+            let responseTime = endEvent.flatMap(history.time)?.wall ?? .max
+            let clientLeftFirst = responseTime > prompt.time.upperBound
+            if clientLeftFirst || prompt.reply.isFailure != tracedReply.isFailure {
+                let arrivalTime = history.time(of: arrival)?.wall ?? prompt.time.lowerBound
+                let latency = prompt.time.upperBound &- arrivalTime
+                reply = prompt.reply
+                end = prompt.lastStep(at: start.member, moment: start.moment + max(0, latency))
+                return
+            }
         }
-        reply = recorded
-        if let cancellation {
-            let instant = Instant(
-                moment: history.recordedMoment(of: cancellation), depth: history.lamport(of: cancellation))
-            end = EpisodeStep(kind: .gaveUp(nil), member: start.member, instant: instant, event: cancellation)
-        } else if let response, recorded != .missing {
-            end = history.step(.reply(recorded), at: response)
+
+        // Otherwise the wait ends with the cancellation, the reply or the end of the member's trace.
+        reply = tracedReply
+        if let endEvent, history.payload(RequestCancelled.self, at: endEvent) != nil {
+            let instant = Instant(moment: history.recordedMoment(of: endEvent), depth: history.lamport(of: endEvent))
+            end = EpisodeStep(kind: .gaveUp(nil), member: start.member, instant: instant, event: endEvent)
+        } else if let endEvent, tracedReply != .missing {
+            end = history.step(.reply(tracedReply), at: endEvent)
         } else {
-            let last = history.lanes[history.lane(of: arrival)].events.upperBound - 1
-            let instant = Instant(moment: history.moment(of: last), depth: .max)
-            end = EpisodeStep(kind: .noReply, member: start.member, instant: instant, event: last)
+            let finalEvent = history.finalEvent(inLaneOf: arrival)
+            let instant = Instant(moment: history.moment(of: finalEvent), depth: .max)
+            end = EpisodeStep(kind: .noReply, member: start.member, instant: instant, event: finalEvent)
         }
     }
 
     /// Whether a reply could be among events that were lost.
     package func mayLackReply(in history: CausalHistory) -> Bool {
-        guard case .noReply = end.kind, let last = end.event else { return false }
-        return history.eventsAfterGaps.contains { arrival < $0 && $0 <= last }
+        guard case .noReply = end.kind, let finalEvent = end.event else { return false }
+        return history.eventsAfterGaps.contains { arrival < $0 && $0 <= finalEvent }
     }
 
     /// The length of a stall that ended just before the arrival. A stalled process can't record anything, so the request
@@ -96,56 +97,74 @@ package struct Participants {
 
     package var majority: Int { voters.count / 2 + 1 }
 
-    /// `handling` is the leader's latest event for the request. Its configuration at that point is the one that counts.
-    init(at arrival: Int, handling: Int?, in history: CausalHistory) {
+    /// `leaderEvent` is the leader's latest event for the request. We take the voters from its configuration then.
+    init(at arrival: Int, handling leaderEvent: Int?, in history: CausalHistory) {
         contacted = history.member(at: arrival)
-        let own = history.roles(after: arrival)[contacted]
-        let known = own?.leader ?? .none
-        leader = handling.map(history.member) ?? (known == .none ? contacted : known)
-        lacksLeader = own.map { $0.role != .leader && $0.term > .zero && $0.leader == .none } ?? false
+        let contactedState = history.roles(after: arrival)[contacted]
+        if let leaderEvent {
+            leader = history.member(at: leaderEvent)
+        } else if let contactedState, contactedState.leader != .none {
+            leader = contactedState.leader
+        } else {
+            leader = contacted
+        }
+        if let contactedState, contactedState.term > .zero {
+            lacksLeader = contactedState.role != .leader && contactedState.leader == .none
+        } else {
+            lacksLeader = false
+        }
 
-        let replica = history.roles(after: handling ?? arrival)[leader]
-        knowsVoters = replica?.configuration.voters.isEmpty == false
-        let peers = knowsVoters ? [] : history.peers(of: leader, before: arrival)
-        voters = peers.isEmpty ? history.voters(of: replica) : (peers + [leader]).sorted()
+        // Without the configuration, our best guess is the leader plus everyone it was sending heartbeats to.
+        let leaderState = history.roles(after: leaderEvent ?? arrival)[leader]
+        knowsVoters = leaderState?.configuration.voters.isEmpty == false
+        let peers = knowsVoters ? [] : history.heartbeatRecipients(of: leader, before: arrival)
+        voters = peers.isEmpty ? history.voters(of: leaderState) : (peers + [leader]).sorted()
     }
 
     /// If learners may be among `voters`, too few members doesn't prove that there was no majority.
     func count(_ members: [MemberID]) -> EpisodeStep.QuorumCount {
-        EpisodeStep.QuorumCount(members: members, voters: knowsVoters || members.count >= majority ? voters.count : nil)
+        let isConclusive = knowsVoters || members.count >= majority
+        return EpisodeStep.QuorumCount(members: members, voters: isConclusive ? voters.count : nil)
     }
 }
 
 extension CausalHistory {
-    fileprivate func reply(at response: Int?) -> ClientReply {
-        guard let response else { return .missing }
-        if let rejection = payload(RequestRejected.self, at: response) { return .failure(rejection.why) }
-        return payload(RequestCompleted.self, at: response)?.code == 0 ? .success : .failure(nil)
+    /// The request that arrives in an event. Nil for any other kind of event.
+    package func request(at arrival: Int) -> RequestReceived? { payload(RequestReceived.self, at: arrival) }
+
+    /// The arrival of the request that `end` completes or rejects. Nil for any other kind of event.
+    package func request(endingAt end: Int) -> Int? {
+        let number = payload(RequestCompleted.self, at: end)?.request ?? payload(RequestRejected.self, at: end)?.request
+        guard let number else { return nil }
+        return event(number, inLane: lane(of: end))
+    }
+
+    /// What the client received, according to the event that ended its request. It gets nothing if it canceled the
+    /// request, or if the member was paused and never resumed.
+    fileprivate func deliveredReply(at end: Int?) -> ClientReply {
+        guard let end, payload(RequestCancelled.self, at: end) == nil, !isSuspended(end) else { return .missing }
+        if let rejection = payload(RequestRejected.self, at: end) { return .failure(rejection.why) }
+        return payload(RequestCompleted.self, at: end)?.code == 0 ? .success : .failure(nil)
     }
 
     fileprivate func cancellation(of arrival: Int, before response: Int?) -> Int? {
-        events(after: arrival, limit: response.map { $0 - arrival } ?? .max).first {
+        let limit = if let response { response - arrival } else { Int.max }
+        return events(after: arrival, limit: limit).first {
             payload(RequestCancelled.self, at: $0)?.request.rawValue == sequences[arrival]
         }
     }
 
-    /// The receivers of a leader's last round of heartbeats before an event. Empty if the traces lack a whole round.
-    fileprivate func peers(of leader: MemberID, before event: Int) -> [MemberID] {
-        var peers: [MemberID] = []
-        for earlier in lanes.filter({ $0.member == leader && !$0.isInferred }).flatMap(\.events).reversed()
-        where moment(of: earlier) <= moment(of: event) {
-            guard let sent = content(earlier), sent.type == .heartbeat, sent.from == leader else { continue }
-            if peers.contains(sent.to) { return peers }
-            peers.append(sent.to)
+    /// The recipients of the leader's last heartbeat round before `event`. Empty if the traces lack a complete round.
+    fileprivate func heartbeatRecipients(of leader: MemberID, before event: Int) -> [MemberID] {
+        let leaderEvents = lanes.filter { $0.member == leader && !$0.isInferred }.flatMap(\.events)
+        var recipients: [MemberID] = []
+        for earlier in leaderEvents.reversed() where moment(of: earlier) <= moment(of: event) {
+            guard let message = content(earlier), message.type == .heartbeat, message.from == leader else { continue }
+
+            // Once a recipient repeats, we've seen them all.
+            if recipients.contains(message.to) { return recipients }
+            recipients.append(message.to)
         }
         return []
-    }
-
-    package func request(at arrival: Int) -> RequestReceived? { payload(RequestReceived.self, at: arrival) }
-
-    /// The arrival of the request that an event completes or rejects. Nil for all other events.
-    package func request(endingAt end: Int) -> Int? {
-        let number = payload(RequestCompleted.self, at: end)?.request ?? payload(RequestRejected.self, at: end)?.request
-        return number.flatMap { event($0, inLane: lane(of: end)) }
     }
 }

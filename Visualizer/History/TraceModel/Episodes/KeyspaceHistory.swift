@@ -17,7 +17,13 @@ package struct KeyspaceHistory {
 
     /// A read, with the revision at which it was served or refused.
     package struct Lookup {
-        package enum Result { case found(Int), compacted, future }
+        package enum Result {
+            /// The read matched this many keys.
+            case found(Int)
+            /// The requested revision had been compacted, or didn't exist yet.
+            case compacted, future
+        }
+
         package let request: RequestReceived
         package let revision: Revision
         package let result: Result
@@ -36,26 +42,35 @@ package struct KeyspaceHistory {
     /// The gRPC status code for a revision that was compacted or does not exist yet.
     private static let outOfRange: UInt64 = 11
 
+    /// How many events before a read's completion we search for its result.
+    private static let resultSearchLimit = 2
+
     package init(of member: MemberID, in history: CausalHistory, at cut: Cut) {
         self.member = member
         let events = history.displayOrder().map(\.event).filter { $0 < cut.ends[history.lane(of: $0)] }
         for event in events {
             watchers.apply(event, of: history)
+
             let content = history.record(at: event).event
             switch content {
-            case .requestProposed(let proposal): requests[proposal.id] = proposal.request
-            case .requestCompleted: addLookup(endingAt: event, history)
+            case .requestProposed(let proposal):
+                requests[proposal.id] = proposal.request
+            case .requestCompleted:
+                addLookup(endingAt: event, in: history)
             case .requestRejected(let reply) where reply.code == Self.outOfRange:
-                addLookup(endingAt: event, history)
-            default: if history.member(at: event) == member { apply(content, at: event, history) }
+                addLookup(endingAt: event, in: history)
+            default:
+                if history.member(at: event) == member { apply(content, at: event, in: history) }
             }
         }
     }
 
-    private mutating func apply(_ content: Event, at event: Int, _ history: CausalHistory) {
+    /// Replays one of the member's events, and refines the origin of the revision that it concerns.
+    private mutating func apply(_ content: Event, at event: Int, in history: CausalHistory) {
         keyspace.apply(content)
         switch content {
-        case .revisionWritten(let written): origins[written.main] = origins[written.main] ?? .request
+        case .revisionWritten(let written):
+            if origins[written.main] == nil { origins[written.main] = .request }
         case .leaseRevoked(let revoked):
             for previous in history.earlier(than: event, within: 1) {
                 guard let written = history.payload(RevisionWritten.self, at: previous) else { continue }
@@ -63,27 +78,41 @@ package struct KeyspaceHistory {
             }
         case .entryApplied(let entry) where !history.appliedEntry(at: event).written.isEmpty:
             entries[entry.revision] = entry
-            if entry.method == .txn { origins[entry.revision] = .transaction }
-            guard case .endOfLease(let lease) = origins[entry.revision] else { return }
-            // Only complete traces prove that no client has asked for the entry.
-            let isComplete = history.lanes.allSatisfy {
-                !$0.isInferred && history.sequences[$0.events.upperBound - 1] == $0.events.count
+            if entry.method == .txn {
+                origins[entry.revision] = .transaction
+            } else if case .endOfLease(let lease) = origins[entry.revision] {
+                origins[entry.revision] = origin(of: entry, ending: lease, in: history)
             }
-            guard let request = requests[entry.id] ?? (isComplete ? EventSequence.none : nil) else { return }
-            origins[entry.revision] = request == .none ? .expiry(lease) : .revocation(lease)
         default: break
         }
     }
 
-    private mutating func addLookup(endingAt end: Int, _ history: CausalHistory) {
+    /// Tells an expiry from a revocation by whether a client requested the log entry that ended the lease.
+    private func origin(of entry: EntryApplied, ending lease: LeaseID, in history: CausalHistory) -> Origin {
+        if let request = requests[entry.id] { return request == .none ? .expiry(lease) : .revocation(lease) }
+
+        // We saw no proposal, but that only rules out a client if no events are missing. Events are numbered from 1,
+        // so a complete trace ends with a sequence number equal to its length.
+        let areTracesComplete = history.lanes.allSatisfy { lane in
+            !lane.isInferred && history.sequences[lane.events.upperBound - 1] == lane.events.count
+        }
+        return areTracesComplete ? .expiry(lease) : .endOfLease(lease)
+    }
+
+    /// Records the request that the event `end` completes or rejects, if it's a read.
+    private mutating func addLookup(endingAt end: Int, in history: CausalHistory) {
         let arrival = history.request(endingAt: end)
         guard let request = history.payload(RequestReceived.self, at: arrival), request.method == .range else { return }
-        let ranges = history.earlier(than: end, within: 2).compactMap { history.payload(RangeEvaluated.self, at: $0) }
+
         if history.payload(RequestRejected.self, at: end) != nil {
             let result: Lookup.Result = request.revision < keyspace.compacted ? .compacted : .future
             lookups.append(Lookup(request: request, revision: request.revision, result: result))
-        } else if let range = ranges.first {
+            return
+        }
+        for previous in history.earlier(than: end, within: Self.resultSearchLimit) {
+            guard let range = history.payload(RangeEvaluated.self, at: previous) else { continue }
             lookups.append(Lookup(request: request, revision: range.revision, result: .found(range.found)))
+            return
         }
     }
 
@@ -92,6 +121,7 @@ package struct KeyspaceHistory {
         guard let record = keyspace.records.last(where: { $0.key == key && $0.written.main <= revision }) else {
             return nil
         }
-        return keyspace.untraced.contains { $0.overlaps(record.written.main...revision) } ? nil : record
+        let mayBeOutdated = keyspace.untraced.contains { $0.overlaps(record.written.main...revision) }
+        return mayBeOutdated ? nil : record
     }
 }

@@ -6,7 +6,8 @@ package import Identifiers
 package import Trace
 
 package struct LogHistory: Sendable {
-    private struct Entry: Hashable {
+    /// An index and a term identify an entry across all logs.
+    private struct EntryKey: Hashable {
         var index: LogIndex
         var term: Term
     }
@@ -18,7 +19,11 @@ package struct LogHistory: Sendable {
         /// The empty entry with which a leader begins its term.
         case election(of: MemberID)
         case lease(PromptRequest?)
-        case expiry, members, compaction, other, notRecorded
+        /// A lease's expiry.
+        case expiry
+        /// A membership change.
+        case members
+        case compaction, other, notRecorded
 
         package var isWrite: Bool {
             switch self {
@@ -48,58 +53,69 @@ package struct LogHistory: Sendable {
     let history: CausalHistory
     /// The events that change a log, in the order of their times.
     let events: [Int]
-    /// For each entry, an `entry-applied`, and the `request-received` of its write.
-    private var applications: [Entry: Int] = [:]
-    private var arrivals: [Entry: Int] = [:]
-    /// The entries that a leader has proposed without a request.
-    private var unrequested: Set<Entry> = []
+    /// For each entry, an event in which some member applied it.
+    private var applyEvents: [EntryKey: Int] = [:]
+    /// For each entry, the event in which its client request arrived.
+    private var arrivals: [EntryKey: Int] = [:]
+    /// The entries that a leader proposed without a client request.
+    private var unrequestedEntries: Set<EntryKey> = []
     /// The terms of the entries that any member has applied.
     private(set) var applied: [LogIndex: Term] = [:]
     private(set) var leaders: [Term: MemberID] = [:]
 
-    private static let kinds = EventKinds(
+    private static let replayedKinds = EventKinds(
         RaftStarted.kind, RoleChanged.kind, EntriesAppended.kind, EntriesTruncated.kind, CommitAdvanced.kind,
         WriteDurable.kind, SnapshotRestored.kind, LogCompacted.kind, ConfigurationChanged.kind, FaultInjected.kind,
         MemberStopped.kind)
 
+    // MARK: - Indexing the history
+
     package init(_ history: CausalHistory) {
         self.history = history
-        events = HistoryCursor(history, only: Self.kinds).remainingEvents.filter {
+        events = HistoryCursor(history, only: Self.replayedKinds).remainingEvents.filter {
             history.moment(of: $0) <= history.detailedRange.upperBound
         }
-        // A follower that forwards a write knows only the ID of its entry.
-        var forwarded: [UInt64: Int] = [:]
+
+        // A follower that forwards a write to the leader knows its request ID, but not which index it will get. We
+        // keep such arrivals here until an entry with that ID is applied.
+        var forwardedArrivals: [UInt64: Int] = [:]
         for event in 0..<history.count {
-            if let application = history.payload(EntryApplied.self, at: event) {
-                let entry = Entry(index: application.index, term: application.term)
-                // An excerpt can have one member's `entry-applied` without the writes before it.
-                if !history.isExcerpt || applications[entry] == nil
-                    || history.kinds[event - 1] == RevisionWritten.kind.number
-                {
-                    applications[entry] = event
-                }
-                applied[entry.index] = entry.term
-                arrivals[entry] = arrivals[entry] ?? forwarded.removeValue(forKey: application.id)
+            if let entry = history.payload(EntryApplied.self, at: event) {
+                record(entry, at: event, forwardedArrivals: &forwardedArrivals)
             } else if let change = history.payload(RoleChanged.self, at: event), change.role == .leader {
                 leaders[change.term] = history.member(at: event)
             } else if let proposal = history.payload(RequestProposed.self, at: event) {
-                let arrival = history.event(proposal.request, inLane: history.lane(of: event))
-                if proposal.request == .none {
-                    unrequested.insert(Entry(index: proposal.index, term: proposal.term))
-                } else if proposal.index != .zero {
-                    arrivals[Entry(index: proposal.index, term: proposal.term)] = arrival
-                } else if let entry = history.entry(forwardedAt: event) {
-                    arrivals[Entry(index: entry.index, term: entry.term)] = arrival
-                } else if proposal.id != 0 {
-                    forwarded[proposal.id] = arrival
-                }
+                record(proposal, at: event, forwardedArrivals: &forwardedArrivals)
             }
         }
     }
 
-    /// The arrival of the request that has become an entry. Events about the log do not have its content, because Raft does
-    /// not interpret commands.
-    package func arrival(of index: LogIndex, _ term: Term) -> Int? { arrivals[Entry(index: index, term: term)] }
+    private mutating func record(_ entry: EntryApplied, at event: Int, forwardedArrivals: inout [UInt64: Int]) {
+        let key = EntryKey(index: entry.index, term: entry.term)
+
+        // Any member's apply event will do, unless we've only read an excerpt of the traces. That may lack the key
+        // changes leading up to the event, so we prefer a member for which we have them.
+        if !history.isExcerpt || applyEvents[key] == nil || history.kinds[event - 1] == RevisionWritten.kind.number {
+            applyEvents[key] = event
+        }
+        applied[entry.index] = entry.term
+        if arrivals[key] == nil { arrivals[key] = forwardedArrivals.removeValue(forKey: entry.id) }
+    }
+
+    private mutating func record(_ proposal: RequestProposed, at event: Int, forwardedArrivals: inout [UInt64: Int]) {
+        let arrival = history.event(proposal.request, inLane: history.lane(of: event))
+        let wasForwarded = proposal.index == .zero
+        if proposal.request == .none {
+            unrequestedEntries.insert(EntryKey(index: proposal.index, term: proposal.term))
+        } else if !wasForwarded {
+            arrivals[EntryKey(index: proposal.index, term: proposal.term)] = arrival
+        } else if let entry = history.entry(forwardedAt: event) {
+            arrivals[EntryKey(index: entry.index, term: entry.term)] = arrival
+        } else if proposal.id != 0 {
+            forwardedArrivals[proposal.id] = arrival
+        }
+    }
+
 
     /// Passes each moment, until `visit` returns false.
     func replay(_ visit: (ClusterLogs) -> Bool) {
@@ -107,106 +123,71 @@ package struct LogHistory: Sendable {
         for (position, event) in events.enumerated() {
             let record = history.record(at: event)
             replicas[record.member, default: Replica(record.member)].apply(record.event)
-            if !visit(ClusterLogs(position: position, event: event, time: history.moment(of: event), state: replicas)) {
-                return
-            }
+            let logs = ClusterLogs(position: position, event: event, time: history.moment(of: event), state: replicas)
+            guard visit(logs) else { return }
         }
     }
 
-    /// The first moment from a position on at which a condition holds.
-    func first(from start: Int, where holds: ([MemberID: Replica]) -> Bool = { _ in true }) -> ClusterLogs? {
-        var found: ClusterLogs?
-        replay { moment in
-            if moment.position >= start, holds(moment.state) { found = moment }
-            return found == nil
+    /// The first state of the logs, at `position` or later, that satisfies `condition`.
+    func first(from position: Int, where condition: ([MemberID: Replica]) -> Bool = { _ in true }) -> ClusterLogs? {
+        var match: ClusterLogs?
+        replay { logs in
+            if logs.position >= position, condition(logs.state) { match = logs }
+            return match == nil
         }
-        return found
+        return match
     }
 
     package func moment(at time: Int64) -> ClusterLogs? {
-        events.lastIndex { history.moment(of: $0) <= time }.flatMap { first(from: $0) }
+        guard let position = events.lastIndex(where: { history.moment(of: $0) <= time }) else { return nil }
+        return first(from: position)
     }
+
+    // MARK: - What an entry contains
+
+    /// The event in which an entry's client request arrived. Nil if it had none, or the traces lack it.
+    package func arrival(of index: LogIndex, _ term: Term) -> Int? { arrivals[EntryKey(index: index, term: term)] }
 
     package func content(at index: LogIndex, in log: Replica) -> Content {
         let term = log.term(at: index) ?? applied[index] ?? .zero
-        let position = index.rawValue &- log.first.rawValue
-        let stored = position < UInt64(log.entries.count) ? log.entries[Int(position)] : nil
-        if let stored, stored.kind != .normal { return .members }
-        if stored?.sizeBytes == 0, log.first(of: term) == index, let leader = leaders[term] {
-            return .election(of: leader)
+
+        // The log itself is enough to recognize Raft's own entries. An index before the start of the log wraps around
+        // to a huge offset.
+        let offset = index.rawValue &- log.first.rawValue
+        if offset < UInt64(log.entries.count) {
+            let entry = log.entries[Int(offset)]
+            if entry.kind != .normal { return .members }
+            if entry.sizeBytes == 0, log.first(of: term) == index, let leader = leaders[term] {
+                return .election(of: leader)
+            }
         }
-        let application = applications[Entry(index: index, term: term)]
-        let arrival = arrival(of: index, term)
+        return command(in: EntryKey(index: index, term: term))
+    }
+
+    /// Describes an entry by its client request and by what happened when it was applied.
+    private func command(in entry: EntryKey) -> Content {
+        let applyEvent = applyEvents[entry]
+        let arrival = arrivals[entry]
         let request = arrival.flatMap(history.request(at:))
-        guard let method = history.payload(EntryApplied.self, at: application)?.method ?? request?.method else {
+        guard let method = history.payload(EntryApplied.self, at: applyEvent)?.method ?? request?.method else {
             return .notRecorded
         }
-        if let application, unrequested.contains(Entry(index: index, term: term)),
-            history.events(before: application, limit: 1).contains(where: {
-                history.payload(LeaseRevoked.self, at: $0) != nil
-            })
-        {
-            return .expiry
-        }
-        if method == .lease { return .lease(arrival.flatMap(history.promptRequest)) }
-        if method == .compact { return .compaction }
-        guard [.put, .deleteRange, .txn].contains(method) else { return .other }
-        let changes = application.map(history.changes) ?? []
-        if changes.isEmpty, let request, let arrival { return .request(request, arrival: arrival) }
-        return .changes(changes, isTransaction: method == .txn)
-    }
 
-    /// How one entry reached all logs.
-    package struct EntryReplication {
-        package let index: LogIndex
-        /// The member that had it first, when it appended it.
-        package let leader: Replica
-        package let appended: ClusterLogs
-        /// The first arrival of the entry at a follower that stored it.
-        let firstReceipt: Int?
-        package let committed: ClusterLogs?
-        /// The logs once the entry and the news of its commit had spread as far as they ever did.
-        package let settled: ClusterLogs
-        /// The logs of the voters that have it at the end.
-        package let holders: [Replica]
+        // If the entry revoked a lease without any client asking, the lease had expired.
+        if let applyEvent, unrequestedEntries.contains(entry) {
+            let previousEvent = history.events(before: applyEvent, limit: 1).first
+            if history.payload(LeaseRevoked.self, at: previousEvent) != nil { return .expiry }
+        }
 
-        /// The members that had it on disk at the commit. Of a member without a trace, only the log is known.
-        package var copies: [MemberID] {
-            let logs = committed?.state.values.filter { $0.term(at: index) == leader.term(at: index) } ?? []
-            return logs.filter { $0.durable >= index || !$0.isLogStartKnown && $0.durable == .zero }.map(\.member)
+        switch method {
+        case .lease: return .lease(arrival.flatMap(history.promptRequest))
+        case .compact: return .compaction
+        case .put, .deleteRange, .txn:
+            let changes = applyEvent.map(history.changes) ?? []
+            if changes.isEmpty, let request, let arrival { return .request(request, arrival: arrival) }
+            return .changes(changes, isTransaction: method == .txn)
+        default: return .other
         }
-    }
-
-    /// The last write that the filter does not hide, or else the last write, or else the last entry.
-    package func lastReplication(_ filter: Filter) -> EntryReplication? {
-        guard let final = first(from: events.count - 1),
-            let longest = final.state.values.max(by: {
-                ($0.commit, $0.last, $0.member) < ($1.commit, $1.last, $1.member)
-            }),
-            !longest.entries.isEmpty
-        else { return nil }
-        // The traces of an excerpt end at different times, so some of them lack the newest entries.
-        let commits = final.state.values.filter { $0.activity == .running && $0.commit > .zero }.map(\.commit)
-        let limit = history.mayContinue ? commits.min() ?? longest.last : longest.last
-        let writes = longest.indexes.suffix(1000).reversed().lazy.filter {
-            $0 <= limit && content(at: $0, in: longest).isWrite
-        }
-        let index = writes.first { !content(at: $0, in: longest).isHidden(by: filter) } ?? writes.first ?? longest.last
-        let has = { (log: Replica) in log.term(at: index) == longest.term(at: index) }
-        guard let appended = first(from: 0, where: { $0.values.contains(where: has) }),
-            let leader = appended.state.values.first(where: has)
-        else { return nil }
-        let write = history.path(ofEntry: index, leader.term, appendedAt: appended.event, for: RequestReceived())
-        let progress = { (state: [MemberID: Replica]) in
-            state.mapValues { [$0.last >= index, $0.durable >= index, $0.commit >= index] }
-        }
-        let settled = first(from: appended.position) { progress($0) == progress(final.state) }
-        let receipts = write.followers.filter { $0.issued != nil }.compactMap(\.received)
-        return EntryReplication(
-            index: index, leader: leader,
-            appended: appended, firstReceipt: receipts.min(by: history.isDisplayed),
-            committed: first(from: appended.position) { $0.values.contains { has($0) && $0.commit >= index } },
-            settled: settled ?? final, holders: history.voters(of: leader).compactMap { final.state[$0] }.filter(has))
     }
 }
 

@@ -20,22 +20,29 @@ package struct PromptRequest: Hashable, Sendable {
     package let time: ClosedRange<Int64>
     package let reply: ClientReply
 
-    private static let methods: [String: TraceMethod] = [
+    private static let methodsByCommand: [String: TraceMethod] = [
         "put": .put, "del": .deleteRange, "get": .range, "txn": .txn, "compact": .compact, "compaction": .compact,
         "lease grant": .lease, "lease revoke": .lease,
     ]
 
-    /// Nil if the words neither read nor change keys or leases. The flags that choose a member or a timeout are left out.
-    package init?(_ line: [String], from start: Int64, to end: Int64, reply: ClientReply) {
-        let flags = ["--endpoints", "--command-timeout", "--dial-timeout", "--user", "--password"]
-        let kept = zip([""] + line, line).filter { previous, word in
-            !flags.contains { $0 == previous || word.hasPrefix($0) }
-        }
-        arguments = Array(kept.map { $0.1 }.drop { $0 == "etcdctl" || $0.hasPrefix("-") })
-        let command = arguments.prefix(arguments.first == "lease" ? 2 : 1).joined(separator: " ")
-        guard let method = Self.methods[command] else { return nil }
-        let parts = line.flatMap { $0.split(separator: "=") }.map { String($0) }
-        endpoints = parts.drop { $0 != "--endpoints" }.dropFirst().first
+    private static let connectionFlags = ["--endpoints", "--command-timeout", "--dial-timeout", "--user", "--password"]
+
+    /// The timestamps that we accept from a file. The limit leaves room to do arithmetic without overflowing.
+    private static let validTimes: Range<Int64> = 0..<(1 << 62)
+
+    /// A busy member can read a request after its client has given up. We allow this many nanoseconds (2 s) for that.
+    private static let lateArrivalAllowance: Int64 = 2_000_000_000
+
+    /// Parses the words of a command line. Nil if the command neither reads nor changes keys or leases.
+    package init?(_ words: [String], from start: Int64, to end: Int64, reply: ClientReply) {
+        arguments = Self.commandArguments(in: words)
+        let commandLength = arguments.first == "lease" ? 2 : 1
+        let command = arguments.prefix(commandLength).joined(separator: " ")
+        guard let method = Self.methodsByCommand[command] else { return nil }
+
+        // A flag's value follows either a space or an equals sign.
+        let tokens = words.flatMap { $0.split(separator: "=") }.map { String($0) }
+        endpoints = tokens.drop { $0 != "--endpoints" }.dropFirst().first
         self.method = method
         self.reply = reply
         time = start...max(start, end)
@@ -44,65 +51,42 @@ package struct PromptRequest: Hashable, Sendable {
     /// Parses a line of a playground's `requests` file: the two times, the reply and the words, separated by tabs.
     package init?(line: String) {
         let fields = line.split(separator: "\t", omittingEmptySubsequences: false).map { String($0) }
-        let times = fields.prefix(2).compactMap { Int64($0) }.filter { (0..<1 << 62).contains($0) }
-        guard fields.count > 3, times.count == 2 else { return nil }
-        let reply: ClientReply = fields[2] == "ok" ? .success : .failure(fields[2].isEmpty ? nil : fields[2])
-        self.init(Array(fields[3...]), from: times[0], to: times[1], reply: reply)
-    }
-
-    /// A busy member can read a request after its client has given up.
-    var latestArrival: Int64 { time.upperBound &+ (reply.isFailure ? 2_000_000_000 : 0) }
-
-    func matches(_ request: RequestReceived, at wall: Int64) -> Bool {
-        guard request.method == method, wall >= time.lowerBound, wall <= latestArrival else { return false }
-        let key = request.key.slice.lossyText
-        return method == .txn || key == "\0" || arguments.dropFirst().contains { $0.hasPrefix(key) }
-    }
-}
-
-extension CausalHistory {
-    /// What the user typed to cause a `request-received`.
-    package func promptRequest(at arrival: Int) -> PromptRequest? { promptRequestsByArrival[arrival] }
-
-    /// While one command waits, a retry or another client can use the same key. The command's own request is the one that
-    /// ended when the command did.
-    func matchPromptRequests() -> [Int: PromptRequest] {
-        let kinds = EventKinds(RequestReceived.kind, RequestCompleted.kind, RequestRejected.kind, RequestCancelled.kind)
-        var arrivals: [(event: Int, wall: Int64, request: RequestReceived)] = []
-        var ends: [Int: Int64] = [:]
-        for event in 0..<count where isAny(of: kinds, event) {
-            let wall = time(of: event)?.wall ?? 0
-            if let request = request(at: event), request.method != .status { arrivals.append((event, wall, request)) }
-            let cancelled = payload(RequestCancelled.self, at: event).flatMap {
-                self.event($0.request, inLane: lane(of: event))
+        guard fields.count > 3, let start = Int64(fields[0]), let end = Int64(fields[1]) else { return nil }
+        guard Self.validTimes.contains(start), Self.validTimes.contains(end) else { return nil }
+        let reply: ClientReply =
+            switch fields[2] {
+            case "ok": .success
+            case "": .failure(nil)
+            case let message: .failure(message)
             }
-            if let arrival = cancelled ?? request(endingAt: event) { ends[arrival] = wall }
-        }
-        let names = names
-        var matches: [Int: PromptRequest] = [:]
-        // Successes go first, so a command that reached no member can't claim the next one's request.
-        for typed in promptRequests.filter({ !$0.reply.isFailure })
-            + promptRequests.filter(\.reply.isFailure).reversed()
-        {
-            let addressed = names.filter { $0.value == typed.endpoints }
-            let candidates = arrivals.filter { typed.matches($0.request, at: $0.wall) }.map(\.event)
-                .filter { matches[$0] == nil && (addressed.isEmpty || addressed[member(at: $0)] != nil) }
-            let distance = { (arrival: Int) in ends[arrival].map { abs($0 - typed.time.upperBound) } ?? 200_000_000 }
-            if let own = candidates.min(by: { distance($0) < distance($1) }) { matches[own] = typed }
-        }
-        return matches
+        self.init(Array(fields[3...]), from: start, to: end, reply: reply)
     }
 
-    /// The steps of a request that no member recorded.
-    package func stepList(ofUnrecorded typed: PromptRequest) -> StepList {
-        let member = names.filter { $0.value == typed.endpoints }.keys.min { !isRemoved($0) && isRemoved($1) } ?? .none
-        let start = EpisodeStep(
-            kind: .unrecordedRequest, member: member, instant: Instant(moment: typed.time.lowerBound))
-        return stepList(from: start, to: typed.lastStep(at: member, moment: typed.time.upperBound))
+    /// Removes the connection flags with their values, and then the binary's name and any flags before the command.
+    private static func commandArguments(in words: [String]) -> [String] {
+        var arguments: [String] = []
+        var isFlagValue = false
+        for word in words {
+            let isFlag = connectionFlags.contains { word.hasPrefix($0) }
+            if !isFlag, !isFlagValue { arguments.append(word) }
+            isFlagValue = connectionFlags.contains(word)
+        }
+        return Array(arguments.drop { $0 == "etcdctl" || $0.hasPrefix("-") })
     }
-}
 
-extension PromptRequest {
+    /// The latest wall-clock time at which we expect a member to have received this request.
+    var latestArrival: Int64 { time.upperBound &+ (reply.isFailure ? Self.lateArrivalAllowance : 0) }
+
+    /// Whether this command could have caused `request`, which a member received at `wallTime`.
+    func matches(_ request: RequestReceived, at wallTime: Int64) -> Bool {
+        guard request.method == method, wallTime >= time.lowerBound, wallTime <= latestArrival else { return false }
+
+        // Some keys aren't among the arguments: a transaction's, and the zero byte that means "from the first key".
+        let key = request.key.slice.lossyText
+        if method == .txn || key == "\0" { return true }
+        return arguments.dropFirst().contains { $0.hasPrefix(key) }
+    }
+
     /// How the request ended according to the prompt.
     func lastStep(at member: MemberID, moment: Int64) -> EpisodeStep {
         let kind: EpisodeStep.Kind =
@@ -112,5 +96,90 @@ extension PromptRequest {
             case .missing: .noReply
             }
         return EpisodeStep(kind: kind, member: member, instant: Instant(moment: moment, depth: .max))
+    }
+}
+
+/// The requests that the members recorded, which are the candidates for matching a command.
+private struct MatchableRequests {
+    struct Arrival {
+        let event: Int
+        let wallTime: Int64
+        let request: RequestReceived
+    }
+
+    private(set) var arrivals: [Arrival] = []
+    /// The wall-clock time at which each request was completed, rejected or canceled, keyed by its arrival event.
+    private var endTimes: [Int: Int64] = [:]
+
+    /// The distance that we assign to a request that never ended (200 ms). It ranks such a request behind one that
+    /// ended along with the command, but ahead of one that clearly didn't.
+    private static let unfinishedDistance: Int64 = 200_000_000
+
+    init(in history: CausalHistory) {
+        let kinds = EventKinds(RequestReceived.kind, RequestCompleted.kind, RequestRejected.kind, RequestCancelled.kind)
+        for event in 0..<history.count where history.isAny(of: kinds, event) {
+            let wallTime = history.time(of: event)?.wall ?? 0
+            if let request = history.request(at: event) {
+                guard request.method != .status else { continue }
+                arrivals.append(Arrival(event: event, wallTime: wallTime, request: request))
+            } else if let cancellation = history.payload(RequestCancelled.self, at: event) {
+                guard let arrival = history.event(cancellation.request, inLane: history.lane(of: event)) else {
+                    continue
+                }
+                endTimes[arrival] = wallTime
+            } else if let arrival = history.request(endingAt: event) {
+                endTimes[arrival] = wallTime
+            }
+        }
+    }
+
+    /// The nanoseconds between the end of a request and the end of `command`.
+    func distance(of arrival: Arrival, from command: PromptRequest) -> Int64 {
+        guard let endTime = endTimes[arrival.event] else { return Self.unfinishedDistance }
+        return abs(endTime - command.time.upperBound)
+    }
+}
+
+extension CausalHistory {
+    /// The command that caused a request's arrival event. Nil if it didn't come from a prompt.
+    package func promptRequest(at arrival: Int) -> PromptRequest? { promptRequestsByArrival[arrival] }
+
+    /// Matches each command with at most one traced request. The result is keyed by the request's arrival event.
+    func matchPromptRequests() -> [Int: PromptRequest] {
+        let requests = MatchableRequests(in: self)
+        let names = names
+
+        // A failed command may have reached no member. To keep it from claiming the next command's request, we match
+        // the successes first, and then the failures from newest to oldest.
+        let successes = promptRequests.filter { !$0.reply.isFailure }
+        let failures = promptRequests.filter(\.reply.isFailure)
+        var matches: [Int: PromptRequest] = [:]
+        for command in successes + failures.reversed() {
+            let addressedMembers = names.filter { $0.value == command.endpoints }
+            let candidates = requests.arrivals.filter { arrival in
+                guard command.matches(arrival.request, at: arrival.wallTime), matches[arrival.event] == nil else {
+                    return false
+                }
+                return addressedMembers.isEmpty || addressedMembers[member(at: arrival.event)] != nil
+            }
+
+            // While the command waits, a retry or another client can use the same key. Its own request is the one
+            // that ended when it did.
+            let closest = candidates.min {
+                requests.distance(of: $0, from: command) < requests.distance(of: $1, from: command)
+            }
+            if let closest { matches[closest.event] = command }
+        }
+        return matches
+    }
+
+    /// The diagram steps for a command that no member recorded.
+    package func stepList(ofUnrecorded command: PromptRequest) -> StepList {
+        // A removed member and its replacement can share a name. Prefer the one that's still in the cluster.
+        let addressedMembers = names.filter { $0.value == command.endpoints }.keys
+        let member = addressedMembers.first { !isRemoved($0) } ?? addressedMembers.first ?? .none
+        let start = EpisodeStep(
+            kind: .unrecordedRequest, member: member, instant: Instant(moment: command.time.lowerBound))
+        return stepList(from: start, to: command.lastStep(at: member, moment: command.time.upperBound))
     }
 }

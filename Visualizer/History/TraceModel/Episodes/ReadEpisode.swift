@@ -26,18 +26,20 @@ package struct ReadEpisode {
 
     /// Whether the traces show that a majority confirmed the leader for this read.
     package var isConfirmed: Bool {
-        members.voters == [members.leader] || path.roundConfirmed != nil && confirmingVoters.count >= members.majority
+        if members.voters == [members.leader] { return true }
+        return path.roundConfirmed != nil && confirmingVoters.count >= members.majority
     }
 
     /// Whether complete traces show that the member had applied every entry that any member had.
     package var wasUpToDate: Bool {
         let logs = history.state(at: history.cut(through: path.received)).replicas
-        guard let own = logs[members.contacted], !history.isExcerpt, members.voters.count > 1 else {
+        guard let contactedLog = logs[members.contacted], !history.isExcerpt, members.voters.count > 1 else {
             return false
         }
         return members.voters.allSatisfy { voter in
-            !history.isInferred(voter) && history.isRecorded(voter, at: path.received)
-                && logs[voter].map { $0.isLogStartKnown && $0.last <= own.applied } == true
+            let isTraced = !history.isInferred(voter) && history.isRecorded(voter, at: path.received)
+            guard isTraced, let log = logs[voter], log.isLogStartKnown else { return false }
+            return log.last <= contactedLog.applied
         }
     }
 
@@ -51,20 +53,32 @@ package struct ReadEpisode {
 
     /// The trace of a read has no value. It comes from the key's last write, if no revision since then is missing.
     package var value: RevisionWritten? {
-        guard let event = path.evaluated, let range, range.returned > 0, !range.keysOnly, range.rangeEnd.isEmpty,
-            let space = history.state(at: history.cut(through: event)).keyspaces[members.contacted],
-            let written = space.record(of: range.key.slice, at: range.revision)?.written
+        guard let event = path.evaluated, let range else { return nil }
+        let returnedOneValue = range.returned > 0 && !range.keysOnly && range.rangeEnd.isEmpty
+        guard returnedOneValue else { return nil }
+
+        // Reads don't record their values in the trace, so we look up the key's last write.
+        guard let keyspace = history.state(at: history.cut(through: event)).keyspaces[members.contacted],
+            let lastWrite = keyspace.record(of: range.key.slice, at: range.revision)?.written
         else { return nil }
-        // An outline skips only the revisions of a load, whose keys all have the same value.
-        if history.detailedRange.lowerBound > .min, history.eventsAfterGaps.isEmpty, space.untraced.isEmpty {
-            return written
-        }
-        let since = Set(space.records.map(\.written.main).filter { $0 > written.main && $0 <= range.revision })
-        return Int64(since.count) == range.revision.rawValue &- written.main.rawValue ? written : nil
+
+        // A revision that we haven't seen could have overwritten it. It's harmless to have read the start of a long
+        // trace as an outline, which only skips generated load, where all keys have the same value.
+        let startsWithOutline = history.detailedRange.lowerBound > .min
+        if startsWithOutline, history.eventsAfterGaps.isEmpty, keyspace.untraced.isEmpty { return lastWrite }
+
+        // Otherwise we must have seen every revision between the write and the read.
+        let revisions = keyspace.records.map(\.written.main)
+        let seenCount = Set(revisions.filter { $0 > lastWrite.main && $0 <= range.revision }).count
+        let expectedCount = range.revision.rawValue &- lastWrite.main.rawValue
+        return Int64(seenCount) == expectedCount ? lastWrite : nil
     }
 
     package var claims: [Claim] {
-        let messages = path.deliveries.map { Claim.message($0.value, at: $0.key) }
-        return messages + (path.roundConfirmed.map { [.confirmed(members.leader, by: path.confirming, at: $0)] } ?? [])
+        var claims = path.deliveries.map { sendEvent, delivery in Claim.message(delivery, at: sendEvent) }
+        if let confirmation = path.roundConfirmed {
+            claims.append(.confirmed(members.leader, by: path.confirming, at: confirmation))
+        }
+        return claims
     }
 }

@@ -11,7 +11,7 @@
 // READ NEXT  EpisodeStep.swift
 
 package import Identifiers
-package import Trace
+import Trace
 
 package struct RepairEpisode {
     let logs: LogHistory
@@ -45,31 +45,30 @@ package struct RepairEpisode {
         self.episode = episode
         isWaitingForDisk =
             !episode.discards && phases.phase(at: episode.start - 1).obstacle(of: member)?.isDiskProblem == true
-        firstChange = episode.isOngoing ? nil : logs.firstChange(after: episode, isOfDisk: isWaitingForDisk)
+        firstChange = episode.isOngoing ? nil : logs.repairStart(of: episode, isWaitingForDisk: isWaitingForDisk)
 
-        guard var before = logs.first(from: (firstChange ?? logs.events.count) - 1), let log = before.state[member],
-            let leader = logs.reference(for: member, in: before, repairedAt: firstChange),
-            log.isLogStartKnown || !log.entries.isEmpty,
-            let first = logs.firstDifference(log, leader, isOfDisk: isWaitingForDisk)
-        else { return nil }
-        before.time = max(episode.start, firstChange.map { logs.history.moment(of: logs.events[$0]) } ?? before.time)
+        // Get the member's log and the leader's as they were just before the repair.
+        let position = (firstChange ?? logs.events.count) - 1
+        guard var before = logs.first(from: position), let log = before.state[member] else { return nil }
+        guard let leader = logs.referenceLog(for: log, in: before, hasRepairBegun: firstChange != nil) else {
+            return nil
+        }
+        guard log.isLogStartKnown || !log.entries.isEmpty else { return nil }
+        if let firstChange { before.time = logs.history.moment(of: logs.events[firstChange]) }
+        before.time = max(episode.start, before.time)
         self.before = before
         self.leader = leader
         self.log = log
-        self.firstMismatch = first
 
-        // Every follower lacks a new entry for a moment. That's ordinary replication, so it doesn't count as missed.
-        let earlier = logs.moment(at: episode.start)?.state.values.map { $0 } ?? []
-        let new = leader.indexes.reversed().prefix { index in
-            !earlier.contains { $0.term(at: index) == leader.term(at: index) }
-        }
-        lastMissed = LogIndex(rawValue: leader.last.rawValue &- UInt64(new.count))
-        guard first <= lastMissed || logs.conflicts(at: first, in: log, with: leader) else { return nil }
+        // Compare them. Every follower briefly lacks each new entry, so those created since the member's return are
+        // ordinary replication and don't count as missed.
+        guard let mismatch = logs.firstMismatch(in: log, with: leader, onDisk: isWaitingForDisk) else { return nil }
+        firstMismatch = mismatch
+        lastMissed = logs.lastEntry(in: leader, existingAt: episode.start)
+        guard mismatch <= lastMissed || logs.conflicts(at: mismatch, in: log, with: leader) else { return nil }
 
-        // The leader's last entries may be discarded in turn, and then they never arrive.
-        let target =
-            leader.indexes.last { $0 >= first && logs.applied[$0] ?? leader.term(at: $0) == leader.term(at: $0) }
-            ?? leader.last
+        // Find when the member caught up. If it got a snapshot, its log may start after the target.
+        let target = logs.catchUpTarget(in: leader, from: mismatch)
         self.target = target
         end = logs.first(from: before.position + 1) { state in
             guard let log = state[member], log.durable >= target else { return false }
@@ -78,152 +77,137 @@ package struct RepairEpisode {
     }
 
     package var hasBegun: Bool { firstChange != nil }
+
     package var hasConflict: Bool { logs.conflicts(at: firstMismatch, in: log, with: leader) }
-
-    /// The logs once the member also knew what the leader had committed, or else at `end`.
-    package var after: LogHistory.ClusterLogs? {
-        guard let end else { return nil }
-        var settled =
-            logs.first(from: end.position) { $0[log.member]?.commit ?? .zero >= min(target, leader.commit) } ?? end
-        settled.time = max(settled.time, episode.start)
-        return settled
-    }
-
-    /// What kept the first missing entry from the member. If we don't have its creation, the member's last fault.
-    package var obstacle: Obstacle? {
-        guard let since = episode.unavailableSince else { return nil }
-        let creation = creation(of: min(firstMismatch, leader.last), in: leader).flatMap {
-            $0 >= since && $0 < episode.start ? $0 : nil
-        }
-        return phases.phase(at: creation ?? episode.start - 1).obstacle(of: log.member)
-    }
-
-    /// The member's last fault, if that was another one.
-    package var laterObstacle: Obstacle? {
-        let last = phases.phase(at: episode.start - 1).obstacle(of: log.member)
-        let isNew = last != obstacle && [.down, .paused, .observed(.stalled), .hangingDisk].contains(last)
-        return obstacle != nil && isNew ? last : nil
-    }
-
-    /// The leader that created the conflicting entry, and the cluster at that time.
-    package var originOfConflict: (leader: MemberID, term: Term, phase: Phase?)? {
-        guard hasConflict, let term = log.term(at: firstMismatch), let creator = logs.leaders[term] else { return nil }
-        return (creator, term, creation(of: firstMismatch, in: log).map(phases.phase))
-    }
-
-    private func creation(of index: LogIndex, in holder: Replica) -> Int64? {
-        guard let term = holder.term(at: index),
-            let found = logs.first(from: 0, where: { $0.values.contains { $0.term(at: index) == term } }),
-            found.state[history.member(at: found.event)]?.role == .leader
-        else { return nil }
-        return history.moment(of: found.event)
-    }
 
     package var missedCount: Int { Int(clamping: lastMissed.rawValue &- firstMismatch.rawValue &+ 1) }
 
     /// Whether every missed entry is known to be a client's write.
     package var missedOnlyWrites: Bool {
-        (0..<missedCount).allSatisfy {
-            logs.content(at: LogIndex(rawValue: firstMismatch.rawValue &+ UInt64($0)), in: leader).isWrite
+        (0..<missedCount).allSatisfy { offset in
+            logs.content(at: LogIndex(rawValue: firstMismatch.rawValue &+ UInt64(offset)), in: leader).isWrite
         }
+    }
+
+    /// All logs once the member had also learned which entries were committed. Falls back on `end`.
+    package var after: LogHistory.ClusterLogs? {
+        guard let end else { return nil }
+        let expectedCommit = min(target, leader.commit)
+        let commitLearned = logs.first(from: end.position) { ($0[log.member]?.commit ?? .zero) >= expectedCommit }
+        var after = commitLearned ?? end
+        after.time = max(after.time, episode.start)
+        return after
+    }
+
+    // MARK: - Why the log differed
+
+    /// What kept the first missing entry from reaching the member. If we didn't see that entry being created during
+    /// the member's absence, this is its last obstacle instead.
+    package var obstacle: Obstacle? {
+        guard let absenceStart = episode.unavailableSince else { return nil }
+        let created = creationTime(of: min(firstMismatch, leader.last), in: leader)
+        guard let created, created >= absenceStart, created < episode.start else { return obstacleBeforeReturn }
+        return phases.phase(at: created).obstacle(of: log.member)
+    }
+
+    /// A process or disk problem that followed `obstacle`, as when a partitioned member goes on to crash.
+    package var laterObstacle: Obstacle? {
+        guard let first = obstacle, let last = obstacleBeforeReturn, last != first else { return nil }
+        let localProblems: [Obstacle] = [.down, .paused, .observed(.stalled), .hangingDisk]
+        return localProblems.contains(last) ? last : nil
+    }
+
+    private var obstacleBeforeReturn: Obstacle? { phases.phase(at: episode.start - 1).obstacle(of: log.member) }
+
+    /// The leader that created the first conflicting entry, and the cluster's state at the time if we know it.
+    package var originOfConflict: (leader: MemberID, term: Term, phase: Phase?)? {
+        guard hasConflict, let term = log.term(at: firstMismatch), let creator = logs.leaders[term] else { return nil }
+        return (creator, term, creationTime(of: firstMismatch, in: log).map(phases.phase))
+    }
+
+    /// When a leader created the entry that `holder` has at `index`. Nil if the traces don't show that.
+    private func creationTime(of index: LogIndex, in holder: Replica) -> Int64? {
+        guard let term = holder.term(at: index) else { return nil }
+        let firstSeen = logs.first(from: 0) { state in state.values.contains { $0.term(at: index) == term } }
+        guard let firstSeen, firstSeen.state[history.member(at: firstSeen.event)]?.role == .leader else { return nil }
+        return history.moment(of: firstSeen.event)
     }
 }
 
-extension LogHistory {
-    private static let changes = EventKinds(EntriesAppended.kind, EntriesTruncated.kind, SnapshotRestored.kind)
+// MARK: - Comparing the logs
 
+extension LogHistory {
     /// A member may act on waiting messages this many nanoseconds before anybody reports that it's back.
     private static let detectionLag: Int64 = 200_000_000
 
-    /// The position of the first event that brings a member's log closer to the leader's.
-    fileprivate func firstChange(after episode: Episode, isOfDisk: Bool) -> Int? {
+    /// The position of the first event that brings the member's log closer to the leader's.
+    fileprivate func repairStart(of episode: Episode, isWaitingForDisk: Bool) -> Int? {
         let member = episode.members[0]
         let absence = episode.start - (episode.unavailableSince ?? episode.start)
-        let start = episode.start - min(Self.detectionLag, absence / 2)
+        let searchStart = episode.start - min(Self.detectionLag, absence / 2)
         return events.firstIndex { event in
-            guard history.member(at: event) == member, history.moment(of: event) >= start else { return false }
+            guard history.member(at: event) == member, history.moment(of: event) >= searchStart else { return false }
             if episode.discards { return history.payload(EntriesTruncated.self, at: event) != nil }
-            if isOfDisk { return history.payload(WriteDurable.self, at: event) != nil }
+            if isWaitingForDisk { return history.payload(WriteDurable.self, at: event) != nil }
 
-            // A leader that wakes up may first append the proposals that have waited for it.
-            return history.isAny(of: Self.changes, event) && history.roles(after: event)[member]?.role != .leader
+            // A leader that resumes may first append the proposals that were queued for it, which isn't a repair.
+            return changesEntries(event) && history.roles(after: event)[member]?.role != .leader
         }
     }
 
-    /// The log to compare a member's with: that of the current leader, or else the most up-to-date one.
-    fileprivate func reference(for member: MemberID, in moment: ClusterLogs, repairedAt change: Int?) -> Replica? {
-        let others = moment.state.values.filter {
-            $0.member != member && !history.isRemoved($0.member, at: moment.time)
-        }
-        let lastEntry = { (log: Replica) in (log.term(at: log.last) ?? .zero, log.last, log.member) }
-        guard let newest = others.max(by: { lastEntry($0) < lastEntry($1) }), let own = moment.state[member] else {
-            return nil
-        }
-        if change == nil, lastEntry(own).0 > lastEntry(newest).0 { return nil }
+    /// The log to compare `log` with: the current leader's, or else the most up-to-date one. Nil if `log` is ahead.
+    fileprivate func referenceLog(for log: Replica, in logs: ClusterLogs, hasRepairBegun: Bool) -> Replica? {
+        func lastTerm(_ log: Replica) -> Term { log.term(at: log.last) ?? .zero }
 
-        // A paused leader doesn't notice that it was replaced.
-        if let leader = others.filter({ $0.term >= lastEntry(newest).0 }).leader { return leader }
-        return lastEntry(newest).0 > lastEntry(own).0 || newest.last >= own.last ? newest : nil
+        // As in an election, we rank logs by their last term and then by their length.
+        let peers = logs.state.values.filter { $0.member != log.member && !history.isRemoved($0.member, at: logs.time) }
+        let newest = peers.max { (lastTerm($0), $0.last, $0.member) < (lastTerm($1), $1.last, $1.member) }
+        guard let newest else { return nil }
+        if !hasRepairBegun, lastTerm(log) > lastTerm(newest) { return nil }
+
+        // A paused leader doesn't notice that it's been replaced, so ignore any leader from an older term.
+        if let leader = peers.filter({ $0.term >= lastTerm(newest) }).leader { return leader }
+        return lastTerm(newest) > lastTerm(log) || newest.last >= log.last ? newest : nil
     }
 
     /// If the leader no longer has its own entry at an index, we compare with the one that was applied there.
     package func conflicts(at index: LogIndex, in log: Replica, with leader: Replica) -> Bool {
-        guard index > log.commit, let own = log.term(at: index) else { return false }
-        return index < leader.first ? applied[index] ?? own != own : log.conflicts(at: index, with: leader)
+        guard index > log.commit, let term = log.term(at: index) else { return false }
+        if index >= leader.first { return log.conflicts(at: index, with: leader) }
+
+        // The leader's log doesn't go back that far, so compare with the entry that was applied at this index.
+        guard let appliedTerm = applied[index] else { return false }
+        return appliedTerm != term
     }
 
-    fileprivate func firstDifference(_ log: Replica, _ leader: Replica, isOfDisk: Bool) -> LogIndex? {
+    /// The first index at which `log` conflicts with the leader's or lacks an entry. With `onDisk`, entries that
+    /// haven't been fsynced count as missing.
+    fileprivate func firstMismatch(in log: Replica, with leader: Replica, onDisk: Bool) -> LogIndex? {
         if let conflict = log.indexes.first(where: { conflicts(at: $0, in: log, with: leader) }) { return conflict }
-        var last = isOfDisk && log.durable != .zero ? log.durable : log.last
+        var last = onDisk && log.durable != .zero ? log.durable : log.last
+
         // A killed member may not have recorded the last entries that it received.
         if log.activity == .down { last = max(last, history.lastEntry(acknowledgedBy: log.member)) }
         return last < leader.last ? last.after : nil
     }
 
-    /// The receipts that led to a change of a log: the appends that it rejected, and then the message that it accepted.
-    func attempts(before change: Int) -> [Int] {
-        var attempts: [Int] = []
-        var rejected: LogIndex?
-        let member = history.member(at: change)
-        for event in history.earlier(than: change, within: 500) {
-            guard let message = history.content(event) else { continue }
-            if message.type == .appResp, message.from == member { rejected = message.reject ? message.index : nil }
-            guard message.to == member, message.type == .app || message.type == .snap else { continue }
-            let next = attempts.last.flatMap(history.content)
-            if let next, message.index != rejected || message.term != next.term { break }
-            if next?.index != message.index { attempts.append(event) }
+    /// The leader's last entry that was already in some member's log at `time`.
+    fileprivate func lastEntry(in leader: Replica, existingAt time: Int64) -> LogIndex {
+        let earlierLogs = moment(at: time)?.state ?? [:]
+        let newerEntries = leader.indexes.reversed().prefix { index in
+            !earlierLogs.values.contains { $0.term(at: index) == leader.term(at: index) }
         }
-        return attempts.reversed()
+        return LogIndex(rawValue: leader.last.rawValue &- UInt64(newerEntries.count))
     }
 
-    /// Each moment at which a log gained or lost one of these entries, or a leader committed one, with the elections and faults
-    /// since the first of them. `attempts` are the messages that led to it.
-    package func moments(about indexes: [LogIndex]) -> [(moment: ClusterLogs, attempts: [TraceMessage])] {
-        var found: [(moment: ClusterLogs, attempts: [TraceMessage])] = []
-        var terms: [MemberID: [Term?]] = [:]
-        var committed = 0
-        replay { moment in
-            guard let log = moment.state[history.member(at: moment.event)] else { return true }
-            let now = indexes.map { $0 < log.first ? Term.zero : log.term(at: $0) }
-            let hasChanged = terms.updateValue(now, forKey: log.member).map { $0 != now } ?? false
-            let count = indexes.count { $0 <= log.commit }
-            var matters = hasChanged
-            switch history.record(at: moment.event).event {
-            case .commitAdvanced: matters = log.role == .leader && count > committed
-            case .roleChanged(let change): matters = change.isElection && !found.isEmpty
-            case .faultInjected, .memberStopped, .raftStarted: matters = !found.isEmpty
-            default: break
-            }
-            if log.role == .leader { committed = max(committed, count) }
-            guard matters else { return true }
-            // One append causes both a truncation and new entries.
-            let isFollowUp = found.last?.moment.event == moment.event - 1
-            let isReceived = log.role != .leader && history.isAny(of: Self.changes, moment.event) && !isFollowUp
-            found.append((moment, isReceived ? attempts(before: moment.event).compactMap(history.content) : []))
-            return true
+    /// The last entry that we can expect the leader to deliver. Its newest entries may be overwritten in turn and
+    /// never arrive, so we skip any index at which a different entry was eventually applied.
+    fileprivate func catchUpTarget(in leader: Replica, from firstMismatch: LogIndex) -> LogIndex {
+        let lastSurviving = leader.indexes.last { index in
+            guard index >= firstMismatch else { return false }
+            guard let appliedTerm = applied[index] else { return true }
+            return appliedTerm == leader.term(at: index)
         }
-        return found
+        return lastSurviving ?? leader.last
     }
-
-    package func isFault(_ moment: ClusterLogs) -> Bool { history.payload(FaultInjected.self, at: moment.event) != nil }
 }

@@ -48,7 +48,8 @@ package struct Wait {
     package var nanoseconds: Int64 { legs.reduce(0) { $0 + $1.length } }
 
     package var reason: Reason {
-        legs[0].value.isMessage ? .messages(Set(legs.flatMap(\.value.members))) : legs[0].value
+        let firstReason = legs[0].value
+        return firstReason.isMessage ? .messages(Set(legs.flatMap(\.value.members))) : firstReason
     }
 }
 
@@ -57,54 +58,69 @@ struct CriticalPath {
     private let history: CausalHistory
     private let phases: [Interval<Phase>]
     private let end: Int64
-    private var reached: Int64
+    private var nextLegStart: Int64
     private var legs: [Interval<Wait.Reason>] = []
-    /// The reason of the first leg since `reached` whose end isn't in the traces.
-    private var unfinished: Wait.Reason?
+    /// The reason for the first wait since `nextLegStart` whose end isn't in the traces.
+    private var unfinishedReason: Wait.Reason?
 
     init(from start: Int64, to end: Int64, _ history: CausalHistory, _ phases: [Interval<Phase>]) {
         self.history = history
         self.phases = phases
         self.end = end
-        reached = start
+        nextLegStart = start
     }
 
     /// Adds the leg that ends with an event. If that event is missing but a later one isn't, we can't tell which leg
     /// took the time.
     mutating func wait(for reason: Wait.Reason, until event: Int?) {
         guard let event, !history.isSuspended(event) else {
-            unfinished = unfinished ?? reason
+            if unfinishedReason == nil { unfinishedReason = reason }
             return
         }
-        add(unfinished == nil ? reason : .unknown, until: history.moment(of: event))
-        unfinished = nil
+
+        // If an earlier leg's end is missing, we can't tell which of the two took the time.
+        add(unfinishedReason == nil ? reason : .unknown, until: history.moment(of: event))
+        unfinishedReason = nil
     }
 
     mutating func add(_ reason: Wait.Reason, until moment: Int64) {
-        var leg = Interval(reached, min(moment, end), reason)
+        var leg = Interval(nextLegStart, min(moment, end), reason)
         guard leg.length > 0 else { return }
 
         // A message to a frozen process looks like a slow link, and an fsync in one looks like a slow disk.
-        if let frozen = reason.members.first(where: { isMostlyFrozen($0, during: leg) }) { leg.value = .frozen(frozen) }
-        if let last = legs.last, last.value == leg.value, !leg.value.isMessage { leg.start = legs.removeLast().start }
+        if let frozenMember = reason.members.first(where: { isMostlyFrozen($0, during: leg) }) {
+            leg.value = .frozen(frozenMember)
+        }
+
+        // Merge consecutive legs with the same reason, but keep each message separate.
+        if let previous = legs.last, previous.value == leg.value, !leg.value.isMessage {
+            leg.start = previous.start
+            legs.removeLast()
+        }
         legs.append(leg)
-        reached = leg.end
+        nextLegStart = leg.end
     }
 
     private func isMostlyFrozen(_ member: MemberID, during leg: Interval<Wait.Reason>) -> Bool {
-        let frozen = phases.filter { $0.value.members[member]?.isFrozen == true }
-        let overlaps = frozen.map { Interval(max($0.start, leg.start), min($0.end, leg.end), ()).length }
-        return overlaps.reduce(0, +) > leg.length / 2
+        var frozenTime: Int64 = 0
+        for phase in phases where phase.value.members[member]?.isFrozen == true {
+            let overlapStart = max(phase.start, leg.start)
+            let overlapEnd = min(phase.end, leg.end)
+            if overlapStart < overlapEnd { frozenTime += overlapEnd - overlapStart }
+        }
+        return frozenTime > leg.length / 2
     }
 
     /// Nil if the traces have no times, or don't show where most of the time went.
     var longestWait: Wait? {
-        var path = self
-        path.add(unfinished ?? .unknown, until: end)
-        let slow = path.legs.filter { $0.length > CausalHistory.noticeableTime }
-        let waits = path.legs.map { leg in
-            let similar = slow.filter { $0.value == leg.value || $0.value.isMessage && leg.value.isMessage }
-            return Wait(legs: similar.isEmpty ? [leg] : similar)
+        var completePath = self
+        completePath.add(unfinishedReason ?? .unknown, until: end)
+
+        // Group the slow legs by reason, treating all messages alike.
+        let slowLegs = completePath.legs.filter { $0.length > CausalHistory.noticeableTime }
+        let waits = completePath.legs.map { leg in
+            let similarLegs = slowLegs.filter { $0.value == leg.value || ($0.value.isMessage && leg.value.isMessage) }
+            return Wait(legs: similarLegs.isEmpty ? [leg] : similarLegs)
         }
         let longest = waits.max { $0.nanoseconds < $1.nanoseconds }
         return history.hasTimes && longest?.reason != .unknown ? longest : nil

@@ -10,184 +10,206 @@ import Identifiers
 import Trace
 
 extension ElectionEpisode {
+    /// On an election's time scale, we treat things that are this many nanoseconds apart as close together.
+    static let shortDelay = CausalHistory.linkReportWindow
+
     /// `changes` are the steps that `changeSteps` found in `phases`.
     package func stepList(_ phases: [Interval<Phase>], _ changes: [EpisodeStep]) -> StepList {
-        var steps = disturbanceSteps(changes) + failedPreVoteSteps
+        let causes = causes(changes)
+        var steps = rankedBackgroundSteps(changes, causes: causes) + failedPreVoteSteps
         for stage in stages {
             switch stage.kind {
-            case .campaign(let term): steps += stage.events.flatMap { campaignSteps(at: $0, term) }
-            case .votes(let term): steps += stage.events.flatMap { voteSteps(at: $0, term) }
-            case .elected(let term): steps += stage.events.flatMap { victorySteps(at: $0, term, stage) }
+            case .campaign(let term): steps += stage.events.flatMap { campaignSteps(at: $0, in: term) }
+            case .votes(let term): steps += stage.events.flatMap { voteSteps(at: $0, in: term) }
+            case .elected(let term): steps += stage.events.flatMap { victorySteps(at: $0, in: term, stage: stage) }
             default: break
             }
         }
-        var list = StepList(steps, startingPhase(before: phases) + phases)
+        var list = StepList(steps, addingInitialPhase(to: phases))
         list.markLateMessages(after: list.steps.last?.instant)
-        if let won = election?.events[0] {
-            list.promoteLastChange { $0.isRecovery && $0.moment <= history.moment(of: won) }
+
+        // The last recovery before the victory may be what made it possible.
+        if let victory = election?.firstEvent {
+            list.promoteLastChange { $0.isRecovery && $0.moment <= history.moment(of: victory) }
         }
-        let causes = causes(changes)
-        list.longestWait = longestWait(
-            in: list, since: causes.first { $0.change?.affectsLeader == true } ?? causes.last)
+
+        let mainCause = causes.first { $0.change?.affectsLeader == true } ?? causes.last
+        list.longestWait = longestWait(in: list, since: mainCause)
         return list
     }
 
-    /// A simulated member can start and campaign in the same moment, so that no phase has it as a follower.
-    private func startingPhase(before phases: [Interval<Phase>]) -> [Interval<Phase>] {
-        guard var phase = phases.first?.value, phases[0].start == start else { return [] }
+    /// A simulated member can start and campaign at the same moment, so that no phase shows it as a follower. If the
+    /// episode begins with the run, we therefore prepend a phase with the members' initial roles.
+    private func addingInitialPhase(to phases: [Interval<Phase>]) -> [Interval<Phase>] {
+        guard let first = phases.first, first.start == start else { return phases }
+        var initialPhase = first.value
         for (member, replica) in stages[0].before {
-            phase.members[member]?.role = replica.role
-            phase.members[member]?.term = replica.term
+            initialPhase.members[member]?.role = replica.role
+            initialPhase.members[member]?.term = replica.term
         }
-        return [Interval(start - 1, start, phase)]
+        return [Interval(start - 1, start, initialPhase)] + phases
     }
 
     // MARK: What disturbed the cluster
 
-    /// The one or two steps that a headline should name. When faults overlap, the traces rarely prove which one
-    /// mattered, so we take the last one and, of the earlier ones, preferably one that hit the leader.
-    package func causes(_ changes: [EpisodeStep]) -> [EpisodeStep] {
-        let decided = stages.first(where: \.isElection).map { history.instant(of: $0.events[0]) }
-        let earlier = backgroundSteps(changes).filter { step in decided.map { step.instant < $0 } ?? true }
-        let disturbances = earlier.filter { step in
-            if case .stepDown = step.kind { return false }
-            return step.change.map { $0.isFault && !$0.isLateDiscovery } ?? true
+    /// The episode's faults, recoveries, leadership transfers, membership changes and step-downs, oldest first.
+    package func backgroundSteps(_ changes: [EpisodeStep]) -> [EpisodeStep] {
+        let faultsAndRecoveries = changes.filter { step in
+            guard period.contains(step.moment), let change = step.change else { return false }
+            return change.isFault || change.isRecovery
         }
-        guard let last = disturbances.last else { return Array(earlier.filter { $0.change == nil }.prefix(1)) }
 
-        // Such a transfer names its own cause.
-        if case .transfer(_, .overdueDisk) = last.kind { return [last] }
-
-        let others = disturbances.dropLast()
-        let lasting = others.filter { fault in
-            !earlier.contains {
-                $0.change?.isRecovery == true && $0.member == fault.member && fault.instant < $0.instant
-                    && $0.instant < last.instant
-            }
-        }
-        let other = others.last { $0.change?.affectsLeader == true } ?? lasting.last
-        return (other.map { [$0] } ?? []) + [last]
+        // After the last stage, recoveries still belong to this episode, but we stop at the first new fault.
+        let lastStageEnd = history.moment(of: lastStage.lastEvent)
+        let relevant = faultsAndRecoveries.prefix { $0.moment <= lastStageEnd || $0.change?.isRecovery == true }
+        return (relevant + stages.compactMap(backgroundStep)).sorted { $0.instant < $1.instant }
     }
 
-    private func disturbanceSteps(_ changes: [EpisodeStep]) -> [EpisodeStep] {
-        let causes = causes(changes)
-        let decided = election.map { history.moment(of: $0.events[0]) } ?? .max
-        return backgroundSteps(changes).map { step in
-            var step = step
-            if step.moment > decided, step.change != nil,
-                step.change?.members.contains(where: { $0 == staleLeader?.member }) != true
-            {
-                step.importance = .minor
-            }
+    /// Up to two steps that the diagram's headline should name as the episode's causes, oldest first.
+    package func causes(_ changes: [EpisodeStep]) -> [EpisodeStep] {
+        var earlierSteps = backgroundSteps(changes)
+        if let victory = stages.first(where: \.isElection)?.firstEvent {
+            earlierSteps.removeAll { $0.instant >= history.instant(of: victory) }
+        }
 
+        // A step-down is usually an effect, so we only name one if there's nothing else. We also skip faults that
+        // were only discovered because of the election.
+        let disturbances = earlierSteps.filter { step in
+            if case .stepDown = step.kind { return false }
+            guard let change = step.change else { return true }
+            return change.isFault && !change.isLateDiscovery
+        }
+        guard let latest = disturbances.last else {
+            let stepDowns = earlierSteps.filter { $0.change == nil }
+            return Array(stepDowns.prefix(1))
+        }
+
+        // This step already says that the disk was the reason for the transfer.
+        if case .transfer(_, .overdueDisk) = latest.kind { return [latest] }
+
+        // When faults overlap, the traces rarely prove which one mattered. Besides the latest, we name one that hit
+        // the leader or, failing that, one whose member hadn't recovered yet.
+        let older = disturbances.dropLast()
+        if let leaderFault = older.last(where: { $0.change?.affectsLeader == true }) { return [leaderFault, latest] }
+        let recoveries = earlierSteps.filter { $0.change?.isRecovery == true && $0.instant < latest.instant }
+        let ongoing = older.last { fault in
+            !recoveries.contains { $0.member == fault.member && fault.instant < $0.instant }
+        }
+        guard let ongoing else { return [latest] }
+        return [ongoing, latest]
+    }
+
+    /// The background steps with their importance set, which determines what a crowded diagram omits. The causes must
+    /// stay. Changes after the victory matter little, unless they involve an old leader that hasn't stepped down.
+    private func rankedBackgroundSteps(_ changes: [EpisodeStep], causes: [EpisodeStep]) -> [EpisodeStep] {
+        backgroundSteps(changes).map { step in
+            var step = step
             if causes.contains(where: { $0.instant == step.instant && $0.member == step.member }) {
                 step.importance = .essential
+            } else if let election, let change = step.change, step.moment > history.moment(of: election.firstEvent) {
+                let involvesStaleLeader = change.members.contains { $0 == staleLeader?.member }
+                if !involvesStaleLeader { step.importance = .minor }
             }
             return step
         }
     }
 
-    /// Faults, recoveries, transfers, membership changes and leaders that step down, oldest first.
-    package func backgroundSteps(_ changes: [EpisodeStep]) -> [EpisodeStep] {
-        // After the last stage, recoveries still belong to this episode. A new fault is another story.
-        let lastStage = history.moment(of: stages[stages.count - 1].lastEvent)
-        let own = changes.filter {
-            period.contains($0.moment) && ($0.change?.isFault == true || $0.change?.isRecovery == true)
+    /// The step for a leadership transfer, membership change or step-down. Nil for any other stage.
+    private func backgroundStep(for stage: ElectionStage) -> EpisodeStep? {
+        if let target = transferTarget(in: stage) { return transferStep(for: stage, to: target) }
+        if let configuration = history.payload(ConfigurationChanged.self, at: stage.firstEvent)?.configuration {
+            return history.step(.membership(change(in: stage), configuration), at: stage.firstEvent, .major)
         }
-        let faults = own.prefix { $0.moment <= lastStage || $0.change?.isRecovery == true }
-        return (faults + stages.compactMap(step)).sorted { $0.instant < $1.instant }
+        return stage.isStepDown ? stepDownStep(for: stage) : nil
     }
 
-    private func step(for stage: ElectionStage) -> EpisodeStep? {
-        let event = stage.events[0]
-        if let successor = transferTarget(in: stage) {
-            let command = history.events(after: event, limit: Self.searchLimit).first {
-                history.content($0)?.type == .timeoutNow
-            }
-            let sent = command.flatMap {
-                history.content($0)?.to == successor && period.contains(history.moment(of: $0)) ? [$0] : nil
-            }
-            return history.step(
-                .transfer(to: successor, stepDownReason(of: stage)), at: event, .major, outgoing: sent ?? [])
+    private func transferStep(for stage: ElectionStage, to target: MemberID) -> EpisodeStep {
+        // Find the message that tells the target to campaign, making sure that it isn't from a later transfer.
+        let request = history.events(after: stage.firstEvent, limit: Self.searchLimit).first {
+            history.content($0)?.type == .timeoutNow
         }
-        if let new = history.payload(ConfigurationChanged.self, at: event) {
-            return history.step(.membership(change(in: stage), new.configuration), at: event, .major)
+        var outgoing: [Int] = []
+        if let request, history.content(request)?.to == target, period.contains(history.moment(of: request)) {
+            outgoing = [request]
         }
-        guard stage.isStepDown else { return nil }
-        guard case .laterTerm = stepDownReason(of: stage) else {
-            return history.step(.stepDown(stepDownReason(of: stage)), at: event, .major)
-        }
+        let kind = EpisodeStep.Kind.transfer(to: target, stepDownReason(of: stage))
+        return history.step(kind, at: stage.firstEvent, .major, outgoing: outgoing)
+    }
 
-        // A vote request is already drawn with its campaign.
-        let input = history.cause(of: event)?.event
-        let news = input.flatMap { [nil, .vote].contains(history.content($0)?.type) ? nil : [$0] } ?? []
-        var step = history.step(.stepDown(stepDownReason(of: stage)), at: event, .major, incoming: news)
-        step.incoming.removeAll { history.moment(of: event) - $0.sent.moment > CausalHistory.linkReportWindow }
+    private func stepDownStep(for stage: ElectionStage) -> EpisodeStep {
+        let event = stage.firstEvent
+        let reason = stepDownReason(of: stage)
+
+        // Show the message that told the leader about a later term, unless it was sent long ago or is a vote request,
+        // which is already drawn with its campaign.
+        var incoming: [Int] = []
+        if case .laterTerm = reason, let cause = history.cause(of: event)?.event, history.content(cause)?.type != .vote
+        {
+            incoming = [cause]
+        }
+        var step = history.step(.stepDown(reason), at: event, .major, incoming: incoming)
+        step.incoming.removeAll { history.moment(of: event) - $0.sent.moment > Self.shortDelay }
         return step
     }
 
     // MARK: Where the time went
 
     private func longestWait(in list: StepList, since cause: EpisodeStep?) -> Wait? {
-        guard let won = election?.events[0], let campaign = history.roleChange(before: won) else { return nil }
-        let winner = history.member(at: won)
-        let start = preVote(before: campaign) ?? campaign
-        var begin = cause?.moment ?? list.origin
-        if case .transfer(_, .overdueDisk) = cause?.kind {
-            begin =
-                list.steps.last {
-                    $0.change?.kind == .impaired(.waitingForDisk) && $0.member == cause?.member && $0.moment < begin
-                }?.moment ?? begin
-        }
-        var chain = CriticalPath(from: begin, to: history.moment(of: won), history, list.phases)
+        guard let victory = election?.firstEvent, let campaign = history.roleChange(before: victory) else { return nil }
+        let waiting = Interval(waitStart(in: list, cause: cause), history.moment(of: victory), ())
+        var chain = CriticalPath(from: waiting.start, to: history.moment(of: victory), history, list.phases)
 
-        if let shortage = shortageOfMembers(in: list.phases, during: Interval(begin, history.moment(of: won), ())) {
+        // The election may have been held up by too few running voters, or by a leader waiting for its disk.
+        if let shortage = longestVoterShortage(in: list.phases, during: waiting) {
             chain.add(.winner, until: shortage.start)
             chain.add(shortage.value, until: shortage.end)
         }
-        if let transfer = stages.last(where: { $0.kind == .transfer }), case .overdueDisk = stepDownReason(of: transfer)
-        {
-            chain.wait(for: .fsync([history.member(at: transfer.events[0])]), until: transfer.events[0])
+        let transfer = stages.last { $0.kind == .transfer }
+        if let transfer, case .overdueDisk = stepDownReason(of: transfer) {
+            chain.wait(for: .fsync([history.member(at: transfer.firstEvent)]), until: transfer.firstEvent)
         }
 
-        // The winner's timer only explains the time since it was last reset.
-        if let timeout = timeout(before: start) {
-            let resets = EventKinds(RoleChanged.kind, RaftStarted.kind, TimeoutFired.kind)
-            let reset = history.events(before: timeout, limit: .max).first { history.isAny(of: resets, $0) }
-            for event in [reset, lastContact(before: timeout)].compactMap(\.self) {
-                chain.wait(for: .winner, until: event)
-            }
-            chain.wait(for: .electionTimer(winner), until: timeout)
+        // The winner's election timer only explains the time since it was last reset.
+        let attemptStart = preVote(before: campaign) ?? campaign
+        if let timeout = timeout(before: attemptStart) {
+            let resetKinds = EventKinds(RoleChanged.kind, RaftStarted.kind, TimeoutFired.kind)
+            let reset = history.events(before: timeout, limit: .max).first { history.isAny(of: resetKinds, $0) }
+            if let reset { chain.wait(for: .winner, until: reset) }
+            if let contact = lastContact(before: timeout) { chain.wait(for: .winner, until: contact) }
+            chain.wait(for: .electionTimer(history.member(at: victory)), until: timeout)
         }
-        chain.wait(for: .unknown, until: start)
-        chain.wait(for: .votes, until: won)
+        chain.wait(for: .unknown, until: attemptStart)
+        chain.wait(for: .votes, until: victory)
         return chain.longestWait
     }
 
-    /// The longest stretch in which too few voters were running to elect anybody.
-    private func shortageOfMembers(in phases: [Interval<Phase>], during time: Interval<Void>) -> Interval<Wait.Reason>?
-    {
+    /// The moment at which the cluster began waiting for a new leader.
+    private func waitStart(in list: StepList, cause: EpisodeStep?) -> Int64 {
+        guard let cause else { return list.origin }
+        guard case .transfer(_, .overdueDisk) = cause.kind else { return cause.moment }
+
+        // The problem began when the leader's disk stalled, not when the leader reacted.
+        let diskStall = list.steps.last {
+            $0.change?.kind == .impaired(.waitingForDisk) && $0.member == cause.member && $0.moment < cause.moment
+        }
+        return diskStall?.moment ?? cause.moment
+    }
+
+    /// The longest interval overlapping `time` in which too few voters were running to elect anyone.
+    private func longestVoterShortage(in phases: [Interval<Phase>], during time: Interval<Void>) -> Interval<
+        Wait.Reason
+    >? {
         guard let voters else { return nil }
-        let shortages = phases.filter { $0.end > time.start && $0.start < time.end }.joined { phase -> Wait.Reason? in
-            let running = voters.count {
-                phase.members[$0].map { $0.presence == .unknown || $0.isUp && !$0.isFrozen } ?? true
+        let overlapping = phases.filter { $0.end > time.start && $0.start < time.end }
+        let shortages = overlapping.joined { phase -> Wait.Reason? in
+            let running = voters.count { voter in
+                // Without evidence to the contrary, we assume that a voter is running.
+                guard let state = phase.members[voter], state.presence != .unknown else { return true }
+                return state.isUp && !state.isFrozen
             }
-            return 2 * running > voters.count ? nil : .members(running: running, of: voters.count)
+            let hasQuorum = 2 * running > voters.count
+            return hasQuorum ? nil : .members(running: running, of: voters.count)
         }
         return shortages.max { $0.length < $1.length }
-    }
-}
-
-extension CausalHistory {
-    /// The replies with which a new leader made its first commit, one from each follower.
-    func acknowledgments(before commit: Int) -> [Int] {
-        guard let index = payload(CommitAdvanced.self, at: commit)?.commit, let victory = roleChange(before: commit)
-        else { return [] }
-        var senders: Set<MemberID> = []
-        return (victory..<commit).filter { event in
-            guard let reply = payload(RaftMessageReceived.self, at: event)?.message else { return false }
-            return reply.type == .appResp && !reply.reject && reply.index >= index
-                && senders.insert(reply.from).inserted
-        }
     }
 }

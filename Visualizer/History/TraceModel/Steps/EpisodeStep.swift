@@ -21,8 +21,8 @@ package struct Instant: Hashable, Comparable {
     package let moment: Int64
     var depth = -1
 
-    package static func < (one: Instant, other: Instant) -> Bool {
-        (one.moment, one.depth) < (other.moment, other.depth)
+    package static func < (left: Instant, right: Instant) -> Bool {
+        (left.moment, left.depth) < (right.moment, right.depth)
     }
 }
 
@@ -107,7 +107,10 @@ package struct EpisodeStep {
         /// Nil if the traces lack the configuration.
         package let voters: Int?
 
-        package var isMajority: Bool { voters.map { 2 * members.count > $0 } ?? false }
+        package var isMajority: Bool {
+            guard let voters else { return false }
+            return 2 * members.count > voters
+        }
     }
 
     /// How long a follower had heard nothing from its leader.
@@ -141,6 +144,21 @@ package struct EpisodeStep {
 
     package var moment: Int64 { instant.moment }
     package var change: PhaseChange? { if case .change(let change) = kind { change } else { nil } }
+
+    /// Marks the outgoing messages that arrived too late to affect `decision`. Does nothing if that's nil.
+    ///
+    /// A message that arrived noticeably after `end`, which defaults to the decision, is shown as still in flight.
+    mutating func markLateMessages(after decision: Instant?, shownUntil end: Instant? = nil) {
+        guard let decision else { return }
+        for index in outgoing.indices {
+            guard let received = outgoing[index].received, received > decision else { continue }
+            outgoing[index].isLate = true
+            if received.moment - (end ?? decision).moment > CausalHistory.noticeableTime {
+                outgoing[index].received = nil
+                outgoing[index].fate = .notRecorded
+            }
+        }
+    }
 }
 
 package struct StepMessage {
@@ -152,25 +170,18 @@ package struct StepMessage {
     package var isLate = false
 
     func arrived(justBefore decision: Instant) -> Bool {
-        received.map { $0 <= decision && decision.moment - $0.moment <= CausalHistory.noticeableTime } ?? false
-    }
-
-    /// The message as it stood when an outcome was decided. One that arrived much later than `end`, which
-    /// defaults to the decision, was still on its way.
-    func asOf(_ decision: Instant?, shownUntil end: Instant? = nil) -> StepMessage {
-        guard let decision, let received, received > decision else { return self }
-        var message = self
-        message.isLate = true
-        if received.moment - (end ?? decision).moment > CausalHistory.noticeableTime {
-            message.received = nil
-            message.fate = .notRecorded
-        }
-        return message
+        guard let received, received <= decision else { return false }
+        return decision.moment - received.moment <= CausalHistory.noticeableTime
     }
 }
 
+// MARK: - Turning events into steps
+
 extension CausalHistory {
     func instant(of event: Int) -> Instant { Instant(moment: moment(of: event), depth: lamport(of: event)) }
+
+    /// When the member gave up the role that it had at `event`. Nil if it kept the role for the rest of that boot.
+    func endOfRole(heldAt event: Int) -> Instant? { roleChange(after: event).map(instant) }
 
     func step(
         _ kind: EpisodeStep.Kind, at event: Int, _ importance: EpisodeStep.Importance = .essential,
@@ -183,10 +194,15 @@ extension CausalHistory {
 
     func fsync(from issued: Int, to durable: Int?) -> EpisodeStep.Fsync {
         var fsync = EpisodeStep.Fsync(start: instant(of: issued), end: durable.map(instant))
-        guard let durable,
-            let own = ([durable] + events(before: durable, limit: 2)).map(syncTime).first(where: { $0 > 0 })
-        else { return fsync }
-        if moment(of: durable) - moment(of: issued) - Self.noticeableTime > own { fsync.ownNanoseconds = own }
+        guard let durable else { return fsync }
+
+        // The WAL writer reports how long the fsync itself took, in this event or just before it. If the whole write
+        // took noticeably longer, it spent the difference in a queue.
+        let reportSearchLimit = 2
+        let possibleReports = [durable] + events(before: durable, limit: reportSearchLimit)
+        guard let fsyncTime = possibleReports.map(syncTime).first(where: { $0 > 0 }) else { return fsync }
+        let totalTime = moment(of: durable) - moment(of: issued)
+        if totalTime - Self.noticeableTime > fsyncTime { fsync.ownNanoseconds = fsyncTime }
         return fsync
     }
 
@@ -198,7 +214,10 @@ extension CausalHistory {
             let sent = Instant(moment: moment(of: event), depth: lamport(of: event) - 1)
             return StepMessage(content: content, sent: sent, received: instant(of: event), fate: .received)
         }
-        guard message.departure != nil || message.receiveEvent != nil, message.delivery != .merged else { return nil }
+
+        // A message that waits for an fsync may never leave, or may be merged with an identical one.
+        let hasLeft = message.departure != nil || message.receiveEvent != nil
+        guard hasLeft, message.delivery != .merged else { return nil }
         return StepMessage(
             content: content, sent: instant(of: message.departure ?? message.sendEvent),
             received: message.receiveEvent.map(instant), fate: isUndeliverable(message) ? .lost : message.delivery)
@@ -208,7 +227,7 @@ extension CausalHistory {
     private func isUndeliverable(_ message: SentMessage) -> Bool {
         guard message.delivery == .notRecorded, let departure = message.departure else { return false }
         let receiver = message.content.to
-        return phase(at: moment(of: departure)).obstacle(of: receiver) == .down
-            || ownFaults(after: departure).contains { $0.target == .link(to: receiver) }
+        if phase(at: moment(of: departure)).obstacle(of: receiver) == .down { return true }
+        return ownFaults(after: departure).contains { $0.target == .link(to: receiver) }
     }
 }

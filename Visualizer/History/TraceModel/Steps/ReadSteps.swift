@@ -11,12 +11,17 @@ import Identifiers
 import Trace
 
 extension ReadEpisode {
+    /// A follower answers a heartbeat right away, so we only search this many events for its reply.
+    private static let replySearchLimit = 5
+
     package var stepList: StepList {
         let end = client.end.instant
-        let steps = (questionSteps + confirmationSteps + answerSteps).filter { $0.instant <= end }
+        let steps = (readIndexRequestSteps + confirmationSteps + resultSteps).filter { $0.instant <= end }
         var list = history.stepList(from: client.start, to: client.end, with: steps)
         list.markLateMessages(after: end)
-        if path.queued != nil { list.longestWait = criticalPath(list).longestWait }
+
+        let waitedForReadIndex = path.queued != nil
+        if waitedForReadIndex { list.longestWait = criticalPath(of: list).longestWait }
         return list
     }
 
@@ -24,136 +29,182 @@ extension ReadEpisode {
         path.messages.filter { history.content($0)?.type == type }
     }
 
-    /// The request for a read index that started the heartbeat round.
-    private var answeredQuestion: Int? {
-        guard let round = path.roundStarted else { return nil }
-        return messages(.readIndex).first { question in
-            history.partner(of: question).map {
-                history.lane(of: $0) == history.lane(of: round) && $0 < round
-                    && history.roleChange(after: $0) ?? .max > round
-            } == true
+    private func recipient(of message: Int) -> MemberID? { history.content(message)?.to }
+
+    // MARK: - Asking the leader
+
+    /// The read index request that started the heartbeat round: the first to reach the leader before the round, with
+    /// no restart or role change in between.
+    private var successfulRequest: Int? {
+        guard let roundStart = path.roundStarted else { return nil }
+        return messages(.readIndex).first { request in
+            guard let received = history.partner(of: request) else { return false }
+            guard history.lane(of: received) == history.lane(of: roundStart), received < roundStart else {
+                return false
+            }
+            let nextRoleChange = history.roleChange(after: received) ?? .max
+            return nextRoleChange > roundStart
         }
     }
 
-    /// A follower repeats its question until it gets an answer. We show the first attempt and the one that worked.
-    private var questionSteps: [EpisodeStep] {
-        let questions = messages(.readIndex)
-        return questions.filter { $0 == questions.first || $0 == answeredQuestion }.map { question in
-            history.step(
-                .readIndexRequest(to: history.content(question)?.to ?? .none), at: question, outgoing: [question])
+    /// A follower repeats its request until it gets an answer. We show the first attempt and the one that worked.
+    private var readIndexRequestSteps: [EpisodeStep] {
+        let requests = messages(.readIndex)
+        let shownRequests = requests.filter { $0 == requests.first || $0 == successfulRequest }
+        return shownRequests.map { request in
+            history.step(.readIndexRequest(to: recipient(of: request) ?? .none), at: request, outgoing: [request])
         }
     }
 
-    /// The first reply from each member that the leader counted.
-    private var replies: [Int] {
-        var seen: Set<MemberID> = []
+    // MARK: - Confirming the leader
+
+    /// The leader's first heartbeat to each member.
+    private var firstHeartbeats: [Int] {
+        let heartbeats = messages(.heartbeat)
+        return heartbeats.filter { heartbeat in
+            heartbeat == heartbeats.first { recipient(of: $0) == recipient(of: heartbeat) }
+        }
+    }
+
+    /// One heartbeat per voting follower: the first to arrive if it confirmed the leader, or else the first sent.
+    private var relevantHeartbeats: [Int] {
+        Set(members.voters).sorted().compactMap { voter in
+            let heartbeats = messages(.heartbeat).filter { recipient(of: $0) == voter }
+            guard confirmingVoters.contains(voter) else { return heartbeats.first }
+            return heartbeats.first { history.partner(of: $0) != nil } ?? heartbeats.first
+        }
+    }
+
+    /// The first reply to arrive from each voter that confirmed the leader.
+    private var countedReplies: [Int] {
+        var senders: Set<MemberID> = []
         return messages(.heartbeatResp).filter { reply in
             guard let sender = history.content(reply)?.from, confirmingVoters.contains(sender) else { return false }
-            let hasArrived = history.member(at: reply) != sender || history.partner(of: reply) != nil
-            return hasArrived && seen.insert(sender).inserted
+            let isReceiveEvent = history.member(at: reply) != sender
+            let hasArrived = isReceiveEvent || history.partner(of: reply) != nil
+            return hasArrived && senders.insert(sender).inserted
         }
-    }
-
-    /// One heartbeat for each other voter: the first that arrived if it agreed, or else the first that was sent.
-    private var heartbeats: [Int] {
-        Set(members.voters).sorted().compactMap { member in
-            let own = messages(.heartbeat).filter { history.content($0)?.to == member }
-            return own.first { confirmingVoters.contains(member) && history.partner(of: $0) != nil } ?? own.first
-        }
-    }
-
-    private var confirmationSteps: [EpisodeStep] {
-        guard let start = path.roundStarted, let round = history.payload(ReadRoundStarted.self, at: start),
-            members.voters != [members.leader]
-        else { return [] }
-        let isConfirmed = path.roundConfirmed.map { history.instant(of: $0) <= client.end.instant } ?? false
-        let first = messages(.heartbeat).filter { heartbeat in
-            heartbeat == messages(.heartbeat).first { history.content($0)?.to == history.content(heartbeat)?.to }
-        }
-        let retries = heartbeats.filter { !first.contains($0) }
-        var steps = [
-            history.step(.leadershipCheck(readIndex: round.commit), at: start, outgoing: first + uncountedReplies)
-        ]
-        steps += retries.map { history.step(.leadershipRecheck, at: $0, .decisive, outgoing: [$0]) }
-
-        // Without a confirmation, the few replies that did arrive go with the heartbeats.
-        if !isConfirmed { steps[steps.count - 1].outgoing += replies.compactMap(history.stepMessage) }
-        let decision = (isConfirmed ? path.roundConfirmed : history.roleChange(after: start)).map(history.instant)
-        for index in steps.indices {
-            let messages = steps[index].outgoing.map {
-                $0.asOf(decision, shownUntil: isConfirmed ? client.end.instant : nil)
-            }
-            steps[index].outgoing = messages.filter {
-                $0.content.type == .heartbeat || $0.fate != .notRecorded && $0.sent <= client.end.instant
-            }
-        }
-        guard let confirmed = path.roundConfirmed else { return steps }
-        return steps + [
-            history.step(.leadershipConfirmed(members.count(confirmingVoters)), at: confirmed, incoming: replies)
-        ]
     }
 
     /// The replies that were lost, or arrived when the leader no longer needed them.
     private var uncountedReplies: [Int] {
-        heartbeats.compactMap { heartbeat in
-            guard let message = history.message(sentAt: heartbeat), let receipt = message.receiveEvent,
-                !confirmingVoters.contains(message.content.to)
-            else { return nil }
-            return history.events(after: receipt, limit: 5).first { history.content($0)?.type == .heartbeatResp }
+        relevantHeartbeats.compactMap { heartbeat in
+            guard let message = history.message(sentAt: heartbeat), let received = message.receiveEvent else {
+                return nil
+            }
+            if confirmingVoters.contains(message.content.to) { return nil }
+            return history.events(after: received, limit: Self.replySearchLimit).first {
+                history.content($0)?.type == .heartbeatResp
+            }
         }
     }
 
-    private var answerSteps: [EpisodeStep] {
+    private var confirmationSteps: [EpisodeStep] {
+        guard let roundStart = path.roundStarted, let round = history.payload(ReadRoundStarted.self, at: roundStart),
+            members.voters != [members.leader]
+        else { return [] }
+
+        // The first heartbeats share a step. Each retry that got through to a confirming voter has its own.
+        let firstHeartbeats = firstHeartbeats
+        let outgoing = firstHeartbeats + uncountedReplies
+        var steps = [history.step(.leadershipCheck(readIndex: round.commit), at: roundStart, outgoing: outgoing)]
+        for retry in relevantHeartbeats where !firstHeartbeats.contains(retry) {
+            steps.append(history.step(.leadershipRecheck, at: retry, .decisive, outgoing: [retry]))
+        }
+
+        let end = client.end.instant
+        if let confirmation = path.roundConfirmed.map(history.instant), confirmation <= end {
+            for index in steps.indices { steps[index].markLateMessages(after: confirmation, shownUntil: end) }
+        } else {
+            // The diagram won't have a confirmation step, so any replies that did arrive go with the heartbeats.
+            steps[steps.count - 1].outgoing += countedReplies.compactMap(history.stepMessage)
+            let stepDown = history.endOfRole(heldAt: roundStart)
+            for index in steps.indices { steps[index].markLateMessages(after: stepDown) }
+        }
+
+        for index in steps.indices {
+            steps[index].outgoing.removeAll { message in
+                message.content.type != .heartbeat && (message.fate == .notRecorded || message.sent > end)
+            }
+        }
+
+        if let confirmation = path.roundConfirmed {
+            let quorum = members.count(confirmingVoters)
+            steps.append(history.step(.leadershipConfirmed(quorum), at: confirmation, incoming: countedReplies))
+        }
+        return steps
+    }
+
+
+    /// The contacted member learns the read index, catches up to it if necessary, and reads the keys.
+    private var resultSteps: [EpisodeStep] {
         var steps: [EpisodeStep] = []
-        if let event = path.indexKnown, let known = history.payload(ReadIndexKnown.self, at: event) {
-            let answer = messages(.readIndexResp)
-            let isBehind = known.applied < known.index
-            steps.append(
-                history.step(
-                    .readIndex(known.index, applied: known.applied), at: event,
-                    answer.isEmpty && !isBehind ? .detail : .essential, incoming: answer))
+        if let event = path.indexKnown, let readIndex = history.payload(ReadIndexKnown.self, at: event) {
+            // Learning the index is only worth showing if it took a message, or the member then had to wait.
+            let responses = messages(.readIndexResp)
+            let isBehind = readIndex.applied < readIndex.index
+            let importance: EpisodeStep.Importance = responses.isEmpty && !isBehind ? .detail : .essential
+            let kind = EpisodeStep.Kind.readIndex(readIndex.index, applied: readIndex.applied)
+            steps.append(history.step(kind, at: event, importance, incoming: responses))
+
             if isBehind, let caughtUp = path.caughtUp {
-                steps.append(
-                    history.step(.readIndexApplied(known.index), at: caughtUp, incoming: messages(.app).suffix(1)))
+                let lastAppend = Array(messages(.app).suffix(1))
+                steps.append(history.step(.readIndexApplied(readIndex.index), at: caughtUp, incoming: lastAppend))
             }
         }
         if let event = path.evaluated, let range { steps.append(history.step(.read(range.revision), at: event)) }
         return steps
     }
 
-    private func criticalPath(_ list: StepList) -> CriticalPath {
-        let asked = members.contacted
+    // MARK: - Where the time went
+
+    /// Breaks the read's latency down into consecutive waits (CriticalPath.swift).
+    private func criticalPath(of list: StepList) -> CriticalPath {
+        let contacted = members.contacted
         let leader = members.leader
         var chain = CriticalPath(from: list.origin, to: client.end.moment, history, list.phases)
-        chain.wait(for: .processing(asked), until: path.queued)
+        chain.wait(for: .processing(contacted), until: path.queued)
+
         if path.roundStarted == nil {
-            chain.wait(for: members.voters == [asked] ? .processing(asked) : .leader, until: path.indexKnown)
+            let isSoleVoter = members.voters == [contacted]
+            chain.wait(for: isSoleVoter ? .processing(contacted) : .leader, until: path.indexKnown)
         } else {
-            if let question = answeredQuestion {
-                chain.wait(for: .leader, until: question)
-                chain.wait(for: .messages([asked, leader]), until: history.partner(of: question))
+            if let request = successfulRequest {
+                chain.wait(for: .leader, until: request)
+                chain.wait(for: .messages([contacted, leader]), until: history.partner(of: request))
             }
-            chain.wait(
-                for: members.lacksLeader && asked == leader ? .leader : .processing(leader), until: path.roundStarted)
-            followRound(&chain)
-            chain.wait(for: asked == leader ? .processing(asked) : .messages([asked, leader]), until: path.indexKnown)
+            let isLocal = contacted == leader
+            let hadToWinElection = members.lacksLeader && isLocal
+            chain.wait(for: hadToWinElection ? .leader : .processing(leader), until: path.roundStarted)
+            addHeartbeatRound(to: &chain)
+            chain.wait(for: isLocal ? .processing(contacted) : .messages([contacted, leader]), until: path.indexKnown)
         }
         guard path.indexKnown != nil else { return chain }
-        if path.caughtUp != nil || path.replied == nil { chain.wait(for: .apply(asked), until: path.caughtUp) }
-        chain.wait(for: .processing(asked), until: path.replied)
+
+        // Then it waits for the member to apply up to that index. Without a reply, we assume it's still doing so.
+        if path.caughtUp != nil || path.replied == nil { chain.wait(for: .apply(contacted), until: path.caughtUp) }
+        chain.wait(for: .processing(contacted), until: path.replied)
         return chain
     }
 
-    /// Follows the heartbeat whose reply completed the majority.
-    private func followRound(_ chain: inout CriticalPath) {
-        if path.roundConfirmed == nil, let stepDown = path.roundStarted.flatMap(history.roleChange(after:)) {
+    /// Adds the waits from the start of the heartbeat round to the confirmation.
+    private func addHeartbeatRound(to chain: inout CriticalPath) {
+        guard let confirmation = path.roundConfirmed else {
+            // The read waits for a majority until the leader steps down, and from then on for a new leader.
+            let stepDown = path.roundStarted.flatMap(history.roleChange(after:))
             chain.wait(for: .majority, until: stepDown)
-            return chain.wait(for: .leader, until: nil)
+            if stepDown != nil { chain.wait(for: .leader, until: nil) }
+            return
         }
-        guard let confirmed = path.roundConfirmed, let follower = path.confirming.last,
-            let heartbeat = heartbeats.first(where: { history.content($0)?.to == follower })
-        else { return chain.wait(for: .majority, until: path.roundConfirmed) }
-        chain.wait(for: .majority, until: heartbeat)
-        chain.wait(for: .messages([members.leader, follower]), until: confirmed)
+
+        // Follow the heartbeat whose reply completed the majority, if the traces have it.
+        if let follower = path.confirming.last,
+            let heartbeat = relevantHeartbeats.first(where: { recipient(of: $0) == follower })
+        {
+            chain.wait(for: .majority, until: heartbeat)
+            chain.wait(for: .messages([members.leader, follower]), until: confirmation)
+        } else {
+            chain.wait(for: .majority, until: confirmation)
+        }
     }
 }

@@ -10,15 +10,19 @@ import Trace
 
 extension RepairEpisode {
     package var stepList: StepList {
-        guard let change = firstChange else { return StepList(recoverySteps, phases) }
-        var steps = recoverySteps + attemptSteps(before: logs.events[change])
-        for event in logs.events[change...max(change, end?.position ?? change)]
-        where history.member(at: event) == log.member {
-            if let cut = history.payload(EntriesTruncated.self, at: event) {
-                let last =
-                    logs.events.firstIndex(of: event).flatMap { logs.first(from: $0 - 1) }?.state[log.member]?.last
-                    ?? log.last
-                steps.append(history.step(.truncate(first: cut.first, last: max(cut.first, last)), at: event))
+        guard let firstChange else { return StepList(recoverySteps, phases) }
+        var steps = recoverySteps + attemptSteps(before: logs.events[firstChange])
+
+        // Add the follower's truncations and snapshots up to the point where it caught up.
+        let lastChange = max(firstChange, end?.position ?? firstChange)
+        for position in firstChange...lastChange {
+            let event = logs.events[position]
+            guard history.member(at: event) == log.member else { continue }
+            if let truncation = history.payload(EntriesTruncated.self, at: event) {
+                // A truncation deletes everything up to the log's previous end.
+                let previousLog = logs.first(from: position - 1)?.state[log.member] ?? log
+                let lastDeleted = max(truncation.first, previousLog.last)
+                steps.append(history.step(.truncate(first: truncation.first, last: lastDeleted), at: event))
             } else if let snapshot = history.payload(SnapshotRestored.self, at: event) {
                 steps.append(history.step(.snapshot(snapshot.index), at: event))
             }
@@ -30,60 +34,80 @@ extension RepairEpisode {
     /// The end of the member's fault. We may only notice the end of a silence after the repair has begun, and then it
     /// would look like its result.
     private var recoverySteps: [EpisodeStep] {
-        let begin = firstChange.map { history.moment(of: logs.events[$0]) } ?? .max
         let changes = history.changeSteps(in: phases)
-        let recovery = changes.last { step in
-            guard let change = step.change, change.isRecovery || change.kind == .started else { return false }
-            return change.members.contains(log.member) && step.moment <= begin
-                && (step.moment...change.after.start).contains(episode.start)
-        }
-
-        // Nothing can be repaired until there's a leader.
-        let finish = end?.time ?? .min
+        let recovery = changes.last(where: isReturnBeforeRepair)
         let election = changes.last { step in
-            if case .won = step.change?.kind { step.moment > episode.start && step.moment <= finish } else { false }
+            guard let end, case .won = step.change?.kind else { return false }
+            return step.moment > episode.start && step.moment <= end.time
         }
         return [recovery, election].compactMap(\.self)
+    }
+
+    /// Whether `step` is the follower's recovery or startup that began this episode.
+    private func isReturnBeforeRepair(_ step: EpisodeStep) -> Bool {
+        guard let change = step.change, change.isRecovery || change.kind == .started else { return false }
+        guard change.members.contains(log.member) else { return false }
+
+        // A silent member's return may only be noticed after the repair has begun. We leave it out in that case,
+        // because it would look like the repair's result.
+        if let firstChange, step.moment > history.moment(of: logs.events[firstChange]) { return false }
+        return (step.moment...change.after.start).contains(episode.start)
     }
 
     private func attemptSteps(before change: Int) -> [EpisodeStep] {
         guard !isWaitingForDisk else { return [] }
         let attempts = logs.attempts(before: change)
-        return attempts.compactMap { receipt in
-            guard let append = history.content(receipt), append.type == .app else { return nil }
-            if receipt == attempts.last { return history.step(.appendAccepted(append), at: receipt) }
-            return history.step(.appendRejected(append, found: log.term(at: append.index)), at: receipt, .detail)
+        return attempts.compactMap { attempt in
+            guard let append = history.content(attempt), append.type == .app else { return nil }
+            if attempt == attempts.last { return history.step(.appendAccepted(append), at: attempt) }
+            return history.step(.appendRejected(append, found: log.term(at: append.index)), at: attempt, .detail)
         }
     }
 }
 
+// MARK: - Ordinary replication
+
 extension LogHistory {
-    /// The steps of an entry that reached the followers without any repair.
-    package func stepList(of spread: EntryReplication, _ phases: [Interval<Phase>]) -> StepList {
-        let leader = spread.leader
+    /// The steps for an entry that reached the followers without any repair. Empty unless we saw a leader append it.
+    package func stepList(of replication: EntryReplication, _ phases: [Interval<Phase>]) -> StepList {
+        let leader = replication.leader
         guard leader.role == .leader else { return StepList([], phases) }
-        var steps = [history.step(.append(spread.index, leader.term), at: spread.appended.event)]
-        if let append = spread.firstReceipt, let content = history.content(append) {
-            steps.append(history.step(.appendAccepted(content), at: append))
+
+        var steps = [history.step(.append(replication.index, leader.term), at: replication.appended.event)]
+        if let received = replication.firstReceiveEvent, let append = history.content(received) {
+            steps.append(history.step(.appendAccepted(append), at: received))
         }
-        if let commit = spread.committed, let log = commit.state[history.member(at: commit.event)], log.role == .leader
-        {
-            let voters = history.voters(of: log)
-            let count = EpisodeStep.QuorumCount(members: voters.filter(spread.copies.contains), voters: voters.count)
-            let isOwn = log.term == leader.term
-            steps.append(
-                history.step(
-                    isOwn ? .commit(spread.index, count) : .lateCommit(spread.index, log.term, count), at: commit.event)
-            )
+        if let commit = commitStep(of: replication) { steps.append(commit) }
+        if let commitLearned = commitLearnedStep(of: replication) { steps.append(commitLearned) }
+        return StepList(steps, phases)
+    }
+
+    /// The step in which the entry's own leader, or a later one, committed it.
+    private func commitStep(of replication: EntryReplication) -> EpisodeStep? {
+        guard let commit = replication.committed else { return nil }
+        guard let committer = commit.state[history.member(at: commit.event)], committer.role == .leader else {
+            return nil
         }
-        let learned = first(from: spread.appended.position) { state in
-            state.values.contains {
-                $0.role != .leader && $0.commit >= spread.index && $0.term(at: spread.index) == leader.term
+
+        let voters = history.voters(of: committer)
+        let quorum = EpisodeStep.QuorumCount(members: voters.filter(replication.copies.contains), voters: voters.count)
+        if committer.term == replication.leader.term {
+            return history.step(.commit(replication.index, quorum), at: commit.event)
+        }
+        return history.step(.lateCommit(replication.index, committer.term, quorum), at: commit.event)
+    }
+
+    /// The step in which the first follower learned that the entry was committed.
+    private func commitLearnedStep(of replication: EntryReplication) -> EpisodeStep? {
+        let index = replication.index
+        let learned = first(from: replication.appended.position) { state in
+            state.values.contains { log in
+                log.role != .leader && log.commit >= index && log.term(at: index) == replication.leader.term
             }
         }
-        if let event = learned?.event, history.payload(CommitAdvanced.self, at: event) != nil {
-            steps.append(history.step(.commitLearned(spread.index), at: event))
-        }
-        return StepList(steps, phases)
+
+        // The condition also becomes true if the leader steps down, so check that a commit index really advanced.
+        guard let event = learned?.event, history.payload(CommitAdvanced.self, at: event) != nil else { return nil }
+        return history.step(.commitLearned(index), at: event)
     }
 }

@@ -21,21 +21,29 @@ package struct StepList {
 
     package init(_ unsorted: [EpisodeStep], _ phases: [Interval<Phase>]) {
         steps = unsorted.sorted { $0.instant < $1.instant }
-        origin = steps.first { if case .lastContact = $0.kind { false } else { true } }?.moment ?? phases.last?.end ?? 0
         self.phases = phases
+
+        // A follower's last contact with its leader is only background, so the clock doesn't start there.
+        let firstTimedStep = steps.first { step in
+            if case .lastContact = step.kind { false } else { true }
+        }
+        let endOfRun = phases.last?.end ?? 0
+        origin = firstTimedStep?.moment ?? endOfRun
     }
 
     /// The moment whose phase shows the cluster as the episode found it.
     package var initialMoment: Int64 {
         guard let first = steps.first else { return origin }
-        let changesState = steps.prefix { $0.moment == first.moment }.contains(where: \.changesState)
-        return changesState ? first.moment - 1 : first.moment
+        let openingSteps = steps.prefix { $0.moment == first.moment }
+        return openingSteps.contains(where: \.changesState) ? first.moment - 1 : first.moment
     }
 
     /// Whether a member belonged to the cluster at some point of the episode.
     package func includes(_ member: MemberID) -> Bool {
-        ([initialMoment] + steps.map(\.moment)).contains { moment in
-            phases.phase(at: moment).members[member].map { $0.presence != .removed } ?? false
+        let moments = [initialMoment] + steps.map(\.moment)
+        return moments.contains { moment in
+            guard let state = phases.phase(at: moment).members[member] else { return false }
+            return state.presence != .removed
         }
     }
 
@@ -57,9 +65,7 @@ package struct StepList {
 
     /// Marks the messages that hadn't arrived when the outcome was decided.
     mutating func markLateMessages(after decision: Instant?) {
-        for index in steps.indices {
-            steps[index].outgoing = steps[index].outgoing.map { $0.asOf(decision) }
-        }
+        for index in steps.indices { steps[index].markLateMessages(after: decision) }
     }
 }
 
@@ -74,70 +80,96 @@ extension EpisodeStep {
 }
 
 extension CausalHistory {
+    // MARK: - State changes
+
     /// A step for every change in these phases, oldest first.
     package func changeSteps(in phases: [Interval<Phase>]) -> [EpisodeStep] {
-        let steps = phases.changes(of: members).map { change in
-            // A recovery comes before everything else in its moment, which includes all that waited for it.
-            let candidates = roles[roles.partitioningIndex { moment(of: $0.event) >= change.moment }...]
-                .prefix { moment(of: $0.event) == change.moment }
-                .filter { change.members.contains(member(at: $0.event)) }
-            let fault = candidates.first { $0.milestone.map(Milestone.disturbances.contains) == true }
-            let event = (change.isFault ? fault : candidates.first)?.event
-            let isFirst = change.isRecovery || change.member == .none
-            return EpisodeStep(
-                kind: .change(change), member: change.member,
-                instant: (isFirst ? nil : event.map(instant)) ?? Instant(moment: change.moment), event: event,
-                importance: .major)
-        }
-        return (steps + instantRestarts(in: phases)).sorted { $0.instant < $1.instant }
+        let steps = phases.changes(of: members).map(changeStep)
+        return (steps + instantRestartSteps(in: phases)).sorted { $0.instant < $1.instant }
     }
 
-    /// A simulated member can crash and restart in no time, which leaves no phase behind.
-    private func instantRestarts(in phases: [Interval<Phase>]) -> [EpisodeStep] {
-        faults.flatMap { fault -> [EpisodeStep] in
+    private func changeStep(for change: PhaseChange) -> EpisodeStep {
+        // A change only has a moment. To order it among other steps at that moment, find the event behind it.
+        let firstIndex = roles.partitioningIndex { moment(of: $0.event) >= change.moment }
+        let simultaneous = roles[firstIndex...].prefix { moment(of: $0.event) == change.moment }
+        let candidates = simultaneous.filter { change.members.contains(member(at: $0.event)) }
+        let disturbance = candidates.first { $0.milestone.map(Milestone.disturbances.contains) == true }
+        let event = change.isFault ? disturbance?.event : candidates.first?.event
+
+        // A recovery sorts first in its moment, ahead of everything that was waiting for it. So does a change that
+        // doesn't belong to any one member.
+        var sortKey = Instant(moment: change.moment)
+        if let event, !change.isRecovery, change.member != .none { sortKey = instant(of: event) }
+        return EpisodeStep(
+            kind: .change(change), member: change.member, instant: sortKey, event: event, importance: .major)
+    }
+
+    /// Steps for simulated members that crashed and restarted at the same moment, which no phase shows.
+    private func instantRestartSteps(in phases: [Interval<Phase>]) -> [EpisodeStep] {
+        var steps: [EpisodeStep] = []
+        for fault in faults where isProcessExit(fault.begin) {
+            guard let restart = fault.end, moment(of: restart) == fault.since else { continue }
             let after = Interval(fault.since, fault.since, phases.phase(at: fault.since))
-            guard isProcessExit(fault.begin), let end = fault.end, moment(of: end) == fault.since,
-                after.value.members[fault.member]?.isUp == true
-            else { return [] }
-            return [(PhaseChange.Kind.crashed, fault.begin), (.restarted, end)].map { kind, event in
-                let before = phases.phase(at: fault.since - 1)
-                let change = PhaseChange(
-                    kind: kind, member: fault.member, moment: fault.since, before: before, after: after)
-                return step(.change(change), at: event, .major)
+            guard after.value.members[fault.member]?.isUp == true else { continue }
+
+            let before = phases.phase(at: fault.since - 1)
+            func change(_ kind: PhaseChange.Kind) -> PhaseChange {
+                PhaseChange(kind: kind, member: fault.member, moment: fault.since, before: before, after: after)
             }
+            steps.append(step(.change(change(.crashed)), at: fault.begin, .major))
+            steps.append(step(.change(change(.restarted)), at: restart, .major))
         }
+        return steps
     }
 
-    /// The steps of a request, plus the faults and leader changes between the first and the last of them.
-    func stepList(from first: EpisodeStep, to end: EpisodeStep, with own: [EpisodeStep] = []) -> StepList {
-        // Nobody ever saw what a member did during a pause that didn't end.
-        let visible = [first] + own.filter { $0.event.map(isSuspended) != true } + [end]
-        let last = visible.map(\.instant).max() ?? first.instant
-        var phases = phases(until: max(span.upperBound, last.moment))
+    // MARK: - Requests
 
-        // A member that handles a request has started, even if its trace doesn't give its role.
-        for index in phases.indices
-        where first.event != nil && phases[index].value.obstacle(of: first.member) == .notStarted {
-            phases[index].value.members[first.member]?.presence = .unknown
-        }
-
-        // If the request's own fsync is what a member waits for, that step already shows it, and more precisely.
-        for member in visible.filter({ $0.fsync != nil }).map(\.member)
-        where phases.phase(at: first.moment - Self.noticeableTime).members[member]?.impairment != .waitingForDisk {
-            for index in phases.indices where phases[index].value.members[member]?.impairment == .waitingForDisk {
-                phases[index].value.members[member]?.impairment = nil
-            }
-        }
+    /// Builds a request's list from the client's first and last steps and the members' steps, adding the faults and
+    /// leader changes that happened meanwhile.
+    func stepList(from start: EpisodeStep, to end: EpisodeStep, with memberSteps: [EpisodeStep] = []) -> StepList {
+        // If a paused member never resumed, nobody saw the effects of what it recorded during the pause.
+        let visibleSteps = memberSteps.filter { $0.event.map(isSuspended) != true }
+        let requestSteps = [start] + visibleSteps + [end]
+        let lastInstant = requestSteps.map(\.instant).max() ?? start.instant
+        let phases = backgroundPhases(for: requestSteps, until: lastInstant.moment)
 
         let changes = changeSteps(in: phases).filter { step in
-            let isLater = step.member == first.member ? step.instant > first.instant : step.moment > first.moment
-            guard isLater, step.instant <= last, let change = step.change else { return false }
-            if case .won = change.kind { return true }
-
-            return change.isFault || change.isRecovery || change.kind == .steppedDown || change.kind == .removed
+            // At the request's own moment, only a change on the same member is sure to have come after it.
+            let isAfterStart = step.member == start.member ? step.instant > start.instant : step.moment > start.moment
+            guard isAfterStart, step.instant <= lastInstant, let change = step.change else { return false }
+            switch change.kind {
+            case .won, .steppedDown, .removed: return true
+            default: return change.isFault || change.isRecovery
+            }
         }
-        var list = StepList(changes + visible, phases)
-        list.promoteLastChange { if case .won = $0.kind { true } else { false } }
+        var list = StepList(changes + requestSteps, phases)
+        list.promoteLastChange { change in
+            if case .won = change.kind { true } else { false }
+        }
         return list
+    }
+
+    /// The run's phases, adjusted so that they neither contradict nor repeat a request's steps.
+    private func backgroundPhases(for requestSteps: [EpisodeStep], until end: Int64) -> [Interval<Phase>] {
+        let arrival = requestSteps[0]
+        var phases = phases(until: max(span.upperBound, end))
+
+        // A member that recorded a request must have started, even if its trace doesn't give its role.
+        if arrival.event != nil {
+            for index in phases.indices where phases[index].value.obstacle(of: arrival.member) == .notStarted {
+                phases[index].value.members[arrival.member]?.presence = .unknown
+            }
+        }
+
+        // Unless a member was already waiting for its disk before the request, it's waiting for the request's own
+        // fsync. That step shows the wait more precisely, so we drop it from the phases.
+        for step in requestSteps where step.fsync != nil {
+            let earlierState = phases.phase(at: arrival.moment - Self.noticeableTime).members[step.member]
+            if earlierState?.impairment == .waitingForDisk { continue }
+            for index in phases.indices where phases[index].value.members[step.member]?.impairment == .waitingForDisk {
+                phases[index].value.members[step.member]?.impairment = nil
+            }
+        }
+        return phases
     }
 }

@@ -11,24 +11,35 @@ import Identifiers
 import Trace
 
 extension WriteEpisode {
+    /// A follower records a proposal and the message that forwards it close together, in either order. These are the
+    /// numbers of events that we search on each side of the proposal.
+    private static let forwardSearchLimits = (before: 2, after: 5)
+
+    /// How many events after receiving an append we search for the follower's reply.
+    private static let replySearchLimit = 10
+
     package var stepList: StepList {
-        var steps = forwardSteps + appendSteps + outcomeSteps
+        // The main steps determine where the diagram ends, and so which resends and fsyncs it includes.
+        var steps = [forwardStep, appendStep, commitStep, applyStep, discardStep].compactMap(\.self)
         let end = steps.map(\.instant).reduce(client.end.instant, max)
         steps += resendSteps(until: end) + fsyncSteps(until: end)
 
         var list = history.stepList(from: client.start, to: client.end, with: steps)
         list.markLateMessages(after: end)
-        list.longestWait = criticalPath(list).longestWait
+        list.longestWait = criticalPath(of: list).longestWait
 
-        if let commit = commitStep { list.promoteLastChange { $0.isRecovery && $0.moment <= commit.moment } }
-
-        // What happened after the client left only matters if it helped to commit the entry.
-        let decided = max(client.end.instant, commitStep?.instant ?? client.end.instant)
-        for index in list.steps.indices
-        where list.steps[index].instant > decided && list.steps[index].change != nil
-            && list.steps[index].importance == .major
-        {
-            list.steps[index].importance = .minor
+        // The last recovery before the commit may be what made it possible. State changes after both the commit and
+        // the client's last step matter less.
+        var decided = client.end.instant
+        if let commit = commitStep {
+            list.promoteLastChange { $0.isRecovery && $0.moment <= commit.moment }
+            decided = max(decided, commit.instant)
+        }
+        for index in list.steps.indices {
+            let step = list.steps[index]
+            if step.instant > decided, step.change != nil, step.importance == .major {
+                list.steps[index].importance = .minor
+            }
         }
         return list
     }
@@ -38,120 +49,165 @@ extension WriteEpisode {
 
     // MARK: Replication
 
-    /// The sending of the message in which a follower passed the write on.
-    private var proposal: Int? {
+    /// The event in which a follower sent the write to the leader. Nil if it wasn't forwarded.
+    private var forwardEvent: Int? {
         guard let proposed = path.proposed, path.index == .zero else { return nil }
-        let nearby = Array(history.events(before: proposed, limit: 2)) + history.events(after: proposed, limit: 5)
-        return nearby.first { history.payload(RaftMessageSent.self, at: $0)?.message.type == .prop }
+        var nearbyEvents = Array(history.events(before: proposed, limit: Self.forwardSearchLimits.before))
+        nearbyEvents += history.events(after: proposed, limit: Self.forwardSearchLimits.after)
+        return nearbyEvents.first { history.payload(RaftMessageSent.self, at: $0)?.message.type == .prop }
     }
 
-    private var forwardSteps: [EpisodeStep] {
-        guard let proposal, let leader = history.content(proposal)?.to else { return [] }
-        return [history.step(.forward(to: leader), at: proposal, outgoing: [proposal])]
+    private var forwardStep: EpisodeStep? {
+        guard let forwardEvent, let leader = history.content(forwardEvent)?.to else { return nil }
+        return history.step(.forward(to: leader), at: forwardEvent, outgoing: [forwardEvent])
     }
 
-    private var appended: Int? { leaderPath.index == .zero ? nil : leaderPath.appended ?? leaderPath.proposed }
+    /// The event in which the leader added the entry to its log. Nil if the traces show no entry.
+    private var appendEvent: Int? {
+        guard leaderPath.index != .zero else { return nil }
+        return leaderPath.appended ?? leaderPath.proposed
+    }
 
-    private var appendSteps: [EpisodeStep] {
-        guard let appended else { return [] }
+    /// The leader's append, with the copies that it sent right away.
+    private var appendStep: EpisodeStep? {
+        guard let appendEvent else { return nil }
+        let firstSends = leaderPath.followers.map(\.firstSent)
+        let immediateSends = firstSends.filter { !history.isNoticeablyLater($0, than: appendEvent) }
+        var step = history.step(.append(leaderPath.index, leaderPath.term), at: appendEvent, outgoing: immediateSends)
 
-        // The leader normally sends the entry at once. Once it has stepped down, a copy that's still on its way is useless.
-        let prompt = leaderPath.followers.map(\.firstSent).filter { !history.isNoticeablyLater($0, than: appended) }
-        var append = history.step(.append(leaderPath.index, leaderPath.term), at: appended, outgoing: prompt)
-        if effect == .discarded {
-            append.outgoing = append.outgoing.map { $0.asOf(history.roleChange(after: appended).map(history.instant)) }
-        }
-        return [append]
+        // If the entry was discarded, any copy still in flight when the leader stepped down came too late.
+        if effect == .discarded { step.markLateMessages(after: history.endOfRole(heldAt: appendEvent)) }
+        return step
     }
 
     /// A follower that missed the entry, or was busy with older ones, gets it later, and perhaps from a later leader.
     private func resendSteps(until end: Instant) -> [EpisodeStep] {
-        guard let appended else { return [] }
-        var sendings = leaderPath.followers.filter { follower in
-            (follower.issued != nil || holders.contains(follower.member))
-                && (follower.sent != follower.firstSent || history.isNoticeablyLater(follower.sent, than: appended))
-        }.map(\.sent)
-        if let commit = lateCommit?.event {
-            // Each reply follows an append to the log, which follows the receipt of a message.
-            let appends = history.acknowledgments(before: commit).compactMap { history.cause(of: $0)?.event }
-            sendings += appends.compactMap { history.cause(of: $0).flatMap { history.partner(of: $0.event) } }
+        guard let appendEvent else { return [] }
+        var sendEvents: [Int] = []
+        for follower in leaderPath.followers {
+            let storedEntry = follower.issued != nil || holders.contains(follower.member)
+            let isRetry = follower.sent != follower.firstSent
+            if storedEntry, isRetry || history.isNoticeablyLater(follower.sent, than: appendEvent) {
+                sendEvents.append(follower.sent)
+            }
         }
-        return sendings.compactMap { sending in
-            guard let append = history.content(sending), append.type == .app, append.index < leaderPath.index,
-                history.instant(of: sending) < end
-            else { return nil }
-            let isCounted = !isCommitted || holders.contains(append.to)
-            return history.step(
-                .resend(leaderPath.index, to: append.to), at: sending, isCounted ? .major : .detail, outgoing: [sending]
-            )
+
+        // If a later leader committed the entry, it may have had to send it again too.
+        if let lateCommit {
+            sendEvents += history.acknowledgments(before: lateCommit.event).compactMap(sendEvent(acknowledgedBy:))
+        }
+
+        return sendEvents.compactMap { sendEvent in
+            // An append carries the entries after its index, so it can only contain ours if that index is lower.
+            guard let append = history.content(sendEvent), append.type == .app else { return nil }
+            guard append.index < leaderPath.index, history.instant(of: sendEvent) < end else { return nil }
+            let wasUnneeded = isCommitted && !holders.contains(append.to)
+            let kind = EpisodeStep.Kind.resend(leaderPath.index, to: append.to)
+            return history.step(kind, at: sendEvent, wasUnneeded ? .detail : .major, outgoing: [sendEvent])
         }
     }
 
-    /// The counted replies that arrived after the last counted fsync. They're drawn with the commit, and any others with
-    /// their fsync.
-    private var decisiveReplies: [Int] {
-        let counted = leaderPath.followers.filter { isCommitted && holders.contains($0.member) }
-        let syncs = counted.map(\.synced) + (holders.contains(members.leader) ? [leaderPath.synced] : [])
-        let lastSync = syncs.compactMap(\.self).map(history.moment).max() ?? .min
-        return counted.compactMap { follower in
-            follower.replyReceived.flatMap { follower.synced == nil || history.moment(of: $0) >= lastSync ? $0 : nil }
-        }
+    /// Follows the causes of a follower's acknowledgment back to the event in which the leader sent the entries.
+    private func sendEvent(acknowledgedBy acknowledgment: Int) -> Int? {
+        guard let followerAppend = history.cause(of: acknowledgment)?.event,
+            let receiveEvent = history.cause(of: followerAppend)?.event
+        else { return nil }
+        return history.partner(of: receiveEvent)
     }
 
-    /// The member whose fsync completed the majority, followed by any others whose disks were about as slow.
+    // MARK: - Fsyncs
+
+    /// The events in which one member started writing the entry to its WAL and finished the fsync, if we have them.
+    private struct DiskWrite {
+        let member: MemberID
+        let issued: Int?
+        let synced: Int?
+    }
+
+    private var leaderDiskWrite: DiskWrite {
+        DiskWrite(member: members.leader, issued: leaderPath.issued, synced: leaderPath.synced)
+    }
+
+    private func diskWrite(of follower: FollowerPath) -> DiskWrite {
+        DiskWrite(member: follower.member, issued: follower.issued, synced: follower.synced)
+    }
+
+    /// The member whose fsync completed the majority. If that fsync was slow, it's followed by any other voters whose
+    /// disks were about as slow, since they could have completed the majority instead.
     private var slowestDisks: [MemberID] {
-        let disks =
-            [(member: members.leader, issued: leaderPath.issued, synced: leaderPath.synced)]
-            + leaderPath.followers.map { (member: $0.member, issued: $0.issued, synced: $0.synced) }
-        let decisive = leaderPath.decidingFollower?.member ?? members.leader
-        guard isCommitted, let disk = disks.first(where: { $0.member == decisive }), let issued = disk.issued,
-            let synced = disk.synced,
-            history.isNoticeablyLater(synced, than: issued)
-        else { return [decisive] }
-        let others = disks.filter { other in
-            guard other.member != decisive, members.voters.contains(other.member), let start = other.issued,
-                !history.isNoticeablyLater(start, than: issued)
-            else { return false }
-            return other.synced.map { !history.isNoticeablyLater(synced, than: $0) } ?? false
+        let writes = [leaderDiskWrite] + leaderPath.followers.map(diskWrite)
+        let decidingMember = leaderPath.decidingFollower?.member ?? members.leader
+        let decidingWrite = writes.first { $0.member == decidingMember }
+        guard isCommitted, let start = decidingWrite?.issued, let end = decidingWrite?.synced else {
+            return [decidingMember]
         }
-        return [decisive] + others.map(\.member)
+        guard history.isNoticeablyLater(end, than: start) else { return [decidingMember] }
+
+        var slowMembers = [decidingMember]
+        for write in writes where write.member != decidingMember && members.voters.contains(write.member) {
+            guard let issued = write.issued, let synced = write.synced else { continue }
+            let startedLater = history.isNoticeablyLater(issued, than: start)
+            let finishedSooner = history.isNoticeablyLater(end, than: synced)
+            if !startedLater, !finishedSooner { slowMembers.append(write.member) }
+        }
+        return slowMembers
     }
 
-    /// The receipt of a follower's acknowledgment, or its sending if it never arrived.
+    /// The acknowledgments that are drawn with the commit step: those that counted toward it and arrived after the
+    /// quorum's last fsync, or whose own fsync isn't in the traces. The others are drawn with their fsync steps.
+    private var repliesShownWithCommit: [Int] {
+        guard isCommitted else { return [] }
+        let quorumFollowers = leaderPath.followers.filter { holders.contains($0.member) }
+        var fsyncs = quorumFollowers.compactMap(\.synced)
+        if holders.contains(members.leader), let leaderFsync = leaderPath.synced { fsyncs.append(leaderFsync) }
+        let lastFsyncTime = fsyncs.map(history.moment).max() ?? .min
+
+        return quorumFollowers.compactMap { follower in
+            guard let reply = follower.replyReceived else { return nil }
+            return follower.synced == nil || history.moment(of: reply) >= lastFsyncTime ? reply : nil
+        }
+    }
+
+    /// The receive event for a follower's acknowledgment, or its send event if it never arrived.
     private func reply(of follower: FollowerPath) -> Int? {
-        guard follower.replyReceived == nil, let received = follower.received else { return follower.replyReceived }
-        return history.events(after: received, limit: 10).first { history.content($0)?.type == .appResp }
+        if let replyReceived = follower.replyReceived { return replyReceived }
+        guard let appendReceived = follower.received else { return nil }
+        return history.events(after: appendReceived, limit: Self.replySearchLimit).first {
+            history.content($0)?.type == .appResp
+        }
     }
 
     private func fsyncSteps(until end: Instant) -> [EpisodeStep] {
-        let own = fsyncStep(from: leaderPath.issued, to: leaderPath.synced, reply: nil, until: end)
-        let others = leaderPath.followers.map { follower in
-            let reply = reply(of: follower).flatMap { decisiveReplies.contains($0) ? nil : $0 }
-            return fsyncStep(from: follower.issued, to: follower.synced, reply: reply, until: end)
+        var steps = [fsyncStep(for: leaderDiskWrite, replies: [], until: end)]
+        for follower in leaderPath.followers {
+            var replies: [Int] = []
+            if let reply = reply(of: follower), !repliesShownWithCommit.contains(reply) { replies = [reply] }
+            steps.append(fsyncStep(for: diskWrite(of: follower), replies: replies, until: end))
         }
-        return ([own] + others).compactMap(\.self)
+        return steps.compactMap(\.self)
     }
 
-    private func fsyncStep(from issued: Int?, to synced: Int?, reply: Int?, until end: Instant) -> EpisodeStep? {
-        guard let issued, history.instant(of: issued) < end else { return nil }
-        let member = history.member(at: issued)
+    /// The step for one member's fsync. It marks the fsync's completion if that was before `end`, or else its start.
+    private func fsyncStep(for write: DiskWrite, replies: [Int], until end: Instant) -> EpisodeStep? {
+        guard let issued = write.issued, history.instant(of: issued) < end else { return nil }
         var step: EpisodeStep
-        if let synced, history.instant(of: synced) < end {
-            step = history.step(.fsync, at: synced, outgoing: reply.map { [$0] } ?? [])
-            step.outgoing = step.outgoing.filter { $0.sent < end }
-            step.outgoing = step.outgoing.map {
-                isCommitted
-                    ? $0.asOf(leaderPath.committed.map(history.instant), shownUntil: end)
-                    : $0.asOf(history.roleChange(after: appended ?? issued).map(history.instant))
+        if let synced = write.synced, history.instant(of: synced) < end {
+            step = history.step(.fsync, at: synced, outgoing: replies)
+            step.outgoing.removeAll { $0.sent >= end }
+
+            // A reply is too late once the leader has committed the entry or stepped down.
+            if isCommitted {
+                step.markLateMessages(after: leaderPath.committed.map(history.instant), shownUntil: end)
+            } else if !step.outgoing.isEmpty {
+                step.markLateMessages(after: history.endOfRole(heldAt: appendEvent ?? issued))
             }
-        } else if synced == nil, history.isExcerpt || holders.contains(member) {
+        } else if write.synced == nil, history.isExcerpt || holders.contains(history.member(at: issued)) {
             // The fsync may well have finished in a part of the trace that we don't have.
             return nil
         } else {
             step = history.step(.fsyncStarted, at: issued)
         }
-        step.fsync = history.fsync(from: issued, to: synced)
-
+        step.fsync = history.fsync(from: issued, to: write.synced)
         step.importance = importance(ofFsync: step)
         return step
     }
@@ -159,85 +215,93 @@ extension WriteEpisode {
     /// The copies that the leader counted explain the commit. Another follower's only matters if it was slow.
     private func importance(ofFsync step: EpisodeStep) -> EpisodeStep.Importance {
         guard isCommitted else { return effect == .applied ? .decisive : .major }
+
         if step.member == slowestDisks[0] { return .essential }
         if holders.contains(step.member) { return .decisive }
         if step.member == members.leader { return .major }
-        let isSlow = step.fsync?.nanoseconds ?? history.span.upperBound - step.moment > CausalHistory.noticeableTime
+
         if case .fsyncStarted = step.kind, slowestDisks.contains(step.member) { return .detail }
-        return isSlow ? .major : .detail
+        let duration = step.fsync?.nanoseconds ?? (history.span.upperBound - step.moment)
+        return duration > CausalHistory.noticeableTime ? .major : .detail
     }
 
     // MARK: The outcome
 
-    private var outcomeSteps: [EpisodeStep] {
-        var steps = commitStep.map { [$0] } ?? []
-        if let applied, let entry = history.payload(EntryApplied.self, at: applied) {
-            let notice = commitNotice.map { [$0] } ?? []
-            steps.append(history.step(.apply(entry.index, changes.first?.main), at: applied, incoming: notice))
-        }
-        if effect == .discarded || isLost, let rival = history.applyEvent(rulingOut: leaderPath.index, leaderPath.term)
-        {
-            let kind: EpisodeStep.Kind =
-                truncation == nil
-                ? .superseded(leaderPath.index) : .truncate(first: leaderPath.index, last: leaderPath.index)
-            steps.append(history.step(kind, at: truncation ?? rival))
-        }
-        return steps
-    }
-
+    /// The entry's commit, by its own leader or a later one.
     private var commitStep: EpisodeStep? {
         if isCommitted, let committed = leaderPath.committed {
-            return history.step(
-                .commit(leaderPath.index, members.count(holders)), at: committed, incoming: decisiveReplies)
+            let quorum = members.count(holders)
+            return history.step(.commit(leaderPath.index, quorum), at: committed, incoming: repliesShownWithCommit)
         }
-        guard let (event, term, copies) = lateCommit else { return nil }
-        return history.step(
-            .lateCommit(leaderPath.index, term, members.count(copies)), at: event,
-            incoming: history.acknowledgments(before: event))
+        guard let lateCommit else { return nil }
+        let kind = EpisodeStep.Kind.lateCommit(leaderPath.index, lateCommit.term, members.count(lateCommit.holders))
+        return history.step(kind, at: lateCommit.event, incoming: history.acknowledgments(before: lateCommit.event))
+    }
+
+    private var applyStep: EpisodeStep? {
+        guard let applied, let entry = history.payload(EntryApplied.self, at: applied) else { return nil }
+        let incoming: [Int] = if let commitNotice { [commitNotice] } else { [] }
+        return history.step(.apply(entry.index, changes.first?.main), at: applied, incoming: incoming)
+    }
+
+    /// The step that shows a replaced entry's end: its leader deleting it, or else a member applying a conflicting one.
+    private var discardStep: EpisodeStep? {
+        let index = leaderPath.index
+        guard effect == .discarded || isLost else { return nil }
+        guard let conflictingApply = history.applyEvent(rulingOut: index, leaderPath.term) else { return nil }
+        if let truncation { return history.step(.truncate(first: index, last: index), at: truncation) }
+        return history.step(.superseded(index), at: conflictingApply)
     }
 
     /// The receipt of the message that told the applying member about the commit. Nil if it was the leader.
     private var commitNotice: Int? {
-        guard let applied, let commit = history.cause(of: applied)?.event, let input = history.cause(of: commit)?.event
-        else { return nil }
-        return [.app, .heartbeat].contains(history.content(input)?.type) ? input : nil
+        guard let applied, let commit = history.cause(of: applied)?.event else { return nil }
+        guard let cause = history.cause(of: commit)?.event, let message = history.content(cause) else { return nil }
+        return message.type == .app || message.type == .heartbeat ? cause : nil
     }
 
     // MARK: Where the time went
 
-    private func criticalPath(_ list: StepList) -> CriticalPath {
-        let asked = members.contacted
+    /// Breaks the write's latency down into consecutive waits (CriticalPath.swift).
+    private func criticalPath(of list: StepList) -> CriticalPath {
+        let contacted = members.contacted
         var chain = CriticalPath(from: list.origin, to: client.end.moment, history, list.phases)
-        chain.wait(for: .processing(asked), until: path.received)
-        chain.wait(
-            for: members.lacksLeader ? .leader : .processing(asked), until: proposal ?? appended ?? path.proposed)
 
-        if let proposal, let receiver = history.content(proposal)?.to {
-            // If the leader recorded no trace, we can't see any further.
-            if appended == nil, applied != nil || history.isInferred(receiver) { return chain }
-            let receipt = history.partner(of: proposal)
-            if let receipt { chain.wait(for: .messages([asked, receiver]), until: receipt) }
-            chain.wait(for: .leader, until: appended)
+        // First the write has to get into a leader's log.
+        chain.wait(for: .processing(contacted), until: path.received)
+        let proposal = forwardEvent ?? appendEvent ?? path.proposed
+        chain.wait(for: members.lacksLeader ? .leader : .processing(contacted), until: proposal)
+        if let forwardEvent, let receiver = history.content(forwardEvent)?.to {
+            // If the leader's side wasn't recorded, we can't see any further.
+            if appendEvent == nil, applied != nil || history.isInferred(receiver) { return chain }
+            if let received = history.partner(of: forwardEvent) {
+                chain.wait(for: .messages([contacted, receiver]), until: received)
+            }
+            chain.wait(for: .leader, until: appendEvent)
         }
+
         if effect == .discarded, let truncation {
             chain.wait(for: .majority, until: truncation)
             chain.wait(for: .discardedEntry, until: nil)
             return chain
         }
-        followQuorum(&chain)
+        addReplication(to: &chain)
 
-        if path.applied != nil, let notice = commitNotice, let sending = history.partner(of: notice) {
-            chain.wait(for: .commitNotice(asked), until: sending)
-            chain.wait(for: .messages([asked, history.member(at: sending)]), until: notice)
+        // Finally, the contacted member has to learn of the commit, apply the entry and reply.
+        let hasApplied = path.applied != nil
+        if hasApplied, let commitNotice, let noticeSent = history.partner(of: commitNotice) {
+            chain.wait(for: .commitNotice(contacted), until: noticeSent)
+            chain.wait(for: .messages([contacted, history.member(at: noticeSent)]), until: commitNotice)
         }
-        let knowsCommit = path.applied != nil || asked == members.leader && isCommitted
-        chain.wait(for: knowsCommit ? .apply(asked) : .commitNotice(asked), until: path.applied)
-        if path.applied != nil { chain.wait(for: .processing(asked), until: path.replied) }
+        let knowsOfCommit = hasApplied || (contacted == members.leader && isCommitted)
+        chain.wait(for: knowsOfCommit ? .apply(contacted) : .commitNotice(contacted), until: path.applied)
+        if hasApplied { chain.wait(for: .processing(contacted), until: path.replied) }
         return chain
     }
 
-    /// Follows the copy that completed the majority, from the append to the commit.
-    private func followQuorum(_ chain: inout CriticalPath) {
+    /// Adds the waits from the append to the commit, following the copy that completed the majority. That can be a
+    /// follower's or the leader's own.
+    private func addReplication(to chain: inout CriticalPath) {
         let leader = members.leader
         if isCommitted, let follower = leaderPath.decidingFollower, follower.synced != nil {
             chain.wait(for: .sending(to: follower.member), until: follower.sent)
