@@ -1,18 +1,23 @@
-// Campaigns.swift: what each stage of an election consists of, and why it happened.
+// Campaigns.swift: the details behind each stage of an election.
+//
+// A stage (ElectionStages.swift) only records that something happened: a member campaigned, won or stepped down. The
+// functions here search the events around it for the details that a diagram needs: which messages the member
+// exchanged, who voted for it, and why the old leader gave up its role. An event is an index into the history.
 //
 // READ NEXT  VoteTally.swift
 
 package import Identifiers
 import Trace
 
-/// The requests that a member sent to all others when it took a role, and the replies that it waited for.
+/// The requests that a member sent to its peers on taking a new role, and their replies.
 struct Broadcast {
-    /// The first sending to each member.
+    /// The send event of the first request to each peer.
     var requests: [Int] = []
-    /// The receipt of each member's first reply.
+    /// The receive event of each peer's first reply.
     var replies: [Int] = []
 }
 
+/// A membership change that affects a single member.
 package enum MemberChange {
     case removal(MemberID), newLearner(MemberID), newVoter(MemberID)
 
@@ -23,7 +28,7 @@ package enum MemberChange {
     }
 }
 
-/// Why a leader handed over or stepped down.
+/// Why a leader transferred its leadership or stepped down.
 package enum StepDownReason {
     /// A client asked it to move the leadership.
     case clientRequest
@@ -33,11 +38,13 @@ package enum StepDownReason {
     case overdueDisk
     /// It hadn't heard from a majority of the voters.
     case lostQuorum
+    /// It received a message from a later term.
     case laterTerm(Term, from: MemberID)
 }
 
 extension ElectionEpisode {
-    /// How many of a member's events we search for one that belongs to the same election.
+    /// How many of a member's events we search for one that belongs to the same election. This bounds the cost under
+    /// load, at the risk of missing an event that's further away.
     static let searchLimit = 20_000
 
     /// How many events before a leadership transfer we search for the client request that asked for it.
@@ -80,14 +87,15 @@ extension ElectionEpisode {
         let tally = history.tallies(in: [stage]).first { $0.candidate == winner }
         let campaign = history.roleChange(before: victory)
 
-        // A student's program doesn't report what it counts, but the trace has the votes that it received.
+        // A student's implementation doesn't report the votes it counts, so we fall back on the ones it received.
         var supporters = tally?.supporters ?? [winner]
         if tally?.replies.isEmpty == true, let campaign {
             let replies = broadcast(after: campaign).replies.compactMap(history.content)
             supporters += replies.filter { !$0.reject }.map(\.from)
         }
 
-        // Too few votes only mean something if we've seen the whole campaign and know the voters.
+        // Only give the number of voters if we saw the whole campaign and know that there was a single voter set.
+        // Otherwise a legitimate winner could appear to lack a majority.
         let configuration = stage.before[winner]?.configuration ?? TraceConfiguration()
         let sawCampaign = campaign != nil && !history.isInferred(winner)
         let knowsVoters = !configuration.voters.isEmpty && configuration.outgoing.isEmpty
@@ -95,7 +103,7 @@ extension ElectionEpisode {
         return EpisodeStep.QuorumCount(members: supporters, voters: voterCount)
     }
 
-    /// Whether the winner's own trace shows that it took office with too few votes.
+    /// Whether the winner's own trace shows that it became the leader with too few votes.
     package var wonWithoutQuorum: Bool {
         guard let election else { return false }
         let votes = winningVotes(at: election.firstEvent, in: election)
@@ -115,7 +123,7 @@ extension ElectionEpisode {
 
     // MARK: - Membership changes, transfers and step-downs
 
-    /// Nil unless the stage changes exactly one member.
+    /// The membership change in `stage`. Nil unless we know that it affects exactly one member.
     package func change(in stage: ElectionStage) -> MemberChange? {
         guard let new = history.payload(ConfigurationChanged.self, at: stage.firstEvent)?.configuration,
             let old = stage.before[history.member(at: stage.firstEvent)]?.configuration
@@ -131,12 +139,12 @@ extension ElectionEpisode {
         return changes.count == 1 ? changes[0] : nil
     }
 
-    /// The member to which the leader hands over in this stage.
+    /// The member that the leader asks to take over. Nil if `stage` isn't a leadership transfer.
     package func transferTarget(in stage: ElectionStage) -> MemberID? {
         history.payload(TransferChanged.self, at: stage.firstEvent)?.target
     }
 
-    /// Whether a stage is a failed transfer. A successor that receives the request campaigns at once, without pre-votes.
+    /// Whether `stage` is a leadership transfer that the target didn't act on. False if it's too early to tell.
     package func isFailedTransfer(_ stage: ElectionStage) -> Bool {
         guard let target = transferTarget(in: stage), history.isLongAgo(stage.firstEvent) else { return false }
 
@@ -147,10 +155,12 @@ extension ElectionEpisode {
             return !history.mayContinue
         }
 
+        // A target that receives the request skips the pre-vote. If counting a pre-vote is what triggered its
+        // campaign, this was an ordinary election.
         return history.payload(VoteCounted.self, at: history.cause(of: campaign)?.event) != nil
     }
 
-    /// The reason for a transfer or a step-down. Nil if the traces do not show it.
+    /// The reason for a transfer or step-down stage. Nil if the traces don't show it.
     package func stepDownReason(of stage: ElectionStage) -> StepDownReason? {
         let cause = history.cause(of: stage.firstEvent)?.event
         if history.payload(DiskOverdue.self, at: cause) != nil { return .overdueDisk }

@@ -1,5 +1,12 @@
 // ClientRequest.swift: a request as its client saw it, and the members that took part.
 //
+// Reads and writes both start when a request arrives and end when the client stops waiting. Only the members record
+// traces, so `ClientRequest` has to reconstruct the client's side: it got a reply, gave up, or was still waiting when
+// the trace ended. If the request was entered at a playground prompt, we also have the prompt's record to go by.
+//
+// `Participants` identifies the member that the client contacted, the leader and the voters. In both types, an event
+// (`Int`) is an index into the history.
+//
 // READ NEXT  PromptRequest.swift
 
 package import Identifiers
@@ -8,24 +15,26 @@ package import Trace
 /// The reply that a client received.
 package enum ClientReply: Hashable, Sendable {
     case success
-    /// With the message of the error, if it is known.
+    /// An error, with its message if we know it.
     case failure(String?)
+    /// No reply is known to have reached the client.
     case missing
 
     package var isFailure: Bool { self != .success && self != .missing }
 }
 
-/// A request that a member received.
+/// A request that a member received, from the client's point of view.
 package struct ClientRequest {
+    /// The event in which the member received the request.
     package let arrival: Int
-    /// How a filter names it.
+    /// The arrival's sequence number, which filters use to identify the request.
     package let number: UInt64
     package let reply: ClientReply
-    /// The arrival, and the end of the client's wait.
+    /// The steps at which the client started and stopped waiting.
     package let start: EpisodeStep
     package let end: EpisodeStep
 
-    /// `response` is the event that completes or rejects the request.
+    /// `response` is the event that completes or rejects the request, if any. An earlier cancellation takes precedence.
     init(_ arrival: Int, response: Int?, in history: CausalHistory) {
         self.init(arrival, endingWith: history.cancellation(of: arrival, before: response) ?? response, in: history)
     }
@@ -35,7 +44,7 @@ package struct ClientRequest {
         self.arrival = arrival
         number = history.sequences[arrival]
 
-        // A paused member gets to the request only when it resumes, but the client's wait begins now.
+        // A paused member's events are normally shown when it resumes, but the client is waiting during the pause too.
         var start = history.step(.request, at: arrival)
         start.instant = Instant(moment: history.recordedMoment(of: arrival), depth: start.instant.depth)
         self.start = start
@@ -69,30 +78,30 @@ package struct ClientRequest {
         }
     }
 
-    /// Whether a reply could be among events that were lost.
+    /// Whether the request looks unanswered, but its reply could be in a gap in the trace.
     package func mayLackReply(in history: CausalHistory) -> Bool {
         guard case .noReply = end.kind, let finalEvent = end.event else { return false }
         return history.eventsAfterGaps.contains { arrival < $0 && $0 <= finalEvent }
     }
 
-    /// The length of a stall that ended just before the arrival. A stalled process can't record anything, so the request
-    /// may have spent that time waiting in its socket.
+    /// If the member was stalled just before the arrival, the length of the stall in nanoseconds. A stalled process
+    /// can't record anything, so the request may have spent that time waiting in its socket.
     package func stallBeforeArrival(in phases: [Interval<Phase>]) -> Int64? {
         let stalls = phases.joined { $0.members[start.member]?.impairment == .stalled ? true : nil }
         return stalls.first { $0.contains(start.moment - CausalHistory.onsetTolerance) }?.length
     }
 }
 
-/// The members that a request involves.
+/// The members involved in a request.
 package struct Participants {
-    /// The member that received it.
+    /// The member that received the request from the client.
     package let contacted: MemberID
-    /// The member that handled it as the leader, or else the leader that `contacted` knew, or else `contacted` itself.
+    /// The leader that handled the request. Falls back on the leader that `contacted` knew of, then on `contacted`.
     package let leader: MemberID
     /// Whether `contacted` knew of no leader when the request arrived.
     package let lacksLeader: Bool
     package let voters: [MemberID]
-    /// An excerpt can lack the configuration. `voters` may then include learners.
+    /// False if the part of the traces that we read lacks the configuration. `voters` may then include learners.
     private let knowsVoters: Bool
 
     package var majority: Int { voters.count / 2 + 1 }
@@ -121,7 +130,8 @@ package struct Participants {
         voters = peers.isEmpty ? history.voters(of: leaderState) : (peers + [leader]).sorted()
     }
 
-    /// If learners may be among `voters`, too few members doesn't prove that there was no majority.
+    /// Counts `members` toward a quorum. If `voters` may include learners, falling short doesn't prove that there was
+    /// no majority, so in that case the total is left unknown.
     func count(_ members: [MemberID]) -> EpisodeStep.QuorumCount {
         let isConclusive = knowsVoters || members.count >= majority
         return EpisodeStep.QuorumCount(members: members, voters: isConclusive ? voters.count : nil)
@@ -147,6 +157,7 @@ extension CausalHistory {
         return payload(RequestCompleted.self, at: end)?.code == 0 ? .success : .failure(nil)
     }
 
+    /// The event that canceled a request, provided that it came before the response.
     fileprivate func cancellation(of arrival: Int, before response: Int?) -> Int? {
         let limit = if let response { response - arrival } else { Int.max }
         return events(after: arrival, limit: limit).first {

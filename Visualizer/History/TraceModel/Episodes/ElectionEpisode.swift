@@ -1,22 +1,34 @@
-// ElectionEpisode.swift: a disturbance, what the members did about it, and who led in the end.
+// ElectionEpisode.swift: a disturbance, how the members reacted, and who ended up as the leader.
+//
+// An election episode is a run of consecutive stages (ElectionStages.swift), for example:
+//
+//     n1 crashes -> n2 campaigns -> n3 votes -> n2 is elected -> n1 restarts
+//
+// It doesn't have to contain an election. The old leader may survive the disturbance, or nobody may get enough votes.
+// This file works out when each episode begins and ends, and summarizes its outcome. Times are moments, meaning
+// clock-corrected timestamps in nanoseconds. A phase is an interval in which no member's state changes.
 //
 // READ NEXT  Campaigns.swift
 
 package import Identifiers
 import Trace
 
+/// The part of a run that one election diagram shows.
 package struct ElectionEpisode {
     let history: CausalHistory
+    /// Oldest first, and never empty.
     package let stages: [ElectionStage]
     /// The stages of all later episodes.
     let laterStages: [ElectionStage]
-    /// From the first sign of trouble until the next episode begins.
+    /// The moments from the first sign of trouble until the next episode begins.
     package let period: Range<Int64>
     /// The reason for every vote rejection in the run, keyed by the event in which the voter decided.
     let voteRejections: [Int: VoteRejection]
 
+    /// The last stage in which a member was elected. Nil if nobody was.
     package var election: ElectionStage? { stages.last(where: \.isElection) }
     package var winner: MemberID? { election.map { history.member(at: $0.firstEvent) } }
+    /// The leader before the first stage, if there was one.
     package var oldLeader: Replica? { stages[0].before.values.leader }
     /// The moment of the first stage.
     package var start: Int64 { history.moment(of: stages[0].firstEvent) }
@@ -29,14 +41,14 @@ package struct ElectionEpisode {
         return configuration.voters.isEmpty ? nil : configuration.voters
     }
 
-    /// In how many terms there were candidates, and no winner.
+    /// The number of terms that had candidates but no winner.
     package var failedTerms: Int {
         // A campaign's kind includes its term, so the set has one element per term.
         let termsWithCandidates = Set(stages.filter(\.isCampaign).map(\.kind)).count
         return max(0, termsWithCandidates - stages.count(where: \.isElection))
     }
 
-    /// Its entry in the run's list. It's about the winner and the members at which something went wrong.
+    /// This election's entry in the run's list of episodes, which names the winner and the disturbed members.
     package var episode: Episode {
         let members = stages.filter { $0.isDisturbance || $0.isElection }.map { history.member(at: $0.firstEvent) }
         let firstPreVote = stages.first { $0.kind == .preVote }
@@ -45,7 +57,8 @@ package struct ElectionEpisode {
         return Episode(.election, of: members, at: stages[0].firstEvent, until: end, in: history)
     }
 
-    /// Whether its only faults are orderly stops, and no member runs when the traces end.
+    /// Whether this is just the cluster shutting down: the only faults are graceful stops, and no member is running
+    /// when the traces end.
     package var isShutdown: Bool {
         let faultStages = stages.filter { $0.kind == .fault || $0.kind == .cut }
         guard !faultStages.isEmpty, faultStages.allSatisfy({ history.isGracefulStop($0.lastEvent) }) else {
@@ -58,7 +71,7 @@ package struct ElectionEpisode {
         return election == nil || stages[0].kind == .transfer
     }
 
-    /// An old leader that hadn't stepped down when the new one was elected.
+    /// The previous leader, if it hadn't stepped down when the new one was elected.
     package var staleLeader: Replica? {
         guard let election, let previous = election.before.values.leader, previous.member != winner else { return nil }
 
@@ -69,19 +82,19 @@ package struct ElectionEpisode {
         return stillLeads && isStateKnown ? previous : nil
     }
 
-    /// Whether the next episode began while a fault of this one was still active.
+    /// Whether the next episode began while one of this episode's faults was still active.
     package var isInterrupted: Bool {
         !laterStages.isEmpty && lastStage.faults.contains { $0.since >= start }
     }
 
-    /// The cluster as the episode left it. Symptoms are dated back a little, so we stay clear of the next episode.
+    /// The state in which the episode left the cluster.
     package func finalPhase(in phases: [Interval<Phase>]) -> Phase {
         // Symptoms are backdated a little, so the very end of the period could already show the next episode's.
         let beforeNextEpisode = period.upperBound - CausalHistory.onsetTolerance
         return phases.phase(at: max(history.moment(of: lastStage.lastEvent), beforeNextEpisode))
     }
 
-    /// The outages that began in this episode, or lasted into it.
+    /// The outages that began in this episode or lasted into it.
     package func outages(in phases: [Interval<Phase>]) -> [Interval<Outage>] {
         let end = history.moment(of: (election ?? lastStage).lastEvent)
         return phases.outages.filter { $0.end > start && $0.start <= end }
@@ -89,10 +102,10 @@ package struct ElectionEpisode {
 }
 
 extension CausalHistory {
-    /// Two members' reports of the same trouble can date its start this many nanoseconds apart.
+    /// Two members that observe the same problem may disagree on when it began by this many nanoseconds (250 ms).
     static let onsetTolerance: Int64 = 250_000_000
 
-    /// Oldest first.
+    /// All election episodes, oldest first.
     package var elections: [ElectionEpisode] {
         let groups = groupIntoElectionEpisodes(ElectionStageFinder(self).stages)
         let rejections = voteRejectionsByEvent

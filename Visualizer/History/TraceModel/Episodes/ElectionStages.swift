@@ -1,19 +1,20 @@
-// ElectionStages.swift: the few milestones that change who leads, and the episodes that they form.
+// ElectionStages.swift: condensing a run into the few stages that affect who leads.
 //
-//     campaign elected | fault campaign elected step-down repair | fault repair | transfer campaign elected
+// Very few events matter to leadership: faults and their repair, campaigns, votes, victories and step-downs. Several
+// members often report the same thing, such as a network partition, so we merge similar events into one stage:
 //
-// An episode begins with a disturbance: after an election, in a cluster without faults, or in one that has coped with its
-// faults for over a second. It includes the repair. A fault that nobody injected has no event, so its episode begins
-// with the first member that reacts to it.
+//     events   n1 loses links, n2 loses link, n3 loses link, n2 campaigns, n3 votes, n2 wins
+//     stages   |------------------- cut -------------------| |-campaign--| |-votes-| |elected|
 //
-// Stages only divide a run into episodes. What a diagram shows of each is in ElectionSteps.swift.
+// An event is an index into the history. The stages are then grouped into episodes (ElectionBoundaries.swift), and
+// ElectionSteps.swift decides what a diagram shows of each.
 //
-// READ NEXT  ElectionEpisode.swift
+// READ NEXT  ElectionBoundaries.swift
 
 package import Identifiers
 import Trace
 
-/// One stage of an election, made of similar events that follow each other.
+/// One stage of an election, made up of similar events in quick succession.
 package struct ElectionStage {
     package enum Kind: Hashable {
         /// A process or disk fault began.
@@ -23,22 +24,25 @@ package struct ElectionStage {
         /// A fault ended, or a member restarted.
         case repair
         case transfer, membershipChange
-        /// A member without a leader asks for pre-votes.
+        /// A member without a leader asked whether it could win an election.
         case preVote
         case campaign(Term), votes(Term), elected(Term), stepDown(Term)
     }
 
     package let kind: Kind
+    /// Oldest first, and never empty.
     package var events: [Int]
+    /// Each member's state just before this stage.
     package let before: [MemberID: Replica]
-    /// The members just before the next stage, when they have reacted to this one.
+    /// Each member's state just before the next stage, once it has reacted to this one.
     package var after: [MemberID: Replica]
-    /// The faults that last after it.
+    /// The faults that are active after this stage.
     package var faults: [Fault]
 
     package var isElection: Bool { if case .elected = kind { true } else { false } }
     package var isCampaign: Bool { if case .campaign = kind { true } else { false } }
     package var isStepDown: Bool { if case .stepDown = kind { true } else { false } }
+    /// Whether this is the kind of stage that can set off an election.
     package var isDisturbance: Bool { [.fault, .cut, .transfer, .membershipChange].contains(kind) }
     var firstEvent: Int { events[0] }
     package var lastEvent: Int { events[events.count - 1] }
@@ -47,6 +51,7 @@ package struct ElectionStage {
 /// Finds a run's stages in one pass over the changes to its members' states.
 struct ElectionStageFinder {
     private let history: CausalHistory
+    /// Each member's state before the event that we're looking at.
     private var replicas: [MemberID: Replica] = [:]
     private(set) var stages: [ElectionStage] = []
 
@@ -62,6 +67,8 @@ struct ElectionStageFinder {
                 }
             }
 
+            // Record the resulting state. A stage must not show the effects of a later one, except that a leader has
+            // come back and stepped down.
             replicas = interval.replicas
             if !stages.dropFirst(firstAffected + 1).allSatisfy(\.isStepDown) { firstAffected = stages.count - 1 }
             for index in firstAffected..<stages.count { stages[index].after = replicas }
@@ -70,7 +77,7 @@ struct ElectionStageFinder {
 
     // MARK: - Merging events
 
-    /// Returns the position of the event's stage.
+    /// Adds `event` to a recent stage or starts a new one. Returns that stage's index.
     private mutating func add(_ event: Int, as kind: ElectionStage.Kind) -> Int {
         if let index = stageToExtend(with: event, as: kind) {
             stages[index].events.append(event)
@@ -117,6 +124,7 @@ struct ElectionStageFinder {
         case .stepDown: return old.map { .stepDown($0.term) }
         case .transfer: return .transfer
         case .vote:
+            // A vote makes no difference once its term has a winner.
             let term = history.payload(VoteDecided.self, at: event)?.term ?? new.term
             return stages.contains { $0.kind == .elected(term) } ? nil : .votes(term)
         case .members:
@@ -163,6 +171,7 @@ struct ElectionStageFinder {
         return replicas.values.allSatisfy { $0.newestChange < replica.newestChange }
     }
 
+    /// Whether `member` isn't a voter at this point, and its process goes on to stop because it was removed.
     private func isLeaving(_ member: MemberID, at event: Int) -> Bool {
         let mostUpToDate = replicas.values.max { $0.newestChange < $1.newestChange }
         return !history.voters(of: mostUpToDate).contains(member)

@@ -1,31 +1,40 @@
-// Episodes.swift: the account of what happened, which diagrams only put into words.
+// Episodes.swift: what an episode is, and the queries that all kinds of episode share.
 //
-//     ElectionEpisode   a disturbance, the campaigns after it, and who led in the end
-//     WriteEpisode      one write: the reply to the client, and what became of the entry
+// A trace has far too many events to read, so we group the ones that belong together into episodes:
+//
+//     ElectionEpisode   a disturbance, the campaigns that followed, and who became the leader
+//     WriteEpisode      one write: the client's reply, and the outcome of its log entry
 //     ReadEpisode       one read: who confirmed the leader, and the result
-//     RepairEpisode     a log that differed from the leader's, and how it became equal
-//     KeyLives          the values of the keys, and what wrote or deleted each
+//     RepairEpisode     a Raft log that differed from the leader's, and how it caught up
+//     KeyspaceHistory   the keys' values over time, and what wrote or deleted each
 //
-// An outcome holds at the end of the traces. What the traces do not show is nil, or a case of its own. This file has what
-// all episodes share: the members, what kept them from working, and whether they broke a rule.
+// Episodes hold the facts, and diagrams only present them. Outcomes are as of the end of the traces. Anything that the
+// traces don't show is nil or has its own enum case.
+//
+// Throughout this directory, an event (`Int`) is an index into the `CausalHistory`. A lane holds the events from one
+// boot of one member. A moment (`Int64`) is a timestamp in nanoseconds, corrected for the offsets between clocks.
 //
 // READ NEXT  ClientRequest.swift
 
 package import Identifiers
 import Trace
 
-/// Proof that the members broke a rule of Raft, as those of a disaster or of a student do. A diagram of such traces
-/// must not conclude anything from Raft's guarantees.
+/// Proof that the members broke one of Raft's guarantees, as a disaster scenario or a student's implementation may.
+/// A diagram of such a run must not rely on those guarantees to draw conclusions.
 package enum SafetyViolation {
+    /// Two members were elected in the same term.
     case twoLeaders([MemberID], Term)
+    /// Different entries were applied at the same index.
     case twoEntries([MemberID], LogIndex)
 }
 
 extension CausalHistory {
+    // MARK: - Members
 
+    /// Every member that appears in the history, sorted by ID.
     package var members: [MemberID] { Set(lanes.map(\.member)).sorted() }
 
-    /// The names that members reported when they started. A member that recorded no trace is named by the others.
+    /// The name that each member reported at startup. For a member without a trace, we use the name its peers recorded.
     package var names: [MemberID: String] {
         var names: [MemberID: String] = [:]
         for event in 0..<count {
@@ -39,6 +48,7 @@ extension CausalHistory {
         return names
     }
 
+    /// The member on which `event` happened.
     package func member(at event: Int) -> MemberID { lanes[lane(of: event)].member }
 
     /// The voters in `replica`'s configuration. If that's unknown, we assume that every member votes.
@@ -47,6 +57,7 @@ extension CausalHistory {
         return voters.isEmpty ? members : voters
     }
 
+    /// A safety violation that the recorded events prove, or nil if there's none.
     package var safetyViolation: SafetyViolation? {
         var leaders: [Term: MemberID] = [:]
         var applied: [LogIndex: (term: Term, member: MemberID)] = [:]
@@ -68,23 +79,26 @@ extension CausalHistory {
         return nil
     }
 
+    // MARK: - Searching a lane
 
-    /// The earlier events of the same process, newest first.
+    /// Up to `limit` events that precede `event` in its lane, newest first.
     func events(before event: Int, limit: Int) -> some Collection<Int> {
         (lanes[lane(of: event)].events.lowerBound..<event).suffix(limit).reversed()
     }
 
-    /// The later events of the same process.
+    /// Up to `limit` events that follow `event` in its lane, oldest first.
     func events(after event: Int, limit: Int) -> Range<Int> {
         (event..<lanes[lane(of: event)].events.upperBound).dropFirst().prefix(limit)
     }
 
     func finalEvent(inLaneOf event: Int) -> Int { lanes[lane(of: event)].events.upperBound - 1 }
 
+    /// The latest role change before `event` in its lane.
     func roleChange(before event: Int) -> Int? {
         events(before: event, limit: .max).first { kinds[$0] == RoleChanged.kind.number }
     }
 
+    /// The first role change after `event` in its lane.
     func roleChange(after event: Int) -> Int? {
         events(after: event, limit: .max).first { kinds[$0] == RoleChanged.kind.number }
     }
@@ -94,8 +108,10 @@ extension CausalHistory {
         sequences[last] &- sequences[first] == UInt64(last - first)
     }
 
+    // MARK: - Time
 
-    /// A healthy cluster finishes any exchange of messages within this many nanoseconds.
+    /// We expect a healthy cluster to finish any exchange of messages within this many nanoseconds (20 ms). A longer
+    /// delay is worth showing.
     static let noticeableTime: Int64 = 20_000_000
 
     /// After this many nanoseconds (300 ms), we treat a reply as missing rather than late. A higher value would

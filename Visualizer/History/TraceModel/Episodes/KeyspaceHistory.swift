@@ -1,4 +1,13 @@
-// KeyspaceHistory.swift: the keys of one member, what caused each revision, and who has read them.
+// KeyspaceHistory.swift: one member's keys over time, what caused each revision, and who read them.
+//
+// Every change to etcd's keys creates a new revision. `Keyspace` replays those changes, and this file adds the context
+// that a diagram of a key's lifetime needs: why each revision was written, and which reads and watchers saw it.
+//
+// The reason only emerges over several trace events, so we refine it as they arrive. When a lease ends, for example:
+//
+//     revision-written   A key was deleted. Assume that a client asked for that.
+//     lease-revoked      No, it was deleted because its lease ended.
+//     entry-applied      No client proposed this log entry, so the lease expired.
 //
 // READ NEXT  MemberIntervals.swift
 
@@ -6,16 +15,17 @@ package import Bytes
 package import Identifiers
 package import Trace
 
+/// One member's key-value store up to some point in the history, with the requests that changed and read it.
 package struct KeyspaceHistory {
-    /// What made a revision.
+    /// What caused a revision.
     package enum Origin: Hashable {
         case request, transaction
         case expiry(LeaseID), revocation(LeaseID)
-        /// The traces do not show whether a client revoked the lease.
+        /// The lease ended, but the traces don't show whether it expired or a client revoked it.
         case endOfLease(LeaseID)
     }
 
-    /// A read, with the revision at which it was served or refused.
+    /// A read, with the revision at which it was served or rejected.
     package struct Lookup {
         package enum Result {
             /// The read matched this many keys.
@@ -32,25 +42,29 @@ package struct KeyspaceHistory {
     package let member: MemberID
     package private(set) var keyspace = Keyspace()
     package private(set) var origins: [Revision: Origin] = [:]
+    /// The log entry that wrote each revision.
     package private(set) var entries: [Revision: EntryApplied] = [:]
-    /// The number of the request that has become an entry, by the entry's ID.
+    /// The number of the request behind each log entry, keyed by the entry's ID. It's `.none` if no client asked.
     package private(set) var requests: [UInt64: EventSequence] = [:]
-    /// The reads and the watchers of all members, oldest first.
+    /// The reads on all members, oldest first.
     package private(set) var lookups: [Lookup] = []
+    /// The watchers on all members.
     package private(set) var watchers = Watchers()
 
-    /// The gRPC status code for a revision that was compacted or does not exist yet.
+    /// The gRPC status code for a revision that was compacted or doesn't exist yet.
     private static let outOfRange: UInt64 = 11
 
     /// How many events before a read's completion we search for its result.
     private static let resultSearchLimit = 2
 
+    /// Replays the history up to a consistent cut, which says where to stop in each trace.
     package init(of member: MemberID, in history: CausalHistory, at cut: Cut) {
         self.member = member
         let events = history.displayOrder().map(\.event).filter { $0 < cut.ends[history.lane(of: $0)] }
         for event in events {
             watchers.apply(event, of: history)
 
+            // Clients can contact any member, so we collect everyone's requests, but only replay this member's store.
             let content = history.record(at: event).event
             switch content {
             case .requestProposed(let proposal):
@@ -72,6 +86,7 @@ package struct KeyspaceHistory {
         case .revisionWritten(let written):
             if origins[written.main] == nil { origins[written.main] = .request }
         case .leaseRevoked(let revoked):
+            // If the lease had keys, the previous event deleted the last of them.
             for previous in history.earlier(than: event, within: 1) {
                 guard let written = history.payload(RevisionWritten.self, at: previous) else { continue }
                 origins[written.main] = .endOfLease(revoked.lease)
@@ -116,7 +131,8 @@ package struct KeyspaceHistory {
         }
     }
 
-    /// The value or the tombstone that a key had at a revision. Nil if a revision that the traces lack may have changed it.
+    /// The value or tombstone that `key` had at `revision`. Nil if we know of none, or if a revision that's missing
+    /// from the traces may have changed it.
     package func record(of key: ByteSlice, at revision: Revision) -> Keyspace.Record? {
         guard let record = keyspace.records.last(where: { $0.key == key && $0.written.main <= revision }) else {
             return nil

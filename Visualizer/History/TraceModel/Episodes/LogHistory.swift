@@ -1,10 +1,18 @@
-// LogHistory.swift: the logs of all members at chosen moments, and what their entries contain.
+// LogHistory.swift: every member's Raft log at any point in a run, and what the entries contain.
 //
-// READ NEXT  RepairEpisode.swift
+// Replication diagrams show the members' logs side by side. Rather than store a copy of the logs after every change,
+// we keep the list of events that affect them and replay it for each query. An event is an index into the history,
+// and a position is an index into that shorter list.
+//
+// Raft doesn't interpret the commands it replicates, so those events don't say what's in an entry. To label one, we
+// look up the client request that it came from and the event in which a member applied it.
+//
+// READ NEXT  EntryReplication.swift
 
 package import Identifiers
 package import Trace
 
+/// The members' Raft logs over the course of a run.
 package struct LogHistory: Sendable {
     /// An index and a term identify an entry across all logs.
     private struct EntryKey: Hashable {
@@ -12,12 +20,15 @@ package struct LogHistory: Sendable {
         var term: Term
     }
 
+    /// What a log entry contains.
     package enum Content {
-        /// A request whose entry has changed no key, or that no member has applied.
+        /// A write that changed no key, or that no member has applied.
         case request(RequestReceived, arrival: Int)
+        /// A write, described by its effect on the keys.
         case changes([RevisionWritten], isTransaction: Bool)
-        /// The empty entry with which a leader begins its term.
+        /// The empty entry that a leader appends at the start of its term.
         case election(of: MemberID)
+        /// A lease request, with the command if it was entered at a playground prompt.
         case lease(PromptRequest?)
         /// A lease's expiry.
         case expiry
@@ -32,6 +43,7 @@ package struct LogHistory: Sendable {
             }
         }
 
+        /// Whether the entry involves a key that `filter` excludes.
         package func isHidden(by filter: Filter) -> Bool {
             switch self {
             case .request(let request, _): !filter.allows(key: request.key)
@@ -41,17 +53,18 @@ package struct LogHistory: Sendable {
         }
     }
 
-    /// The logs after one of `events`.
+    /// All members' logs just after one event.
     package struct ClusterLogs {
+        /// The event's index in `LogHistory.events`.
         let position: Int
         package let event: Int
-        /// A moment at which the logs were like this.
+        /// A moment at which the logs were in this state, by default that of the event.
         package var time: Int64
         package let state: [MemberID: Replica]
     }
 
     let history: CausalHistory
-    /// The events that change a log, in the order of their times.
+    /// The events that affect a log or its member's state, in time order.
     let events: [Int]
     /// For each entry, an event in which some member applied it.
     private var applyEvents: [EntryKey: Int] = [:]
@@ -59,7 +72,7 @@ package struct LogHistory: Sendable {
     private var arrivals: [EntryKey: Int] = [:]
     /// The entries that a leader proposed without a client request.
     private var unrequestedEntries: Set<EntryKey> = []
-    /// The terms of the entries that any member has applied.
+    /// The term of the entry that was applied at each index, on any member.
     private(set) var applied: [LogIndex: Term] = [:]
     private(set) var leaders: [Term: MemberID] = [:]
 
@@ -116,8 +129,9 @@ package struct LogHistory: Sendable {
         }
     }
 
+    // MARK: - Replaying the logs
 
-    /// Passes each moment, until `visit` returns false.
+    /// Calls `visit` with the logs after each event, from the start of the run until it returns false.
     func replay(_ visit: (ClusterLogs) -> Bool) {
         var replicas: [MemberID: Replica] = [:]
         for (position, event) in events.enumerated() {
@@ -138,6 +152,7 @@ package struct LogHistory: Sendable {
         return match
     }
 
+    /// The logs as they were at `time`. Nil if that's before the first event.
     package func moment(at time: Int64) -> ClusterLogs? {
         guard let position = events.lastIndex(where: { history.moment(of: $0) <= time }) else { return nil }
         return first(from: position)
@@ -148,6 +163,7 @@ package struct LogHistory: Sendable {
     /// The event in which an entry's client request arrived. Nil if it had none, or the traces lack it.
     package func arrival(of index: LogIndex, _ term: Term) -> Int? { arrivals[EntryKey(index: index, term: term)] }
 
+    /// Describes the entry at `index` in `log` or, if the log doesn't have one, the entry that was applied there.
     package func content(at index: LogIndex, in log: Replica) -> Content {
         let term = log.term(at: index) ?? applied[index] ?? .zero
 
@@ -192,5 +208,6 @@ package struct LogHistory: Sendable {
 }
 
 extension Replica {
+    /// The index of each entry in the log, in ascending order.
     var indexes: [LogIndex] { entries.indices.map { LogIndex(rawValue: first.rawValue &+ UInt64($0)) } }
 }

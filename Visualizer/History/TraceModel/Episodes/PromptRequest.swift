@@ -1,7 +1,11 @@
-// PromptRequest.swift: what a user typed at a prompt, and which request in the traces that became.
+// PromptRequest.swift: a command entered at a playground prompt, and the traced request that it caused.
 //
-// The traces show only the members' side. They lack a request that reached no member, the value of a put that was never
-// applied, and the fact that a client gave up. A prompt knows these things, and adds them as a `PromptRequest`.
+// Traces only show the members' side. They lack requests that reached no member, the value of a put that was never
+// applied, and the error with which a client gave up. The prompt knows these things, and records each command as a
+// `PromptRequest`.
+//
+// The two sides share no request ID, so we match them up by method, key and time. The prompt and the members run on
+// the same machine, which makes their wall-clock times comparable.
 //
 // READ NEXT  WriteEpisode.swift
 
@@ -9,14 +13,14 @@ import Bytes
 import Identifiers
 package import Trace
 
-/// A request that a user typed at a prompt. Its members run on the same machine, so their clocks agree with its times.
+/// An etcdctl command that a user entered at a prompt, and its outcome.
 package struct PromptRequest: Hashable, Sendable {
-    /// Such as `put`, `color`, `blue`.
+    /// The command without its connection flags, such as `put`, `color`, `blue`.
     package let arguments: [String]
     package let method: TraceMethod
-    /// The value of `--endpoints`, which can be the name of a member.
+    /// The value of `--endpoints`, which can be a member's name.
     package let endpoints: String?
-    /// From typing to the reply, in nanoseconds of the wall clock.
+    /// From entering the command to its reply, in wall-clock nanoseconds.
     package let time: ClosedRange<Int64>
     package let reply: ClientReply
 
@@ -48,7 +52,8 @@ package struct PromptRequest: Hashable, Sendable {
         time = start...max(start, end)
     }
 
-    /// Parses a line of a playground's `requests` file: the two times, the reply and the words, separated by tabs.
+    /// Parses a line of a playground's `requests` file, or returns nil if it's malformed. The tab-separated fields are
+    /// the start time, the end time, "ok" or an error message, and then the command's words.
     package init?(line: String) {
         let fields = line.split(separator: "\t", omittingEmptySubsequences: false).map { String($0) }
         guard fields.count > 3, let start = Int64(fields[0]), let end = Int64(fields[1]) else { return nil }
@@ -87,7 +92,7 @@ package struct PromptRequest: Hashable, Sendable {
         return arguments.dropFirst().contains { $0.hasPrefix(key) }
     }
 
-    /// How the request ended according to the prompt.
+    /// The diagram step that ends the request, according to the prompt.
     func lastStep(at member: MemberID, moment: Int64) -> EpisodeStep {
         let kind: EpisodeStep.Kind =
             switch reply {

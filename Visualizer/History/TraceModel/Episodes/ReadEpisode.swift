@@ -1,11 +1,19 @@
 // ReadEpisode.swift: one read, the members that confirmed its leader, and its result.
 //
+// A linearizable read must see every write that completed before it began. A leader may have been replaced without
+// knowing it, so it first confirms its leadership by exchanging heartbeats with a majority. A serializable read skips
+// that check, and may return stale data.
+//
+// `ReadPath` has found the read's events in the traces. This file draws the conclusions that a diagram states: whether
+// the leader was confirmed, what value the read returned, and whether that value was stale.
+//
 // READ NEXT  ElectionStages.swift
 
 import Bytes
 package import Identifiers
 package import Trace
 
+/// What the traces show about one read.
 package struct ReadEpisode {
     package let path: ReadPath
     package let client: ClientRequest
@@ -19,18 +27,19 @@ package struct ReadEpisode {
         members = Participants(at: path.received, handling: path.roundConfirmed ?? path.roundStarted, in: history)
     }
 
-    /// The voters that confirmed the leader, with the leader itself.
+    /// The voters that confirmed the leader, including the leader itself.
     package var confirmingVoters: [MemberID] {
         members.voters.filter { $0 == members.leader || path.confirming.contains($0) }
     }
 
-    /// Whether the traces show that a majority confirmed the leader for this read.
+    /// Whether the traces show that a majority confirmed the leader for this read. A sole voter is its own majority.
     package var isConfirmed: Bool {
         if members.voters == [members.leader] { return true }
         return path.roundConfirmed != nil && confirmingVoters.count >= members.majority
     }
 
-    /// Whether complete traces show that the member had applied every entry that any member had.
+    /// Whether the contacted member had applied every entry in any voter's log when the read arrived. False if the
+    /// traces are too incomplete to prove it, or there's only one voter.
     package var wasUpToDate: Bool {
         let logs = history.state(at: history.cut(through: path.received)).replicas
         guard let contactedLog = logs[members.contacted], !history.isExcerpt, members.voters.count > 1 else {
@@ -49,9 +58,10 @@ package struct ReadEpisode {
         return StaleReadDetector(history).missedWrite(of: path.received, range)
     }
 
+    /// The store's summary of the result. Nil if the traces don't show the read reaching the store.
     package var range: RangeEvaluated? { history.payload(RangeEvaluated.self, at: path.evaluated) }
 
-    /// The trace of a read has no value. It comes from the key's last write, if no revision since then is missing.
+    /// The write whose value a single-key read returned. Nil for any other read, or if we can't be sure.
     package var value: RevisionWritten? {
         guard let event = path.evaluated, let range else { return nil }
         let returnedOneValue = range.returned > 0 && !range.keysOnly && range.rangeEnd.isEmpty
@@ -74,6 +84,7 @@ package struct ReadEpisode {
         return Int64(seenCount) == expectedCount ? lastWrite : nil
     }
 
+    /// What a diagram of this read asserts, for tests to check against the simulator (Claims.swift).
     package var claims: [Claim] {
         var claims = path.deliveries.map { sendEvent, delivery in Claim.message(delivery, at: sendEvent) }
         if let confirmation = path.roundConfirmed {

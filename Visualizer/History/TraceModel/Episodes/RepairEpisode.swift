@@ -1,43 +1,51 @@
-// RepairEpisode.swift: a log that differed from the leader's, and how it became equal.
+// RepairEpisode.swift: a Raft log that differed from the leader's, and how it caught up.
 //
-// The timeline tells us when a member came back from a fault or discarded entries (RunSummary.swift). From there we look for
-// the first change to its log, and compare the logs just before that:
+// A member that has been unavailable lacks the entries written in the meantime. It may also hold conflicting entries
+// that an old leader never committed. The leader repairs its log by sending the former and overwriting the latter.
+//
+// The run's timeline tells us when a member came back from a fault or discarded entries (RunSummary.swift). From there
+// we look for the first change to its log, and compare it with the leader's just before that:
 //
 //     n3   ======= unavailable =======|------|------------|--------->
 //                                   back   before        end: it has the leader's entries on disk
 //
 // If the member never came back, we compare the logs at the end of the traces.
 //
-// READ NEXT  EpisodeStep.swift
+// READ NEXT  LogChanges.swift
 
 package import Identifiers
 import Trace
 
+/// The repair of one member's log.
 package struct RepairEpisode {
     let logs: LogHistory
+    /// The cluster's state over the whole run, as intervals in which no member's state changes.
     let phases: [Interval<Phase>]
+    /// The timeline's entry for this repair, which starts when the member came back.
     let episode: Episode
     /// Whether the member received the entries, but couldn't store them.
     package let isWaitingForDisk: Bool
-    /// The position in `LogHistory.events` at which the repair began.
+    /// The position in `LogHistory.events` at which the repair began. Nil if it hasn't.
     let firstChange: Int?
 
+    /// All logs just before the repair.
     package let before: LogHistory.ClusterLogs
-    /// The leader, or without one the member with the newest log.
+    /// The leader's log at that point or, without a leader, the most up-to-date one.
     package let leader: Replica
-    /// The member that the episode is about.
+    /// The log that needs repair, at the same point.
     package let log: Replica
-    /// The first entry that it lacks, or that differs.
+    /// The first entry that the member lacks, or that conflicts with the leader's.
     package let firstMismatch: LogIndex
     /// The leader's last entry that already existed when the member came back.
     package let lastMissed: LogIndex
-    /// The entry that the member needs in order to have caught up, and the moment at which its disk had it.
+    /// The member has caught up once it has this entry on disk.
     let target: LogIndex
+    /// All logs when the member caught up. Nil if it never did.
     package let end: LogHistory.ClusterLogs?
 
     var history: CausalHistory { logs.history }
 
-    /// Nil if the member's log didn't differ.
+    /// Nil if the member's log didn't differ, or we know too little about the logs to compare them.
     package init?(_ episode: Episode, _ logs: LogHistory, _ phases: [Interval<Phase>]) {
         let member = episode.members[0]
         self.logs = logs
@@ -78,6 +86,7 @@ package struct RepairEpisode {
 
     package var hasBegun: Bool { firstChange != nil }
 
+    /// Whether the member had to discard entries, as opposed to just being behind.
     package var hasConflict: Bool { logs.conflicts(at: firstMismatch, in: log, with: leader) }
 
     package var missedCount: Int { Int(clamping: lastMissed.rawValue &- firstMismatch.rawValue &+ 1) }
@@ -137,11 +146,12 @@ package struct RepairEpisode {
 // MARK: - Comparing the logs
 
 extension LogHistory {
-    /// A member may act on waiting messages this many nanoseconds before anybody reports that it's back.
+    /// A member may act on queued messages up to this many nanoseconds (200 ms) before anyone reports that it's back.
     private static let detectionLag: Int64 = 200_000_000
 
     /// The position of the first event that brings the member's log closer to the leader's.
     fileprivate func repairStart(of episode: Episode, isWaitingForDisk: Bool) -> Int? {
+        // Start looking a little before the member's return, but stay clear of what it did before a short absence.
         let member = episode.members[0]
         let absence = episode.start - (episode.unavailableSince ?? episode.start)
         let searchStart = episode.start - min(Self.detectionLag, absence / 2)
@@ -170,7 +180,7 @@ extension LogHistory {
         return lastTerm(newest) > lastTerm(log) || newest.last >= log.last ? newest : nil
     }
 
-    /// If the leader no longer has its own entry at an index, we compare with the one that was applied there.
+    /// Whether `log` has an uncommitted entry at `index` that the leader will replace.
     package func conflicts(at index: LogIndex, in log: Replica, with leader: Replica) -> Bool {
         guard index > log.commit, let term = log.term(at: index) else { return false }
         if index >= leader.first { return log.conflicts(at: index, with: leader) }
@@ -186,7 +196,7 @@ extension LogHistory {
         if let conflict = log.indexes.first(where: { conflicts(at: $0, in: log, with: leader) }) { return conflict }
         var last = onDisk && log.durable != .zero ? log.durable : log.last
 
-        // A killed member may not have recorded the last entries that it received.
+        // A killed member's trace may lack the last entries it received, but its acknowledgments prove it had them.
         if log.activity == .down { last = max(last, history.lastEntry(acknowledgedBy: log.member)) }
         return last < leader.last ? last.after : nil
     }

@@ -1,7 +1,10 @@
 // VoteTally.swift: the votes that a candidate has counted, and whether they elect it.
 //
-// A candidate needs a majority of the voters. In a joint configuration it needs two: one of the old voters and one of
-// the new. Too few votes mean that it has lost only if its election is over, and the trace shows all of it.
+// A candidate needs votes from a majority of the voters. In a joint configuration, partway through a membership
+// change, it needs a majority of both the old voters and the new ones.
+//
+// We rebuild the count from the candidate's trace. Finding too few votes doesn't prove that it lost, because the
+// election may still be going on or the trace may be incomplete. So a tally also tracks how much we know.
 //
 // SHOWN BY   ClaimTests
 // READ NEXT  LogHistory.swift
@@ -13,20 +16,22 @@ import Trace
 package struct VoteTally: Sendable {
     package let candidate: MemberID
     package let term: Term
-    /// The groups of voters that each need a majority.
+    /// The candidate needs a majority in each of these: two sets in a joint configuration, otherwise one.
     package let voterSets: [[MemberID]]
+    /// For each voter that was counted, whether it granted its vote.
     package private(set) var replies: [MemberID: Bool] = [:]
-    /// Whether the trace has every vote that the candidate has counted, and the voters are known well enough.
+    /// Whether the trace has every vote that the candidate counted, and we have no reason to doubt `voterSets`.
     package private(set) var isComplete = false
     /// Whether the candidate could have won after its trace ends.
     private var mayStillWin = true
 
-    /// If the beginning of the candidate's trace is missing, all members are assumed to vote.
+    /// Counts the votes for `replica`. If the start of its trace is missing, we assume that every member votes.
     init(of replica: Replica, in term: Term, _ history: CausalHistory) {
         candidate = replica.member
         self.term = term
         voterSets = [history.voters(of: replica), replica.configuration.outgoing].filter { !$0.isEmpty }
 
+        // Collect the votes, leaving out pre-votes. Each event has the running totals, which reveal any we've missed.
         var lastVote: Int?
         for lane in history.lanes where lane.member == candidate {
             for event in lane.events {
@@ -55,7 +60,8 @@ package struct VoteTally: Sendable {
         if guessedVoters, hasQuorum != becameLeader { isComplete = false }
     }
 
-    /// A candidate votes for itself, but may win before its own vote is on disk and counted.
+    /// The members that voted for the candidate. That always includes the candidate, although it can win before its
+    /// own vote has been fsynced and counted.
     package var supporters: [MemberID] { Set(replies.filter(\.value).keys).union([candidate]).sorted() }
 
     /// Whether the candidate won. Nil if the trace doesn't show the outcome.
@@ -71,6 +77,7 @@ package struct VoteTally: Sendable {
         }
     }
 
+    /// What a diagram of this tally asserts, for tests to check against the simulator (Claims.swift).
     package var claims: [Claim] {
         var claims = replies.map { voter, granted in Claim.voted(voter, for: candidate, term, granted: granted) }
         if let isWon { claims.append(.elected(candidate, term, isWon)) }
@@ -79,7 +86,7 @@ package struct VoteTally: Sendable {
 }
 
 extension CausalHistory {
-    /// One tally for each member that campaigns or is elected in these stages.
+    /// One tally for each candidate and term in `stages`.
     package func tallies(in stages: [ElectionStage]) -> [VoteTally] {
         var tallies: [VoteTally] = []
         for stage in stages where stage.isCampaign || stage.isElection {

@@ -1,22 +1,29 @@
-// WriteEpisode.swift: one write, from its client to its effect.
+// WriteEpisode.swift: one write, from the client's request to its effect on the store.
 //
-// A write has two outcomes, which can differ. The client may get an error for an entry that a later leader commits.
+// A write becomes an entry in the leader's Raft log. The entry is committed once a majority has it on disk, and then
+// applied to the store. `WritePath` has found those events, which are indexes into the history, and this file works
+// out what they amount to.
+//
+// A write has two outcomes: what the client was told (`client`) and what happened to the entry (`effect`). They can
+// differ. For example, the client may get an error when the leader fails, and the next leader commits the entry anyway.
 //
 // READ NEXT  ReadEpisode.swift
 
 package import Identifiers
 package import Trace
 
+/// What the traces show about one write.
 package struct WriteEpisode {
-    /// What has become of the write at the end of the traces.
+    /// The write's outcome as of the end of the traces.
     package enum Effect {
-        /// The traces show no proposal.
+        /// The traces don't show it being proposed to Raft.
         case notProposed
         case applied
-        /// The entry was committed, but the state machine answered with an error.
+        /// The entry was committed, but applying it returned an error.
         case refused
         /// Other entries were committed in its place.
         case discarded
+        /// The entry has been neither applied nor ruled out.
         case undecided
     }
 
@@ -29,19 +36,22 @@ package struct WriteEpisode {
         let holders: [MemberID]
     }
 
-    /// The write at the member that received it, and at the leader. They differ if it was forwarded.
+    /// The write's events on the member that the client contacted.
     package let path: WritePath
+    /// Its events on the leader. This only differs from `path` if the write was forwarded.
     package let leaderPath: WritePath
     package let client: ClientRequest
     package let members: Participants
-    /// Whether this leader committed the entry. A later one may have done so, too.
+    /// Whether the leader that appended the entry also committed it. If not, see `lateCommit`.
     package let isCommitted: Bool
-    /// The voters whose copies on disk the leader counted: until the commit, or else in its term.
+    /// The voters that the leader knew to have the entry on disk, as of the commit or else the end of its leadership.
     package let holders: [MemberID]
     package let effect: Effect
     let history: CausalHistory
+    /// The event in which the entry was applied, preferably on the contacted member.
     let applied: Int?
 
+    /// The request methods that we treat as writes.
     package static let methods: Set<TraceMethod> = [
         .put, .deleteRange, .txn, .compact, .lease, .auth, .memberChange, .other,
     ]
@@ -97,7 +107,8 @@ package struct WriteEpisode {
         return LateCommit(event: commit, term: committer.term, holders: members.voters.filter(holders.contains))
     }
 
-    /// The event in which its leader deleted the entry, perhaps after a restart. One that is still cut off hasn't.
+    /// The event in which the original leader deleted the entry from its log, perhaps after a restart. Nil if it
+    /// hasn't, for example because it's still partitioned.
     package var truncation: Int? {
         guard let appended = leaderPath.appended else { return nil }
 
@@ -109,16 +120,18 @@ package struct WriteEpisode {
         }
     }
 
-    /// Whether one member applied the entry, and another entry took its place nevertheless.
+    /// Whether the entry was applied and yet replaced by another, which Raft's guarantees should rule out.
     package var isLost: Bool {
         guard effect == .applied, leaderPath.index != .zero else { return false }
         return history.applyEvent(rulingOut: leaderPath.index, leaderPath.term) != nil
     }
 
+    /// The changes that the write made to keys.
     package var changes: [RevisionWritten] { applied.map(history.changes) ?? [] }
 
-    /// The comparisons of a transaction, and the branch that it took. One that only reads has no entry.
+    /// A transaction's comparisons and the branch it took. Nil for other writes, or if the traces lack the decision.
     package var decision: (comparisons: [ComparisonEvaluated], branch: TxnDecided)? {
+        // A read-only transaction has no entry to apply, so we look at the events before its reply instead.
         guard path.request.method == .txn, let end = applied ?? path.replied else { return nil }
         let entry = history.appliedEntry(at: end)
         guard let branch = history.payload(TxnDecided.self, at: entry.decision) else { return nil }
@@ -126,6 +139,7 @@ package struct WriteEpisode {
         return (comparisons, branch)
     }
 
+    /// What a diagram of this write asserts, for tests to check against the simulator (Claims.swift).
     package var claims: [Claim] {
         var claims = leaderPath.followers.map { Claim.message($0.delivery, at: $0.sent) }
         if isCommitted, let event = leaderPath.committed {

@@ -1,7 +1,13 @@
-// CampaignSteps.swift: the steps from an election timeout to a new leader's first commit.
+// CampaignSteps.swift: the diagram steps from a campaign to the new leader's first commit.
 //
-// A member without a quorum repeats its pre-vote every second or two, for as long as the fault lasts. Only its first
-// failure in each term gets a step, and none after the victory.
+//     campaign       A candidate starts a new term, votes for itself and requests the others' votes.
+//     vote           Each voter grants or rejects the request. It fsyncs its vote before replying.
+//     won            With a majority, the candidate becomes the leader and sends its first appends.
+//     first commit   A majority has acknowledged them, so the leader can serve requests.
+//
+// Each function takes an event, which is an index into the history, and returns the steps for it. Most of the work is
+// deciding which step a message is drawn with, so that it appears only once, and how important each step is, since a
+// crowded diagram omits the least important ones.
 //
 // READ NEXT  RepairSteps.swift
 
@@ -73,6 +79,8 @@ extension ElectionEpisode {
         var vote = vote
         let fsync = history.fsync(from: vote.event ?? sendEvent, to: message.departure)
 
+        // If the fsync didn't finish during the episode, the message didn't leave. We can only say so if the fsync's
+        // end isn't simply missing from what we've read of the trace.
         guard let departure = message.departure, period.contains(history.moment(of: departure)) else {
             let leftUnrecorded = message.departure == nil && message.receiveEvent != nil
             if leftUnrecorded || history.isExcerpt { return [vote] }
@@ -87,6 +95,7 @@ extension ElectionEpisode {
             return [vote]
         }
 
+        // The fsync was slow, so the messages move to the step at which it finished.
         var saved = history.step(.voteSaved, at: departure, vote.importance == .minor ? .major : vote.importance)
         saved.fsync = fsync
         saved.outgoing = vote.outgoing

@@ -7,35 +7,43 @@
 //                        \                /
 //     n2                  ===== fsync ====
 //
-// The longest leg is the answer. A slow network delays several messages in a row, so we add up the legs of one kind
-// that each took a noticeable time. In a healthy cluster none does, and the answer is a single leg.
+// Each link in that chain is a leg, and the longest leg is the answer. A slow network delays several messages in a row,
+// though, so we add up legs of the same kind if each took a noticeable time. In a healthy cluster none does.
+//
+// The code for each kind of episode lists its legs in order by calling `wait`, and then asks for `longestWait`.
 //
 // READ NEXT  WriteSteps.swift
 
 package import Identifiers
 
+/// Time that an episode spent waiting for one thing.
 package struct Wait {
+    /// What the episode was waiting for.
     package enum Reason: Hashable {
-        /// The first of these disks to finish ended the wait.
+        /// An fsync. The first member's ended the wait, and any others were about as slow.
         case fsync([MemberID])
+        /// Messages in flight between these members.
         case messages(Set<MemberID>)
         /// The member's process was paused or stalled.
         case frozen(MemberID)
         /// Work or queueing inside a member.
         case processing(MemberID)
+        /// The member had committed entries left to apply.
         case apply(MemberID)
         /// The leader hadn't yet sent the copy that reached this follower.
         case sending(to: MemberID)
+        /// The member hadn't been told that the entry was committed.
         case commitNotice(MemberID)
-        /// A leader to take the request.
+        /// No leader had taken the request yet.
         case leader
+        /// The leader hadn't heard from a majority yet.
         case majority
         /// Too few members were running to form a majority.
         case members(running: Int, of: Int)
         /// The entry was gone, but the member had no way to tell its client.
         case discardedEntry
         case electionTimer(MemberID)
-        /// A campaign that succeeds, after others have failed.
+        /// The attempt that would win the election hadn't begun yet.
         case winner
         case votes
         /// The traces lack the events that would tell.
@@ -47,15 +55,17 @@ package struct Wait {
 
     package var nanoseconds: Int64 { legs.reduce(0) { $0 + $1.length } }
 
+    /// The legs' common reason. For messages, it names the members from all legs.
     package var reason: Reason {
         let firstReason = legs[0].value
         return firstReason.isMessage ? .messages(Set(legs.flatMap(\.value.members))) : firstReason
     }
 }
 
-/// Divides a period into consecutive legs.
+/// Divides a period into consecutive legs, each with a reason. Times are clock-corrected nanoseconds.
 struct CriticalPath {
     private let history: CausalHistory
+    /// The members' states over time.
     private let phases: [Interval<Phase>]
     private let end: Int64
     private var nextLegStart: Int64
@@ -70,8 +80,8 @@ struct CriticalPath {
         nextLegStart = start
     }
 
-    /// Adds the leg that ends with an event. If that event is missing but a later one isn't, we can't tell which leg
-    /// took the time.
+    /// Adds a leg that ends with `event`, an index into the history. If that's nil, the wait lasts for the rest of the
+    /// period, unless a later leg does have an end.
     mutating func wait(for reason: Wait.Reason, until event: Int?) {
         guard let event, !history.isSuspended(event) else {
             if unfinishedReason == nil { unfinishedReason = reason }
@@ -83,6 +93,7 @@ struct CriticalPath {
         unfinishedReason = nil
     }
 
+    /// Adds a leg that ends at `moment` or at the end of the period, whichever is first. Ignores an empty leg.
     mutating func add(_ reason: Wait.Reason, until moment: Int64) {
         var leg = Interval(nextLegStart, min(moment, end), reason)
         guard leg.length > 0 else { return }
@@ -101,6 +112,7 @@ struct CriticalPath {
         nextLegStart = leg.end
     }
 
+    /// Whether `member` was paused or stalled for more than half of `leg`.
     private func isMostlyFrozen(_ member: MemberID, during leg: Interval<Wait.Reason>) -> Bool {
         var frozenTime: Int64 = 0
         for phase in phases where phase.value.members[member]?.isFrozen == true {
@@ -111,7 +123,7 @@ struct CriticalPath {
         return frozenTime > leg.length / 2
     }
 
-    /// Nil if the traces have no times, or don't show where most of the time went.
+    /// The wait that took the most time. Nil if the traces have no timestamps, or don't show its reason.
     var longestWait: Wait? {
         var completePath = self
         completePath.add(unfinishedReason ?? .unknown, until: end)

@@ -1,10 +1,15 @@
-// ElectionSteps.swift: the steps of an election, found by following its terms.
+// ElectionSteps.swift: the diagram steps for an election, found by following its terms.
 //
 //     fault -> timeout -> [pre-vote] -> campaign -> votes -> won -> first commit
 //
-// This file has what disturbed the cluster and where the time went. The rest is in CampaignSteps.swift.
+// This file assembles the list, finds what disturbed the cluster, and works out where the time went. The steps from
+// the timeout onward are built in PreVoteSteps.swift and CampaignSteps.swift.
 //
-// READ NEXT  CampaignSteps.swift
+// An event (`Int`) is an index into the history, a moment is a clock-corrected timestamp in nanoseconds, and a phase is
+// an interval in which no member's state changes. Several functions take `changes`, which are the steps for all of the
+// run's state changes (`changeSteps`).
+//
+// READ NEXT  PreVoteSteps.swift
 
 import Identifiers
 import Trace
@@ -13,7 +18,7 @@ extension ElectionEpisode {
     /// On an election's time scale, we treat things that are this many nanoseconds apart as close together.
     static let shortDelay = CausalHistory.linkReportWindow
 
-    /// `changes` are the steps that `changeSteps` found in `phases`.
+    /// Builds the election's steps, given the run's phases and the changes between them.
     package func stepList(_ phases: [Interval<Phase>], _ changes: [EpisodeStep]) -> StepList {
         let causes = causes(changes)
         var steps = rankedBackgroundSteps(changes, causes: causes) + failedPreVoteSteps
@@ -50,7 +55,7 @@ extension ElectionEpisode {
         return [Interval(start - 1, start, initialPhase)] + phases
     }
 
-    // MARK: What disturbed the cluster
+    // MARK: - What disturbed the cluster
 
     /// The episode's faults, recoveries, leadership transfers, membership changes and step-downs, oldest first.
     package func backgroundSteps(_ changes: [EpisodeStep]) -> [EpisodeStep] {
@@ -152,8 +157,9 @@ extension ElectionEpisode {
         return step
     }
 
-    // MARK: Where the time went
+    // MARK: - Where the time went
 
+    /// The longest wait between `cause` and the victory (CriticalPath.swift). Nil if nobody won, or we can't tell.
     private func longestWait(in list: StepList, since cause: EpisodeStep?) -> Wait? {
         guard let victory = election?.firstEvent, let campaign = history.roleChange(before: victory) else { return nil }
         let waiting = Interval(waitStart(in: list, cause: cause), history.moment(of: victory), ())

@@ -8,17 +8,20 @@
 //     1.9 ms   n2   fsync
 //     2.0 ms   n1   commit(entry 5)    incoming: n2's reply
 //
-// A step holds facts and no words. Each kind has one fixed caption (Captions.swift), which may only say what that step
-// knows. An unusual run therefore gives an unusual list of ordinary steps, and never needs a new sentence.
+// A step holds data rather than text. Each kind has one fixed caption (Captions.swift) that only uses the step's own
+// data. An unusual run therefore produces an unusual list of ordinary steps, and never needs a new caption.
 //
 // READ NEXT  StepList.swift
 
 package import Identifiers
 package import Trace
 
-/// A position in the history. Many simulated events share a moment, so causal depth breaks the tie.
+/// A point in time by which steps are sorted. Many simulated events share a timestamp, so causality breaks the tie.
 package struct Instant: Hashable, Comparable {
+    /// A timestamp in nanoseconds, corrected for the offsets between the members' clocks.
     package let moment: Int64
+    /// The Lamport timestamp, which is higher for an effect than for its cause. The default sorts before every event
+    /// at the same moment, and `.max` sorts after them.
     var depth = -1
 
     package static func < (left: Instant, right: Instant) -> Bool {
@@ -26,6 +29,7 @@ package struct Instant: Hashable, Comparable {
     }
 }
 
+/// One step in a diagram, with the messages and the fsync that are drawn along with it.
 package struct EpisodeStep {
     package enum Kind {
         /// A fault began or ended, or a role changed while a request waited.
@@ -37,7 +41,7 @@ package struct EpisodeStep {
         case gaveUp(String?)
         /// The member's trace ends while the request is still open.
         case noReply
-        /// Only the prompt at which the request was typed knows about these two.
+        /// A request or reply that's missing from the traces, but that a playground prompt recorded.
         case unrecordedRequest, unrecordedReply
 
         // A write.
@@ -51,13 +55,13 @@ package struct EpisodeStep {
         /// The leader of a later term committed the entry.
         case lateCommit(LogIndex, Term, QuorumCount)
         case commitLearned(LogIndex)
-        /// The revision is nil if no key changed.
+        /// A member applied the entry to its store. The revision is nil if no key changed.
         case apply(LogIndex, Revision?)
         /// A member applied an entry that rules this one out.
         case superseded(LogIndex)
         case databaseWritten
 
-        // A read.
+        // A read. Its read index is the log entry that a member must have applied before it can answer.
         case readIndexRequest(to: MemberID)
         case leadershipCheck(readIndex: LogIndex)
         /// The leader repeated heartbeats that had been lost.
@@ -68,13 +72,15 @@ package struct EpisodeStep {
         case read(Revision)
 
         // An election.
+        /// The last message that a follower got from its leader before timing out.
         case lastContact(leader: MemberID)
         case timeout(Silence?), repeatedTimeout
         case preVote, preVoteFailed
         case campaign(Term, isTransfer: Bool)
         case vote(for: MemberID, Term)
+        /// A voter rejected this candidate.
         case refusal(of: MemberID, VoteRejection)
-        /// A vote reached the disk after a long time, or was still waiting for it.
+        /// A vote's fsync finished after a noticeable delay, or didn't finish during the episode.
         case voteSaved, voteUnsaved
         case won(Term, QuorumCount)
         case firstCommit(LogIndex, Term)
@@ -95,7 +101,7 @@ package struct EpisodeStep {
         /// Left out of the default diagram, however much room there is.
         case detail
         case minor, major
-        /// It explains the outcome.
+        /// Needed to explain the outcome.
         case decisive
         /// Never omitted.
         case essential
@@ -104,7 +110,7 @@ package struct EpisodeStep {
     /// The voters that agreed to something, out of how many.
     package struct QuorumCount {
         package let members: [MemberID]
-        /// Nil if the traces lack the configuration.
+        /// The total number of voters. Nil if the traces don't establish it.
         package let voters: Int?
 
         package var isMajority: Bool {
@@ -124,6 +130,7 @@ package struct EpisodeStep {
     /// A WAL write, from when it was issued until it was durable.
     package struct Fsync {
         package let start: Instant
+        /// Nil if the traces don't show it finishing.
         package let end: Instant?
         /// How long the fsync itself took, if the write spent a noticeable time waiting before it.
         package var ownNanoseconds: Int64?
@@ -134,7 +141,7 @@ package struct EpisodeStep {
     package let kind: Kind
     package let member: MemberID
     package var instant: Instant
-    /// Nil if the evidence is an interval or a prompt's record, instead of a single event.
+    /// The index of the step's event in the history. Nil if it's based on an interval or a prompt's record instead.
     package var event: Int?
     package var importance = Importance.essential
     /// The messages that led to this step, and those that it sent.
@@ -161,14 +168,17 @@ package struct EpisodeStep {
     }
 }
 
+/// A Raft message, which a diagram draws as an arrow between two members.
 package struct StepMessage {
     package let content: TraceMessage
     package let sent: Instant
+    /// Nil if the message isn't shown arriving.
     package var received: Instant?
     package var fate: DeliveryStatus
     /// Whether it arrived after the outcome was decided.
     package var isLate = false
 
+    /// Whether the message arrived in time for `decision`, with no noticeable delay between the two.
     func arrived(justBefore decision: Instant) -> Bool {
         guard let received, received <= decision else { return false }
         return decision.moment - received.moment <= CausalHistory.noticeableTime
@@ -183,6 +193,7 @@ extension CausalHistory {
     /// When the member gave up the role that it had at `event`. Nil if it kept the role for the rest of that boot.
     func endOfRole(heldAt event: Int) -> Instant? { roleChange(after: event).map(instant) }
 
+    /// Creates the step for `event`. Each of its messages can be given by either its send or its receive event.
     func step(
         _ kind: EpisodeStep.Kind, at event: Int, _ importance: EpisodeStep.Importance = .essential,
         incoming: [Int] = [], outgoing: [Int] = []
@@ -192,6 +203,7 @@ extension CausalHistory {
             incoming: incoming.compactMap(stepMessage), outgoing: outgoing.compactMap(stepMessage))
     }
 
+    /// Describes the WAL write between two events. `durable` is nil if the traces don't show it finishing.
     func fsync(from issued: Int, to durable: Int?) -> EpisodeStep.Fsync {
         var fsync = EpisodeStep.Fsync(start: instant(of: issued), end: durable.map(instant))
         guard let durable else { return fsync }
@@ -206,11 +218,11 @@ extension CausalHistory {
         return fsync
     }
 
-    /// The message that an event sends or receives. Nil if it never left its sender.
+    /// The message that `event` sends or receives. Nil if there's none, or it never left its sender.
     func stepMessage(at event: Int) -> StepMessage? {
         guard let content = content(event) else { return nil }
         guard let message = message(sentAt: event) ?? partner(of: event).flatMap(message(sentAt:)) else {
-            // Only the receipt is on record, so all we know is that it was sent earlier.
+            // Only the receive event was recorded, so we place the send immediately before it.
             let sent = Instant(moment: moment(of: event), depth: lamport(of: event) - 1)
             return StepMessage(content: content, sent: sent, received: instant(of: event), fate: .received)
         }

@@ -1,9 +1,16 @@
-// ReadSteps.swift: the steps of a read, found by following its heartbeat round.
+// ReadSteps.swift: the diagram steps for a read, found by following its heartbeat round.
+//
+// A linearizable read must see every earlier write. The leader notes its commit index as the read index, and confirms
+// that it's still the leader by exchanging heartbeats with a majority. The member that the client contacted can answer
+// once it has applied the log up to that index. The steps in brackets aren't always needed:
 //
 //     request -> [ask the leader] -> heartbeats -> confirmed -> read index -> [apply up to it] -> read -> reply
 //
 // A serializable read skips straight from the request to the read. Unlike a write, a read has no effect once its
 // client is gone, so the list ends with the client's last step.
+//
+// An event (`Int`) is an index into the history. We identify a message by its send event if that was recorded, and by
+// its receive event otherwise. `partner` leads from one to the other.
 //
 // READ NEXT  ElectionSteps.swift
 
@@ -25,6 +32,7 @@ extension ReadEpisode {
         return list
     }
 
+    /// This read's messages of one type.
     private func messages(_ type: TraceMessageType) -> [Int] {
         path.messages.filter { history.content($0)?.type == type }
     }
@@ -99,6 +107,7 @@ extension ReadEpisode {
         }
     }
 
+    /// The heartbeat round and its result. Empty if there was no round, or the leader is the only voter.
     private var confirmationSteps: [EpisodeStep] {
         guard let roundStart = path.roundStarted, let round = history.payload(ReadRoundStarted.self, at: roundStart),
             members.voters != [members.leader]
@@ -122,6 +131,7 @@ extension ReadEpisode {
             for index in steps.indices { steps[index].markLateMessages(after: stepDown) }
         }
 
+        // Leave out replies that aren't shown arriving or getting lost, and those sent after the client had finished.
         for index in steps.indices {
             steps[index].outgoing.removeAll { message in
                 message.content.type != .heartbeat && (message.fate == .notRecorded || message.sent > end)
@@ -135,6 +145,7 @@ extension ReadEpisode {
         return steps
     }
 
+    // MARK: - Reading the store
 
     /// The contacted member learns the read index, catches up to it if necessary, and reads the keys.
     private var resultSteps: [EpisodeStep] {
@@ -165,6 +176,7 @@ extension ReadEpisode {
         var chain = CriticalPath(from: list.origin, to: client.end.moment, history, list.phases)
         chain.wait(for: .processing(contacted), until: path.queued)
 
+        // First the read waits for its read index.
         if path.roundStarted == nil {
             let isSoleVoter = members.voters == [contacted]
             chain.wait(for: isSoleVoter ? .processing(contacted) : .leader, until: path.indexKnown)

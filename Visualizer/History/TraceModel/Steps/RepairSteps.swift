@@ -1,7 +1,14 @@
-// RepairSteps.swift: the steps by which a follower's log came to match the leader's.
+// RepairSteps.swift: the diagram steps by which a follower's Raft log came to match the leader's.
+//
+// When a follower comes back from a fault, it rejects the leader's appends until one starts where their logs agree.
+// It then truncates any conflicting entries and stores the missing ones. If the leader no longer has those, it sends
+// a snapshot instead. The steps in brackets aren't always needed:
 //
 //     recovery -> [append rejected] -> append accepted -> [truncate] -> caught up
 //                                   \> snapshot ---------------------/
+//
+// The end of the file covers ordinary replication, where no log needs repair. An event (`Int`) is an index into the
+// history, and a position is an index into `LogHistory.events`.
 //
 // READ NEXT  KeyspaceHistory.swift
 
@@ -9,6 +16,7 @@ import Identifiers
 import Trace
 
 extension RepairEpisode {
+    /// The repair's steps, as far as it got before the traces end.
     package var stepList: StepList {
         guard let firstChange else { return StepList(recoverySteps, phases) }
         var steps = recoverySteps + attemptSteps(before: logs.events[firstChange])
@@ -31,8 +39,7 @@ extension RepairEpisode {
         return StepList(steps, phases)
     }
 
-    /// The end of the member's fault. We may only notice the end of a silence after the repair has begun, and then it
-    /// would look like its result.
+    /// What made the repair possible: the follower's return, and any election that it had to wait for.
     private var recoverySteps: [EpisodeStep] {
         let changes = history.changeSteps(in: phases)
         let recovery = changes.last(where: isReturnBeforeRepair)
@@ -54,6 +61,8 @@ extension RepairEpisode {
         return (step.moment...change.after.start).contains(episode.start)
     }
 
+    /// The appends that the follower rejected, and the one that caused the event `change`. Empty if it already had the
+    /// entries and was only waiting for its disk.
     private func attemptSteps(before change: Int) -> [EpisodeStep] {
         guard !isWaitingForDisk else { return [] }
         let attempts = logs.attempts(before: change)

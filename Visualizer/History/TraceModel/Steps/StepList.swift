@@ -1,8 +1,12 @@
 // StepList.swift: the steps of one episode, and the state of the cluster around them.
 //
-// The files next to this one find the steps by following one identifier through the traces: a write's log entry, a
-// read's heartbeat round or an election's term. Faults and roles come from the same phases that
-// the timeline draws, and get sorted in by time.
+// A diagram of an election, write, read or log repair is drawn from a `StepList`. The neighboring files find the
+// episode's own steps by following one identifier through the traces: a write's log entry, a read's heartbeat round
+// or an election's term.
+//
+// This file adds the context, such as a crash or a new leader while the request was waiting. That comes from the run's
+// phases, the intervals in which no member's state changes. The timeline draws the same phases, so the two agree.
+// Times are moments, meaning clock-corrected timestamps in nanoseconds.
 //
 // SHOWN BY   EpisodeStepTests
 // READ NEXT  CriticalPath.swift
@@ -10,13 +14,15 @@
 package import Identifiers
 import Trace
 
+/// Everything that a diagram needs to draw one episode.
 package struct StepList {
-    /// In the order they happened.
+    /// The steps in the order they happened.
     package var steps: [EpisodeStep]
     /// The phases of the whole run.
     package let phases: [Interval<Phase>]
-    /// The moment that the diagram calls 0.
+    /// The moment that the diagram labels as time 0.
     package let origin: Int64
+    /// What the episode spent the most time waiting for, if we know.
     package var longestWait: Wait?
 
     package init(_ unsorted: [EpisodeStep], _ phases: [Interval<Phase>]) {
@@ -31,14 +37,14 @@ package struct StepList {
         origin = firstTimedStep?.moment ?? endOfRun
     }
 
-    /// The moment whose phase shows the cluster as the episode found it.
+    /// The moment at which to look up the cluster's initial state, before any step has changed it.
     package var initialMoment: Int64 {
         guard let first = steps.first else { return origin }
         let openingSteps = steps.prefix { $0.moment == first.moment }
         return openingSteps.contains(where: \.changesState) ? first.moment - 1 : first.moment
     }
 
-    /// Whether a member belonged to the cluster at some point of the episode.
+    /// Whether `member` belonged to the cluster at some point during the episode.
     package func includes(_ member: MemberID) -> Bool {
         let moments = [initialMoment] + steps.map(\.moment)
         return moments.contains { moment in
@@ -47,17 +53,17 @@ package struct StepList {
         }
     }
 
-    /// Removes the least important step. Returns false if all of them are more important than `limit`.
+    /// Removes the least important step to save room. Returns false if all steps are more important than `limit`.
     package mutating func omitStep(upTo limit: EpisodeStep.Importance) -> Bool {
         guard let lowest = steps.map(\.importance).min(), lowest <= limit else { return false }
 
-        // How the trouble began and how it ended say more than the repetitions in between.
+        // Take one from the middle. How a problem began and ended says more than the repetitions in between.
         let candidates = steps.indices.filter { steps[$0].importance == lowest }
         steps.remove(at: candidates[candidates.count / 2])
         return true
     }
 
-    /// Makes the last change of some kind more important, because it explains what follows.
+    /// Makes the last matching state change at least decisive, so that it's among the last steps to be omitted.
     mutating func promoteLastChange(where matches: (PhaseChange) -> Bool) {
         guard let index = steps.lastIndex(where: { $0.change.map(matches) == true }) else { return }
         steps[index].importance = max(steps[index].importance, .decisive)
@@ -82,7 +88,7 @@ extension EpisodeStep {
 extension CausalHistory {
     // MARK: - State changes
 
-    /// A step for every change in these phases, oldest first.
+    /// A step for every state change in `phases`, oldest first.
     package func changeSteps(in phases: [Interval<Phase>]) -> [EpisodeStep] {
         let steps = phases.changes(of: members).map(changeStep)
         return (steps + instantRestartSteps(in: phases)).sorted { $0.instant < $1.instant }

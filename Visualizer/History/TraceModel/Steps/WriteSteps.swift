@@ -1,9 +1,14 @@
-// WriteSteps.swift: the steps of a write, found by following its log entry.
+// WriteSteps.swift: the diagram steps for a write, found by following its log entry.
+//
+// A follower forwards a write to the leader, which appends it to its Raft log and sends it to the followers. Once a
+// majority has fsynced the entry, it's committed and can be applied to the store:
 //
 //     request -> [forward] -> append -> fsync on each member -> commit -> apply -> reply
 //
-// The client can give up at any point of this chain, and the entry carries on regardless. So the list doesn't end with
-// the client's last step, but when the entry has been applied or ruled out.
+// The client can give up at any point, and the entry carries on regardless. So the list continues past the client's
+// last step, until the entry has been applied or ruled out.
+//
+// An event (`Int`) is an index into the history. A step's importance determines how soon a crowded diagram omits it.
 //
 // READ NEXT  ReadSteps.swift
 
@@ -44,10 +49,11 @@ extension WriteEpisode {
         return list
     }
 
-    /// The database file is written in the background, usually long after the reply.
+    /// The step in which the write reached the database file. That happens in the background, usually long after the
+    /// reply, so it isn't part of `stepList`.
     package var databaseStep: EpisodeStep? { path.pagesDurable.map { history.step(.databaseWritten, at: $0) } }
 
-    // MARK: Replication
+    // MARK: - Replication
 
     /// The event in which a follower sent the write to the leader. Nil if it wasn't forwarded.
     private var forwardEvent: Int? {
@@ -80,7 +86,7 @@ extension WriteEpisode {
         return step
     }
 
-    /// A follower that missed the entry, or was busy with older ones, gets it later, and perhaps from a later leader.
+    /// The copies that were sent later, because a follower missed the first one or was busy with older entries.
     private func resendSteps(until end: Instant) -> [EpisodeStep] {
         guard let appendEvent else { return [] }
         var sendEvents: [Int] = []
@@ -212,20 +218,23 @@ extension WriteEpisode {
         return step
     }
 
-    /// The copies that the leader counted explain the commit. Another follower's only matters if it was slow.
     private func importance(ofFsync step: EpisodeStep) -> EpisodeStep.Importance {
+        // If a later leader committed the entry, these copies explain how it survived.
         guard isCommitted else { return effect == .applied ? .decisive : .major }
 
+        // The fsyncs in the quorum explain the commit, above all the one that completed it.
         if step.member == slowestDisks[0] { return .essential }
         if holders.contains(step.member) { return .decisive }
         if step.member == members.leader { return .major }
 
+        // Any other follower's only matters if it was slow. An unfinished one adds little if the critical path
+        // already names its disk.
         if case .fsyncStarted = step.kind, slowestDisks.contains(step.member) { return .detail }
         let duration = step.fsync?.nanoseconds ?? (history.span.upperBound - step.moment)
         return duration > CausalHistory.noticeableTime ? .major : .detail
     }
 
-    // MARK: The outcome
+    // MARK: - The outcome
 
     /// The entry's commit, by its own leader or a later one.
     private var commitStep: EpisodeStep? {
@@ -253,14 +262,14 @@ extension WriteEpisode {
         return history.step(.superseded(index), at: conflictingApply)
     }
 
-    /// The receipt of the message that told the applying member about the commit. Nil if it was the leader.
+    /// The receive event that told the applying member about the commit. Nil if that member was the leader.
     private var commitNotice: Int? {
         guard let applied, let commit = history.cause(of: applied)?.event else { return nil }
         guard let cause = history.cause(of: commit)?.event, let message = history.content(cause) else { return nil }
         return message.type == .app || message.type == .heartbeat ? cause : nil
     }
 
-    // MARK: Where the time went
+    // MARK: - Where the time went
 
     /// Breaks the write's latency down into consecutive waits (CriticalPath.swift).
     private func criticalPath(of list: StepList) -> CriticalPath {
@@ -280,6 +289,7 @@ extension WriteEpisode {
             chain.wait(for: .leader, until: appendEvent)
         }
 
+        // Then it waits for a majority. If the entry is deleted instead, the client waits in vain from there on.
         if effect == .discarded, let truncation {
             chain.wait(for: .majority, until: truncation)
             chain.wait(for: .discardedEntry, until: nil)
