@@ -168,7 +168,7 @@ struct ProofTests {
                 "History/TraceModel/Episodes/ClientRequest",
             ]
         ),
-        ([.mvcc], ["History/TraceModel/Episodes/KeyLives", "History/TraceModel/Members/Keyspace"]),
+        ([.mvcc], ["History/TraceModel/Episodes/KeyspaceHistory", "History/TraceModel/Members/Keyspace"]),
     ]
 
     @Test("every kind of event that a picture's source mentions is covered by a test")
