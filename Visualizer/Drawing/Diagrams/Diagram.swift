@@ -9,7 +9,7 @@
 //          the problems found in the traces.
 // READ NEXT  DiagramKind.swift
 
-package import Identifiers
+import Identifiers
 package import TraceModel
 
 /// The input of a diagram.
@@ -65,10 +65,9 @@ package enum OutputFormat: String, CaseIterable, Sendable {
 
     /// The format that a file's extension stands for.
     package init?(ofFile path: String) {
-        guard path.contains("." as Character), let ending = path.split(separator: ".").last?.lowercased() else {
-            return nil
-        }
-        self.init(rawValue: ending == "mmd" ? "mermaid" : ending)
+        guard path.contains("." as Character) else { return nil }
+        guard let fileExtension = path.split(separator: ".").last?.lowercased() else { return nil }
+        self.init(rawValue: fileExtension == "mmd" ? "mermaid" : fileExtension)
     }
 }
 
@@ -77,62 +76,4 @@ package struct DiagramError: Error, Hashable, Sendable, CustomStringConvertible 
     package let reason: String
     package var description: String { reason }
     package init(_ reason: String) { self.reason = reason }
-}
-
-/// The names that members reported when they started. A member without a name is shown by its ID.
-package struct MemberNames: Sendable {
-    /// All members in the traces, sorted by name.
-    package let members: [MemberID]
-    private var names: [MemberID: String] = [:]
-    /// Names of more than one member. If a member is removed and added again, it has another ID, but often the same
-    /// name.
-    private let shared: Set<String>
-
-    package init(_ names: [MemberID: String]) {
-        self.names = names
-        members = names.sorted { $0.value < $1.value }.map(\.key)
-        shared = []
-    }
-
-    package init(_ history: CausalHistory) {
-        let known = history.names
-        names = known
-        shared = Set(Dictionary(grouping: known.values) { $0 }.filter { $0.value.count > 1 }.keys)
-        members = history.members.sorted { (known[$0] ?? "", $0) < (known[$1] ?? "", $1) }
-    }
-
-    /// The name to show in a diagram, such as `n3`. If several members have this name, `n3:52db`, with the beginning of
-    /// the ID.
-    package subscript(member: MemberID) -> String {
-        if member == .none { return "no member" }
-        guard let name = names[member] else { return "\(member)" }
-        let id = shared.contains(name) ? ":\("\(member)".prefix(4))" : ""
-        return Typography.printable(name) + id
-    }
-
-    /// Host names without their domain, if that keeps them distinct.
-    var withoutDomains: MemberNames {
-        var short = self
-        short.names = names.mapValues { $0.count > 16 ? String($0.prefix { $0 != "." }) : $0 }
-        return Set(short.names.values).count == Set(names.values).count ? short : self
-    }
-
-    /// Finds members by their name or ID, as given in a filter.
-    package func members(called text: String) -> [MemberID] {
-        members.filter { names[$0] == text || self[$0] == text || "\($0)" == text }
-    }
-
-    /// Several names, separated by spaces.
-    func list(_ members: [MemberID]) -> String { members.map { self[$0] }.joined(separator: " ") }
-
-    /// The same in the order of the columns.
-    func sortedList(_ some: [MemberID]) -> String {
-        list(members.filter(some.contains) + some.filter { !members.contains($0) })
-    }
-
-    /// A CSS class for the elements of a member: its name in letters, digits and underscores.
-    func laneClass(_ member: MemberID) -> String {
-        let name = self[member].lowercased()
-        return "lane-" + name.map { $0.isASCII && ($0.isLetter || $0.isNumber) ? String($0) : "_" }.joined()
-    }
 }

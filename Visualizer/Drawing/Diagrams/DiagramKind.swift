@@ -66,11 +66,13 @@ package enum DiagramKind: String, CaseIterable, Sendable {
 
     /// Whether a filter selects events in a way that only the detailed diagram can follow.
     package func needsDetails(for filter: Filter) -> Bool {
-        let isOfEvents = filter.terms != nil || filter.indexes != nil || filter.window != nil || filter.request != nil
+        let selectsLogRange = filter.terms != nil || filter.indexes != nil
+        let selectsEvents = selectsLogRange || filter.window != nil || filter.request != nil
+        let selectsKeysOrMembers = !filter.keys.isEmpty || !filter.members.isEmpty
         return switch self {
         case .write, .read, .mvcc: false
-        case .election, .replication: isOfEvents || filter.showsAll || !filter.keys.isEmpty || !filter.members.isEmpty
-        case .timeline: isOfEvents || filter.showsAll
+        case .election, .replication: selectsEvents || filter.showsAll || selectsKeysOrMembers
+        case .timeline: selectsEvents || filter.showsAll
         }
     }
 

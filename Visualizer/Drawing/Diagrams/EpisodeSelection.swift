@@ -14,54 +14,68 @@ import Trace
 package import TraceModel
 
 extension DiagramRequest {
+    // MARK: - Recording the user's choice
+
     /// Picks an episode by number, and returns the diagram that shows it. `kind` is the diagram that the user named.
     package mutating func choose(episode number: Int, as kind: DiagramKind) throws(DiagramError) -> DiagramKind {
         let episodes = RunSummary(history).episodes
-        guard let found = episodes.first(where: { $0.number == number }),
-            let own = DiagramKind(rawValue: found.kind.rawValue)
+        guard let match = episodes.first(where: { $0.number == number }),
+            let matchingKind = DiagramKind(rawValue: match.kind.rawValue)
         else {
-            throw DiagramError(
-                "there is no episode \(number); this run's timeline has \(Typography.pluralized(episodes.count, "episode"))"
-            )
+            let available = Typography.pluralized(episodes.count, "episode")
+            throw DiagramError("there is no episode \(number); this run's timeline has \(available)")
         }
-        guard kind == own || kind == .timeline else {
+        guard kind == matchingKind || kind == .timeline else {
             throw DiagramError(
-                "episode \(number) belongs to `\(own.rawValue)`, not `\(kind.rawValue)`; the timeline shows the numbers"
-            )
+                "episode \(number) belongs to `\(matchingKind.rawValue)`, not `\(kind.rawValue)`; "
+                    + "the timeline shows the numbers")
         }
-        episode = found
-        return own
+        episode = match
+        return matchingKind
     }
 
-    /// Narrows the choice to a member or a key prefix. If the word could be either, it's the member.
-    package mutating func choose(subject word: String, for kind: DiagramKind) throws(DiagramError) {
-        if kind == .election || kind == .replication || kind != .mvcc && !names.members(called: word).isEmpty {
-            var named = Filter()
-            named.members = [word]
-            subjects = try named.chosenMembers(names)
-            if kind == .timeline { filter.members = [word] }
+    /// Narrows the choice to a member or a key prefix. If `subject` could be either, it's taken as a member.
+    package mutating func choose(subject: String, for kind: DiagramKind) throws(DiagramError) {
+        let isMember =
+            switch kind {
+            case .election, .replication: true
+            case .mvcc: false
+            case .write, .read, .timeline: !names.members(called: subject).isEmpty
+            }
+        if isMember {
+            var memberFilter = Filter()
+            memberFilter.members = [subject]
+            subjects = try memberFilter.chosenMembers(names)
+            if kind == .timeline { filter.members = [subject] }
         } else {
-            filter.keys = [word.hasSuffix("*") ? String(word.dropLast()) : word]
+            // Keys always match by prefix, so a trailing wildcard adds nothing.
+            filter.keys = [subject.hasSuffix("*") ? String(subject.dropLast()) : subject]
         }
     }
 
-    func isSubject(among members: [MemberID]) -> Bool { subjects.isEmpty || members.contains(where: subjects.contains) }
+    /// Whether `members` includes one that the user asked about. Always true if the user didn't name a member.
+    private func includesSubject(_ members: [MemberID]) -> Bool {
+        subjects.isEmpty || members.contains(where: subjects.contains)
+    }
+
 
     func chosen(among elections: [ElectionEpisode]) -> ElectionEpisode? {
         if let episode { return elections.containing(episode, in: history) }
-        let own = elections.filter { isSubject(among: $0.episode.members) }
-        return own.last { !$0.isShutdown } ?? own.last
+        let candidates = elections.filter { includesSubject($0.episode.members) }
+        return candidates.last { !$0.isShutdown } ?? candidates.last
     }
 
     /// Nil if no log differed on the chosen occasion, or without one on any.
     func chosenRepair(in run: RunSummary, _ logs: LogHistory) -> RepairEpisode? {
-        var candidates = run.repairs.filter {
-            isSubject(among: $0.members) && ($0.isOngoing || history.detailedRange.contains($0.start))
+        var candidates = run.repairs.filter { repair in
+            includesSubject(repair.members) && (repair.isOngoing || history.detailedRange.contains(repair.start))
         }
         if let episode {
-            // The user may have chosen it in an outline, whose times are slightly different.
-            let own = candidates.filter { $0.members == episode.members }
-            candidates = [own.min { abs($0.start - episode.start) < abs($1.start - episode.start) } ?? episode]
+            // The user may have picked the episode from the outline of a long trace, where times differ slightly from
+            // those in this history. So we look for the closest start time rather than an equal one.
+            let withSameMembers = candidates.filter { $0.members == episode.members }
+            let closest = withSameMembers.min { abs($0.start - episode.start) < abs($1.start - episode.start) }
+            candidates = [closest ?? episode]
         }
         for candidate in candidates.reversed() {
             if let repair = RepairEpisode(candidate, logs, run.phases) { return repair }
@@ -69,62 +83,98 @@ extension DiagramRequest {
         return nil
     }
 
+    // MARK: - Writes and reads
+
+    /// How many requests to go back when picking one from a background load. While the load is running, its newest
+    /// requests aren't in every member's trace yet, so a slightly older one gives a more complete diagram.
+    private static let loadLookback = 40
+
     /// The arrival of the chosen write or read, and the last such request that was typed at a prompt. If there's only the typed
     /// one, no member recorded it.
     func chosenRequest(_ kind: DiagramKind) -> (arrival: Int?, typed: PromptRequest?) {
         if let episode { return (episode.firstEvent(in: history), nil) }
-        // Lease renewals share their method with grants, so requests without a key count only if typed, or as a last resort.
-        let (main, all): (Set<TraceMethod>, Set<TraceMethod>) =
-            kind == .read ? ([.range], [.range]) : ([.put, .deleteRange, .txn], WriteEpisode.methods)
-        let latest = { (arrivals: [Int]) in
-            arrivals.max { (history.recordedMoment(of: $0), $0) < (history.recordedMoment(of: $1), $1) }
-        }
-        let typed = history.promptRequests.last { typed in
-            all.contains(typed.method)
-                && filter.keys.allSatisfy { typed.arguments.dropFirst().first?.hasPrefix($0) == true }
-        }
-        if let typed, isAtPrompt, subjects.isEmpty {
-            let own = history.requests([typed.method]).filter { history.promptRequest(at: $0) == typed }
-            let later = newest(main).filter {
-                history.time(of: $0)?.wall ?? 0 > typed.time.upperBound && history.promptRequest(at: $0) == nil
+
+        // We prefer requests that involve a key. Routine lease renewals are traced with the same method as lease
+        // grants, so a request without a key only counts if the user entered it, or as a last resort.
+        let keyMethods: Set<TraceMethod> = kind == .read ? [.range] : [.put, .deleteRange, .txn]
+        let allMethods: Set<TraceMethod> = kind == .read ? [.range] : WriteEpisode.methods
+
+        // At a prompt, show the request that the user just entered, unless another client has sent one since.
+        if let entered = lastPromptRequest(allMethods), isAtPrompt, subjects.isEmpty {
+            let enteredArrivals = history.requests([entered.method]).filter { history.promptRequest(at: $0) == entered }
+            let laterArrivals = newest(keyMethods).filter { arrival in
+                let arrivalTime = history.time(of: arrival)?.wall ?? 0
+                return arrivalTime > entered.time.upperBound && history.promptRequest(at: arrival) == nil
             }
-            return (latest(own + later), typed)
+            return (latestEvent(among: enteredArrivals + laterArrivals), entered)
         }
-        var unhidden = self
-        unhidden.filter.hiddenKeys = []
-        // The newest requests of a running load aren't in every member's trace yet.
-        let ofLoad = { unhidden.newest(main).prefix(40).last }
-        return (latest(newest(main)) ?? ofLoad() ?? latest(newest(all)), nil)
+
+        if let arrival = latestEvent(among: newest(keyMethods)) { return (arrival, nil) }
+        if let arrival = recentLoadArrival(keyMethods) { return (arrival, nil) }
+        return (latestEvent(among: newest(allMethods)), nil)
     }
+
+    /// Returns the last request entered at a prompt that uses one of `methods` and matches the filter's keys.
+    private func lastPromptRequest(_ methods: Set<TraceMethod>) -> PromptRequest? {
+        history.promptRequests.last { request in
+            guard methods.contains(request.method) else { return false }
+            let key = request.arguments.dropFirst().first
+            return filter.keys.allSatisfy { prefix in key?.hasPrefix(prefix) == true }
+        }
+    }
+
+    /// Returns a recent request from the background load, whose keys the filter normally hides.
+    private func recentLoadArrival(_ methods: Set<TraceMethod>) -> Int? {
+        var includingLoad = self
+        includingLoad.filter.hiddenKeys = []
+        return includingLoad.newest(methods).prefix(Self.loadLookback).last
+    }
+
+    /// Returns the event that was recorded last. Ties go to the higher event index.
+    private func latestEvent(among events: [Int]) -> Int? {
+        events.max { (history.recordedMoment(of: $0), $0) < (history.recordedMoment(of: $1), $1) }
+    }
+
 
     /// The part of the run that a diagram needs in full detail, and the episode there.
     package func focus(of kind: DiagramKind) -> (time: ClosedRange<Int64>, episode: Episode?) {
         let run = RunSummary(history)
-        var found = episode
-        if found == nil, kind == .election { found = chosen(among: run.elections)?.episode }
-        if found == nil, kind == .replication {
-            found = run.repairs.last { isSubject(among: $0.members) }
-        }
-        // If no member ever had to catch up, `replication` follows the last write.
-        if found == nil, [.replication, .write, .read].contains(kind) {
-            let (arrival, typed) = chosenRequest(kind)
-            found = run.requests.individual.last { arrival != nil && $0.value.arrival == arrival }?.value.episode
-            if found == nil,
-                let time = arrival.map(history.moment) ?? typed?.time.lowerBound ?? run.requests.load.last?.start
-            {
+        var target = episode
+        if target == nil, kind == .election { target = chosen(among: run.elections)?.episode }
+        if target == nil, kind == .replication { target = run.repairs.last { includesSubject($0.members) } }
+
+        // If no member ever had to catch up, the replication diagram follows the last write instead.
+        if target == nil, [.replication, .write, .read].contains(kind) {
+            let (arrival, entered) = chosenRequest(kind)
+            if let arrival {
+                target = run.requests.individual.last { $0.value.arrival == arrival }?.value.episode
+            }
+            if target == nil, let time = requestTime(arrival: arrival, entered: entered, in: run) {
                 return (time...time, nil)
             }
         }
-        if let found { return (found.start...max(found.start, found.end), found) }
-        let time = min(history.span.upperBound, filter.time.map { history.span.lowerBound + $0.lowerBound } ?? .max)
+        if let target { return (target.start...max(target.start, target.end), target) }
+
+        // With no episode to go by, use the start of the filter's time range, or else the end of the run.
+        var time = history.span.upperBound
+        if let selectedTime = filter.time {
+            time = min(time, history.span.lowerBound + selectedTime.lowerBound)
+        }
         return (time...time, nil)
+    }
+
+    /// Returns the best available time for a request that has no episode of its own.
+    private func requestTime(arrival: Int?, entered: PromptRequest?, in run: RunSummary) -> Int64? {
+        if let arrival { return history.moment(of: arrival) }
+        if let entered { return entered.time.lowerBound }
+        return run.requests.load.last?.start
     }
 }
 
 extension [ElectionEpisode] {
     func containing(_ episode: Episode, in history: CausalHistory) -> ElectionEpisode? {
-        let event = episode.firstEvent(in: history)
-        return first { $0.stages[0].events[0] == event }
-            ?? self.min { abs($0.start - episode.start) < abs($1.start - episode.start) }
+        let firstEvent = episode.firstEvent(in: history)
+        if let exactMatch = first(where: { $0.stages[0].events[0] == firstEvent }) { return exactMatch }
+        return self.min { abs($0.start - episode.start) < abs($1.start - episode.start) }
     }
 }

@@ -10,6 +10,9 @@ import TraceModel
 
 /// What a diagram of the whole cluster shows: the selected part of a history, and the selected members.
 struct Excerpt: Sendable {
+    /// Keeps a detailed diagram of a long run to a readable length. `--all` lifts the limit.
+    private static let defaultStepLimit = 60
+
     let history: CausalHistory
     let names: MemberNames
     let filter: Filter
@@ -31,14 +34,15 @@ struct Excerpt: Sendable {
         selection = try request.selection()
         range = filter.range(in: history, of: selection)
         members = try filter.chosenMembers(names)
-        lanes = Dictionary(uniqueKeysWithValues: members.enumerated().map { ($1, $0) })
+        lanes = Dictionary(uniqueKeysWithValues: zip(members, members.indices))
         footnotes = Footnotes(history, names)
         footnotes.omit("earlier or later event", history.count - range.count)
         if range.isEmpty { throw DiagramError("no event in these traces matches the filter") }
     }
 
-    /// The third level draws only this many of the last steps.
-    var stepLimit: Int { filter.showsAll ? .max : 60 }
+    /// The most steps that a `--details` diagram draws. If there are more, it keeps the last ones.
+    var stepLimit: Int { filter.showsAll ? .max : Self.defaultStepLimit }
+
     var events: Set<Int> { Set(history.order[range].map { Int($0) }) }
 
     /// Throws if no log entry was selected, because `diagram` would be empty.
@@ -57,12 +61,13 @@ extension DiagramRequest {
     func selection() throws(DiagramError) -> Selection? {
         let selection = Selection(filter, in: history)
         guard selection?.isEmpty == true else { return selection }
-        var words: [String] = []
-        if let number = filter.request { words.append("has the number \(number)") }
+
+        var criteria: [String] = []
+        if let number = filter.request { criteria.append("has the number \(number)") }
         if !filter.keys.isEmpty {
-            words.append("involves keys that start with `\(filter.keys.joined(separator: "` or `"))`")
+            criteria.append("involves keys that start with `\(filter.keys.joined(separator: "` or `"))`")
         }
-        throw DiagramError("no request in these traces \(words.joined(separator: " and "))")
+        throw DiagramError("no request in these traces \(criteria.joined(separator: " and "))")
     }
 
     /// The requests that match the filter, newest first.
@@ -76,13 +81,13 @@ extension Filter {
     /// The selected members, or all members if the filter names none.
     func chosenMembers(_ names: MemberNames) throws(DiagramError) -> [MemberID] {
         var chosen: [MemberID] = []
-        for text in members {
-            let found = names.members(called: text)
-            if found.isEmpty {
+        for name in members {
+            let matches = names.members(called: name)
+            if matches.isEmpty {
                 throw DiagramError(
-                    "no member is named `\(text)` in these traces; the members are \(names.list(names.members))")
+                    "no member is named `\(name)` in these traces; the members are \(names.list(names.members))")
             }
-            chosen += found
+            chosen += matches
         }
         return chosen.isEmpty ? names.members : names.members.filter(chosen.contains)
     }

@@ -38,103 +38,123 @@ package struct GraphvizError: Error, Hashable, Sendable, CustomStringConvertible
     package let message: String
 
     package var description: String {
-        "Graphviz failed while \(step): \(message.isEmpty ? "it gave no reason" : message). Nothing was drawn, because a "
-            + "diagram with warnings may look right but be wrong."
+        let reason = message.isEmpty ? "it gave no reason" : message
+        return "Graphviz failed while \(step): \(reason). Nothing was drawn, because a diagram with warnings may look "
+            + "right but be wrong."
     }
 }
 
-/// Messages since the last `check`. Graphviz passes one message in several pieces.
-private let problems = Mutex<String>("")
+/// The warnings and errors that Graphviz has reported since the last `takeMessages`.
+private let pendingMessages = Mutex<String>("")
 
-/// The address of the only libgvc context, or 0 before its first use. Used only in `Graphviz.render`, under this lock.
-private let context = Mutex<UInt>(0)
+/// The address of the libgvc context, or 0 until it's created. `Graphviz.render` holds this lock while using it.
+private let contextAddress = Mutex<UInt>(0)
 
 package enum Graphviz {
+    /// Two pixels per point, which looks sharp on high-resolution screens.
+    private static let pngDotsPerInch = "144"
+
+    /// The layout engine for graphs that don't set the `layout` attribute. Graphviz loads the default either way, so we
+    /// pick one that shares a plugin with `nop`, the engine that our diagrams use.
+    private static let defaultEngine = "neato"
+
     /// Renders a graph in the DOT language and appends the diagram to `output`. The graph's attribute `layout` chooses
     /// the layout engine; the default is `neato`. Graphviz always loads the default, and this one shares a plugin
     /// with `nop`, the engine that our diagrams use.
     package static func render(
-        _ graph: String, as format: DiagramFormat, into output: inout ByteBuffer
+        _ source: String, as format: DiagramFormat, into output: inout ByteBuffer
     ) throws(GraphvizError) {
-        // `failure` carries the error out of the closure. It is thrown after the lock has been released.
-        var diagram = ByteBuffer()
+        // `failure` carries an error out of the closure, to be thrown once the lock is released.
+        var image = ByteBuffer()
         var failure: GraphvizError?
-        context.withLock { address in
+        contextAddress.withLock { address in
             do throws(GraphvizError) {
-                if address == 0 { address = try begin() }
-                try draw(graph, format, in: address, &diagram)
-            } catch { failure = error }
+                if address == 0 { address = try createContext() }
+                try renderLocked(source, as: format, contextAt: address, into: &image)
+            } catch {
+                failure = error
+            }
         }
         if let failure { throw failure }
-        output.append(diagram.view)
+        output.append(image.view)
     }
 
-    private static func begin() throws(GraphvizError) -> UInt {
+    /// Redirects Graphviz's warnings and errors to `pendingMessages`, then creates a context and returns its address.
+    private static func createContext() throws(GraphvizError) -> UInt {
         // SAFETY: the callback captures nothing and only reads the C string during the call.
         agseterr(AGWARN)
-        _ = unsafe agseterrf { piece in
-            guard let piece = unsafe piece else { return 0 }
-            let words = unsafe String(cString: piece)
-            problems.withLock { $0 += words }
+        _ = unsafe agseterrf { cString in
+            guard let cString = unsafe cString else { return 0 }
+            let fragment = unsafe String(cString: cString)
+            pendingMessages.withLock { $0 += fragment }
             return 0
         }
-        guard let made = unsafe gvContext() else { throw GraphvizError(step: "starting", message: "no context") }
-        try check("starting")
-        return UInt(bitPattern: made)
+
+        guard let context = unsafe gvContext() else { throw GraphvizError(step: "starting", message: "no context") }
+        try checkForErrors(while: "starting")
+        return UInt(bitPattern: context)
     }
 
-    /// Throws if Graphviz has reported anything since the last call, or if `failed` is true.
-    private static func check(_ step: String, failed: Bool = false) throws(GraphvizError) {
-        let messages = problems.withLock { text in
-            let messages = text
-            text = ""
-            return messages
-        }
+    /// Returns the pending messages and clears them.
+    private static func takeMessages() -> String {
+        pendingMessages.withLock { exchange(&$0, with: "") }
+    }
+
+    /// Throws if Graphviz has reported anything since the last check, or if `failed` is true.
+    private static func checkForErrors(while step: String, failed: Bool = false) throws(GraphvizError) {
+        let messages = takeMessages()
         guard failed || !messages.isEmpty else { return }
-        // Graphviz's messages contain line breaks. Join them into one line.
-        let words = messages.split(whereSeparator: \.isNewline).joined(separator: " | ")
-        throw GraphvizError(step: step, message: words)
+        let singleLine = messages.split(whereSeparator: \.isNewline).joined(separator: " | ")
+        throw GraphvizError(step: step, message: singleLine)
     }
 
-    private static func draw(
-        _ text: String, _ format: DiagramFormat, in address: UInt, _ output: inout ByteBuffer
+    /// Parses, lays out and renders a graph. The caller must hold the context's lock.
+    private static func renderLocked(
+        _ source: String, as format: DiagramFormat, contextAt address: UInt, into output: inout ByteBuffer
     ) throws(GraphvizError) {
-        // Drop messages that an earlier rendering left.
-        try? check("starting")
+        // Discard any messages left over from an earlier graph, so they aren't blamed on this one.
+        _ = takeMessages()
+
         // SAFETY: `address` is the context that `begin` created. It is never freed, and the lock prevents concurrent
         // use.
         guard let context = unsafe OpaquePointer(bitPattern: address) else {
             throw GraphvizError(step: "starting", message: "no context")
         }
+
+        // Parse the source.
         // SAFETY: agmemread copies the text. It returns nil for a syntax error, and reports it through the callback.
-        guard let graph = unsafe agmemread(text) else {
-            try check("reading the graph", failed: true)
+        guard let graph = unsafe agmemread(source) else {
+            try checkForErrors(while: "reading the graph", failed: true)
             return
         }
         defer { _ = unsafe agclose(graph) }
-        try check("reading the graph")
-        // Sharp on high-resolution screens. This affects only PNG.
-        if format == .png { unsafe graphviz_set(graph, "dpi", "144") }
+        try checkForErrors(while: "reading the graph")
+        if format == .png { unsafe graphviz_set(graph, "dpi", pngDotsPerInch) }
+
+        // Lay out the graph. Graphviz requires this step even if the source already gives every position.
         // SAFETY: graph and context are valid until the end of this function; the layout is freed before the graph.
-        let laid = unsafe graphviz_layout(context, graph, "neato")
-        defer { if laid == 0 { _ = unsafe gvFreeLayout(context, graph) } }
-        try check("laying out the graph", failed: laid != 0)
+        let hasLayout = unsafe graphviz_layout(context, graph, defaultEngine) == 0
+        defer { if hasLayout { _ = unsafe gvFreeLayout(context, graph) } }
+        try checkForErrors(while: "laying out the graph", failed: !hasLayout)
+
         var data: UnsafeMutablePointer<CChar>?
-        // SAFETY: on success, `data` points to `length` bytes. They are copied and then freed below.
-        let (rendered, length) = withLength { unsafe gvRenderData(context, graph, format.rawValue, &data, &$0) }
+        let (status, length) = withLength { unsafe gvRenderData(context, graph, format.rawValue, &data, &$0) }
         defer { if let data = unsafe data { unsafe gvFreeRenderData(data) } }
-        try check("rendering \(format.rawValue)", failed: rendered != 0)
+        try checkForErrors(while: "rendering \(format.rawValue)", failed: status != 0)
         guard let data = unsafe data else { throw GraphvizError(step: "rendering", message: "no bytes") }
-        unsafe output.appendUnsafely(upTo: length) { space in
-            unsafe space.baseAddress?.copyMemory(from: UnsafeRawPointer(data), byteCount: length)
+        unsafe output.appendUnsafely(upTo: length) { destination in
+            unsafe destination.baseAddress?.copyMemory(from: UnsafeRawPointer(data), byteCount: length)
             return length
         }
     }
 
     /// Calls a function that reports a length through a pointer. The length is an `unsigned int` in older versions of
     /// Graphviz and a `size_t` in newer ones, so we let the compiler infer its type.
-    private static func withLength<Length: BinaryInteger>(_ call: (inout Length) -> Int32) -> (Int32, Int) {
+    private static func withLength<Length: BinaryInteger>(_ call: (inout Length) -> Int32) -> (
+        status: Int32, length: Int
+    ) {
         var length: Length = 0
-        return (call(&length), Int(length))
+        let status = call(&length)
+        return (status, Int(length))
     }
 }

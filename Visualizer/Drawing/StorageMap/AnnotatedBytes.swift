@@ -31,132 +31,228 @@ package struct AnnotatedBytes {
         package let revision: Int
     }
 
-    private let whole: ByteView
-    private var found: [Field] = []
+    /// A longer key or value is shown as its first `previewBytes`, followed by its length.
+    private static let maxShownBytes = 24
+    private static let previewBytes = 8
 
-    /// In the order of their bytes.
-    package var all: [Field] { found.sorted { $0.range.lowerBound < $1.range.lowerBound } }
+    /// The whole record or page.
+    private let source: ByteView
+    private var unsortedFields: [Field] = []
+
+    /// The fields, in the order they appear in the bytes.
+    package var all: [Field] { unsortedFields.sorted { $0.range.lowerBound < $1.range.lowerBound } }
 
     private mutating func add(
-        _ part: ByteView, _ name: String, _ value: String, role: Field.Role = .other, revision: Int = 0
+        _ bytes: ByteView, name: String, value: String, role: Field.Role = .other, revision: Int = 0
     ) {
-        let start = part.offset(in: whole)
-        if !part.isEmpty {
-            found.append(
-                Field(range: start..<start + part.count, name: name, value: value, role: role, revision: revision))
-        }
+        let start = bytes.offset(in: source)
+        guard !bytes.isEmpty else { return }
+        let range = start..<start + bytes.count
+        unsortedFields.append(Field(range: range, name: name, value: value, role: role, revision: revision))
     }
 
-    private static func text(_ bytes: ByteView) -> String {
-        bytes.count <= 24
-            ? Typography.printable(bytes) : "\(Typography.printable(bytes.prefix(8)))… \(bytes.count) bytes"
+    private static func preview(_ bytes: ByteView) -> String {
+        if bytes.count <= maxShownBytes { return Typography.printable(bytes) }
+        return "\(Typography.printable(bytes.prefix(previewBytes)))… \(bytes.count) bytes"
     }
 
     // MARK: Records
 
     package init(record frame: ByteView) {
-        whole = frame
+        source = frame
         guard frame.count >= Frame.wordBytes else { return }
         let length = Frame.split(frame.littleEndian(at: 0)).recordBytes
+        add(frame.prefix(Frame.wordBytes), name: "length", value: "\(length) bytes")
+
         let body = frame.dropFirst(Frame.wordBytes)
-        add(frame.prefix(Frame.wordBytes), "length", "\(length) bytes")
         addMessage("walpb.Record", body.prefix(min(length, body.count)))
-        if length < body.count, body.count - length < 8 { add(body.dropFirst(length), "padding", "") }
+        if length < body.count, body.count - length < Frame.wordBytes {
+            add(body.dropFirst(length), name: "padding", value: "")
+        }
     }
 
-    private static let messages = RaftMessagesSchema.messages + EtcdAPISchema.messages
-    private static let enums = RaftMessagesSchema.enums + EtcdAPISchema.enums
-    /// The message in a field `data`, by the value of the field `type` before it.
-    private static let contents = [
-        "METADATA": "walpb.Metadata", "ENTRY": "raftpb.Entry", "STATE": "raftpb.HardState",
+    // MARK: - Protobuf messages
+
+    /// The varint that starts a protobuf field. Its low three bits give the encoding, and the rest the field's number.
+    private struct FieldTag {
+        enum Encoding: UInt64 {
+            case varint = 0
+            case lengthDelimited = 2
+        }
+
+        let encoding: Encoding
+        let number: UInt64
+
+        /// Returns nil for any other encoding.
+        init?(_ varint: UInt64) {
+            guard let encoding = Encoding(rawValue: varint & 0b111) else { return nil }
+            self.encoding = encoding
+            number = varint >> 3
+        }
+    }
+
+    private static let messageSchemas = RaftMessagesSchema.messages + EtcdAPISchema.messages
+    private static let enumSchemas = RaftMessagesSchema.enums + EtcdAPISchema.enums
+
+    /// WAL records and log entries declare their `data` field as plain bytes, but it holds another message. This table
+    /// says which one, given the enum value in the preceding `type` field.
+    private static let payloadMessages = [
+        "METADATA": "walpb.Metadata",
+        "ENTRY": "raftpb.Entry",
+        "STATE": "raftpb.HardState",
         "SNAPSHOT": "walpb.Snapshot",
-        "EntryNormal": "etcdserverpb.InternalRaftRequest", "EntryConfChange": "raftpb.ConfChange",
+        "EntryNormal": "etcdserverpb.InternalRaftRequest",
+        "EntryConfChange": "raftpb.ConfChange",
     ]
 
-    private mutating func addMessage(_ message: String, _ bytes: ByteView) {
-        let fields = Self.messages.first { $0.name == message }?.fields ?? []
+    /// Labels a message's fields, and those of nested messages. Stops at the first malformed or unknown field.
+    private mutating func addMessage(_ messageName: String, _ bytes: ByteView) {
+        guard let schema = Self.messageSchemas.first(where: { $0.name == messageName }) else { return }
         var cursor = ByteCursor(bytes)
-        var start = 0
-        var type = ""
-        while let tag = try? cursor.readVarint(), let number = try? cursor.readVarint(), [0, 2].contains(tag & 7),
-            let field = fields.first(where: { UInt64($0.number) == tag >> 3 })
-        {
-            let name = field.name == "crc" ? "checksum" : field.name.lowercased()
-            let head = bytes[start..<cursor.position]
-            guard let data = try? cursor.take(tag & 7 == 2 ? Int(clamping: number) : 0) else { return }
-            var inner = name == "data" ? Self.contents[type] : nil
-            if case .message(let nested) = field.kind { inner = nested }
-            if tag & 7 == 0 {
-                if name == "type" { type = Self.text(number, of: field) }
-                add(head, name, Self.text(number, of: field))
-            } else if let inner {
-                add(head, name, "\(number) bytes")
-                addMessage(inner, data)
-            } else {
-                add(bytes[start..<cursor.position], name, Self.text(data))
+        var payloadMessage: String?
+        while cursor.position < bytes.count {
+            // Both encodings follow the tag with a varint, which is either the field's value or its length.
+            let start = cursor.position
+            guard let tag = try? FieldTag(cursor.readVarint()), let varint = try? cursor.readVarint() else { return }
+            guard let field = schema.fields.first(where: { UInt64($0.number) == tag.number }) else { return }
+            let tagAndVarint = bytes[start..<cursor.position]
+            let schemaName = field.name.lowercased()
+            let name = field.name == "crc" ? "checksum" : schemaName
+
+            switch tag.encoding {
+            case .varint:
+                let enumCase = Self.enumCaseName(for: varint, in: field)
+                if schemaName == "type" { payloadMessage = enumCase.flatMap { Self.payloadMessages[$0] } }
+                let radix = field.name == "crc" ? 16 : 10
+                add(tagAndVarint, name: name, value: enumCase ?? String(varint, radix: radix))
+
+            case .lengthDelimited:
+                guard let contents = try? cursor.take(Int(clamping: varint)) else { return }
+                var nestedMessage = schemaName == "data" ? payloadMessage : nil
+                if case .message(let declaredMessage) = field.kind { nestedMessage = declaredMessage }
+
+                if let nestedMessage {
+                    add(tagAndVarint, name: name, value: "\(varint) bytes")
+                    addMessage(nestedMessage, contents)
+                } else {
+                    add(bytes[start..<cursor.position], name: name, value: Self.preview(contents))
+                }
             }
-            start = cursor.position
         }
     }
 
-    private static func text(_ number: UInt64, of field: FieldSchema) -> String {
-        guard case .enumeration(let name) = field.kind else {
-            return String(number, radix: field.name == "crc" ? 16 : 10)
-        }
-        return enums.first { $0.name == name }?.values.first { UInt64(exactly: $0.number) == number }?.name
-            ?? "\(number)"
+    /// Returns the schema's name for an enum value, or nil if the field isn't an enum or the value is unknown.
+    private static func enumCaseName(for value: UInt64, in field: FieldSchema) -> String? {
+        guard case .enumeration(let enumName) = field.kind else { return nil }
+        guard let schema = enumSchemas.first(where: { $0.name == enumName }) else { return nil }
+        return schema.values.first { UInt64(exactly: $0.number) == value }?.name
     }
 
     // MARK: Pages
 
-    private static let header = [("page", 8), ("kind", 2), ("elements", 2), ("more pages", 4)]
-    private static let meta = [
-        ("magic", 4), ("version", 4), ("page size", 4), ("flags", 4), ("root page", 8), ("sequence", 8),
-        ("free list", 8),
-        ("pages used", 8), ("transaction", 8), ("checksum", 8),
+    /// A little-endian integer in a fixed layout.
+    private struct IntegerField {
+        let name: String
+        let bytes: Int
+        var radix = 10
+        /// Values to show by name instead of as a number.
+        var valueNames: [UInt64: String] = [.max: "none"]
+    }
+
+    private static let pageHeaderLayout = [
+        IntegerField(name: "page", bytes: 8),
+        IntegerField(name: "kind", bytes: 2, valueNames: [1: "branch", 2: "leaf", 4: "meta"]),
+        IntegerField(name: "elements", bytes: 2),
+        IntegerField(name: "more pages", bytes: 4),
+    ]
+
+    private static let metaLayout = [
+        IntegerField(name: "magic", bytes: 4, radix: 16),
+        IntegerField(name: "version", bytes: 4),
+        IntegerField(name: "page size", bytes: 4),
+        IntegerField(name: "flags", bytes: 4),
+        IntegerField(name: "root page", bytes: 8),
+        IntegerField(name: "sequence", bytes: 8),
+        IntegerField(name: "free list", bytes: 8),
+        IntegerField(name: "pages used", bytes: 8),
+        IntegerField(name: "transaction", bytes: 8),
+        IntegerField(name: "checksum", bytes: 8, radix: 16),
+    ]
+
+    private static let bucketHeaderLayout = [
+        IntegerField(name: "root page", bytes: 8),
+        IntegerField(name: "sequence", bytes: 8),
     ]
 
     /// `bytes` are those of this page in the file of `tree`, with all further pages of its node.
     package init(page: Int, _ bytes: ByteView, in tree: TreeMap) {
-        whole = bytes
-        if page < 2 { addNumbers(Self.header + Self.meta, bytes) }
+        source = bytes
+        if page < PageFormat.metaPageCount { addIntegers(Self.pageHeaderLayout + Self.metaLayout, bytes) }
         if let node = tree.rawPages.node(at: page), node.bytes.count <= bytes.count { addNode(node) }
     }
 
-    private mutating func addNumbers(_ layout: [(String, Int)], _ bytes: ByteView) {
+    private mutating func addIntegers(_ layout: [IntegerField], _ bytes: ByteView) {
         var cursor = ByteCursor(bytes)
-        for (name, count) in layout {
-            guard let part = try? cursor.take(count) else { return }
-            let number = part.array.reversed().reduce(UInt64(0)) { $0 << 8 | UInt64($1) }
-            let kinds: [UInt64: String] = name == "kind" ? [1: "branch", 2: "leaf", 4: "meta"] : [.max: "none"]
-            add(part, name, kinds[number] ?? String(number, radix: ["magic", "checksum"].contains(name) ? 16 : 10))
+        for field in layout {
+            guard let fieldBytes = try? cursor.take(field.bytes) else { return }
+            var number: UInt64 = 0
+            for byte in fieldBytes.array.reversed() { number = number << 8 | UInt64(byte) }
+            add(fieldBytes, name: field.name, value: field.valueNames[number] ?? String(number, radix: field.radix))
         }
     }
 
     private mutating func addNode(_ node: RawNode, isInline: Bool = false) {
-        addNumbers(Self.header, node.bytes)
+        addIntegers(Self.pageHeaderLayout, node.bytes)
         for index in 0..<node.count {
-            let child = node.child(index)
-            let element = node.element(index)
-            guard let key = child?.firstKey ?? element?.key else { return }
-            let location = child.map { "page \($0.page)" } ?? "at byte \(key.offset(in: whole))"
-            add(node.bytes[16 * (index + 1)..<16 * (index + 2)], "element \(index)", location, role: .elementHeader)
-            if let stored = StoredKey(key) {
-                let role: Field.Role = stored.isTombstone ? .tombstone : .revision
-                add(
-                    key, role.rawValue, stored.revision.description, role: role,
-                    revision: Int(clamping: stored.revision.main.rawValue))
-                if let element { addMessage("mvccpb.KeyValue", element.value) }
-            } else if let element, element.isBucket, !isInline {
-                add(key, "bucket", Self.text(key), role: .bucket)
-                addNumbers([("root page", 8), ("sequence", 8)], element.value)
-                if case .inline(let inner) = RawNode.BucketRoot(element.value) { addNode(inner, isInline: true) }
+            if let child = node.child(index) {
+                addElementHeader(index, of: node, pointingTo: "page \(child.page)")
+                addKey(child.firstKey)
+                continue
+            }
+
+            guard let element = node.element(index) else { return }
+            addElementHeader(index, of: node, pointingTo: "at byte \(element.key.offset(in: source))")
+            let isRevision = StoredKey(element.key) != nil
+            if isRevision {
+                addKey(element.key)
+                addMessage("mvccpb.KeyValue", element.value)
+            } else if element.isBucket, !isInline {
+                addBucket(name: element.key, value: element.value)
             } else {
-                add(key, "key", Self.text(key))
-                guard let value = element?.value else { continue }
-                let isNumber = value.count == 8 && value[0] == 0
-                add(value, "value", isNumber ? "\(value.bigEndian(at: 0, as: UInt64.self))" : Self.text(value))
+                addKey(element.key)
+                addUntypedValue(element.value)
             }
         }
+    }
+
+    private mutating func addElementHeader(_ index: Int, of node: RawNode, pointingTo target: String) {
+        let start = PageFormat.headerBytes + index * PageFormat.elementHeaderBytes
+        let header = node.bytes[start..<start + PageFormat.elementHeaderBytes]
+        add(header, name: "element \(index)", value: target, role: .elementHeader)
+    }
+
+    /// Labels a B+tree key, decoding it if it's a revision.
+    private mutating func addKey(_ key: ByteView) {
+        guard let storedKey = StoredKey(key) else {
+            add(key, name: "key", value: Self.preview(key))
+            return
+        }
+        let role: Field.Role = storedKey.isTombstone ? .tombstone : .revision
+        let mainRevision = Int(clamping: storedKey.revision.main.rawValue)
+        add(key, name: role.rawValue, value: storedKey.revision.description, role: role, revision: mainRevision)
+    }
+
+    private mutating func addBucket(name: ByteView, value: ByteView) {
+        add(name, name: "bucket", value: Self.preview(name), role: .bucket)
+        addIntegers(Self.bucketHeaderLayout, value)
+        if case .inline(let node) = RawNode.BucketRoot(value) { addNode(node, isInline: true) }
+    }
+
+    /// Labels a value whose type we have to guess. etcd stores counters as 64-bit big-endian integers, which normally
+    /// start with a zero byte. Text doesn't.
+    private mutating func addUntypedValue(_ value: ByteView) {
+        let looksLikeInteger = value.count == MemoryLayout<UInt64>.size && value[0] == 0
+        let text = looksLikeInteger ? "\(value.bigEndian(at: 0, as: UInt64.self))" : Self.preview(value)
+        add(value, name: "value", value: text)
     }
 }

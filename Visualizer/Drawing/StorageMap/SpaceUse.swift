@@ -6,69 +6,115 @@
 // READ NEXT  TreeShape.swift
 
 import Bytes
-import Diagrams
 
 struct SpaceUse {
+    struct Category {
+        let name: String
+        let bytes: Int
+        var isLiveData = false
+    }
+
     struct Prefix {
         let name: ByteSlice
-        var keys = 0
+        /// The number of keys that currently exist.
+        var keyCount = 0
         var currentBytes = 0
         /// Including the tombstones.
         var oldBytes = 0
+
+        var totalBytes: Int { currentBytes + oldBytes }
     }
 
-    /// They add up to the size of the database, unless damaged elements overlap.
-    let parts: [(name: String, bytes: Int)]
-    /// The largest first.
-    let prefixes: [Prefix]
+    /// Keys are grouped by this many path components. In Kubernetes, that gives groups like `/registry/pods/`.
+    private static let prefixDepth = 2
+
+    /// The categories add up to the size of the database, unless corrupt elements overlap.
+    private(set) var categories: [Category] = []
+    /// Largest first, and then by name.
+    private(set) var prefixes: [Prefix] = []
+    /// The size of the live data: the latest revision of each key that exists.
+    private(set) var currentBytes = 0
+    private var oldRevisionBytes = 0
+    private var tombstoneBytes = 0
 
     init(_ tree: TreeMap) {
-        var seen = Set<ByteSlice>()
-        var prefixes = [ByteSlice: Prefix]()
-        var current = 0
-        var old = 0
-        var tombstones = 0
-        for row in tree.rows.reversed() {
+        countRevisions(tree.rows)
+        categories = categorize(tree)
+    }
+
+    /// Adds up the revisions' sizes, both overall and by prefix. `rows` must be sorted oldest first.
+    private mutating func countRevisions(_ rows: [StoredRow]) {
+        var seenKeys = Set<ByteSlice>()
+        var prefixesByName: [ByteSlice: Prefix] = [:]
+
+        // Going backward, the first row we see for each key is its latest revision.
+        for row in rows.reversed() {
+            let isLatest = seenKeys.insert(row.key).inserted
             let name = Self.prefix(of: row.key)
-            let isCurrent = seen.insert(row.key).inserted && !row.isTombstone
-            var prefix = prefixes[name] ?? Prefix(name: name)
-            if isCurrent {
-                prefix.keys += 1
+            var prefix = prefixesByName[name] ?? Prefix(name: name)
+            if row.isTombstone {
+                prefix.oldBytes += row.bytes
+                tombstoneBytes += row.bytes
+            } else if isLatest {
+                prefix.keyCount += 1
                 prefix.currentBytes += row.bytes
-                current += row.bytes
+                currentBytes += row.bytes
             } else {
                 prefix.oldBytes += row.bytes
-                if row.isTombstone { tombstones += row.bytes } else { old += row.bytes }
+                oldRevisionBytes += row.bytes
             }
-            prefixes[name] = prefix
+            prefixesByName[name] = prefix
         }
-        self.prefixes = prefixes.values.sorted {
-            ($1.currentBytes + $1.oldBytes, $0.name) < ($0.currentBytes + $0.oldBytes, $1.name)
-        }
-        let inTree = tree.nodes.values.reduce(0) { $0 + $1.pages } * tree.pageSize
-        let used = min(inTree, tree.nodes.values.reduce(0) { $0 + $1.usedBytes })
-        let metas = min(2 * tree.pageSize, tree.sizeBytes)
-        parts = [
-            ("current revisions", current), ("old revisions", old), ("tombstones", tombstones),
-            ("meta pages, branches, other buckets", max(0, metas + used - current - old - tombstones)),
-            ("unused parts of pages", inTree - used),
-            (
-                tree.problems.isEmpty ? "free pages" : "free or unreachable pages",
-                max(0, tree.sizeBytes - metas - inTree)
-            ),
 
+        prefixes = prefixesByName.values.sorted { left, right in
+            if left.totalBytes != right.totalBytes { return left.totalBytes > right.totalBytes }
+            return left.name < right.name
+        }
+    }
+
+    /// Divides the whole database into categories, once the revisions have been counted.
+    private func categorize(_ tree: TreeMap) -> [Category] {
+        // Every page is either a meta page, part of the tree, or free. In a corrupt file, we can't tell the free pages
+        // from those that we failed to reach.
+        let metaBytes = min(PageFormat.metaPageCount * tree.pageSize, tree.sizeBytes)
+        let treeBytes = tree.nodes.values.reduce(0) { $0 + $1.pages } * tree.pageSize
+        let freeBytes = max(0, tree.sizeBytes - metaBytes - treeBytes)
+        let freeName = tree.problems.isEmpty ? "free pages" : "free or unreachable pages"
+
+        // The tree's pages are only partly filled, and whatever they hold besides revisions is overhead.
+        let filledBytes = min(treeBytes, tree.nodes.values.reduce(0) { $0 + $1.usedBytes })
+        let revisionBytes = currentBytes + oldRevisionBytes + tombstoneBytes
+        let overheadBytes = max(0, metaBytes + filledBytes - revisionBytes)
+
+        return [
+            Category(name: "current revisions", bytes: currentBytes, isLiveData: true),
+            Category(name: "old revisions", bytes: oldRevisionBytes),
+            Category(name: "tombstones", bytes: tombstoneBytes),
+            Category(name: "meta pages, branches, other buckets", bytes: overheadBytes),
+            Category(name: "unused parts of pages", bytes: treeBytes - filledBytes),
+            Category(name: freeName, bytes: freeBytes),
         ]
     }
 
     /// The first two directories of a key, such as `/registry/pods/`. Without a directory, what comes before the first
     /// digit.
     private static func prefix(of key: ByteSlice) -> ByteSlice {
-        var end = 0
-        var directories = 0
-        for offset in 1..<key.count where directories < 2 && key[offset] == UInt8(ascii: "/") {
-            end = offset + 1
-            directories = directories + 1
+        // A leading slash or digit doesn't end the prefix, so we start at the second byte.
+        let offsets = 1..<key.count
+
+        // If the key looks like a path, use its first directories.
+        var directoryEnd = 0
+        var depth = 0
+        for offset in offsets where key[offset] == UInt8(ascii: "/") {
+            directoryEnd = offset + 1
+            depth += 1
+            if depth == prefixDepth { break }
         }
-        return key.prefix(end > 0 ? end : (1..<key.count).first { (48...57).contains(key[$0]) } ?? key.count)
+        if depth > 0 { return key.prefix(directoryEnd) }
+
+        // Otherwise stop at the first digit, which groups keys like "user1" and "user2".
+        let digits = UInt8(ascii: "0")...UInt8(ascii: "9")
+        let firstDigit = offsets.first { digits.contains(key[$0]) }
+        return key.prefix(firstDigit ?? key.count)
     }
 }

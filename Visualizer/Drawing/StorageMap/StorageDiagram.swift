@@ -5,270 +5,259 @@
 //
 // This is the last file of the module.
 
-import Bytes
 package import Diagrams
-import GoText
 
 extension StorageMap {
-    private static let mostRows = 8
-    private static let logTerms = """
-        A disk writes one 512-byte sector at a time. An entry is one request; a state holds the term, the vote and the commit \
-        index. A sync mark follows what was fsynced.
-        """
-    private static let treeTerms = """
-        Commits alternate between two meta pages, and the newer one points to the root. A bucket is a named tree: its branch \
-        pages point to other pages, and its leaf pages hold the values. A tombstone marks a deletion.
-        """
+    /// Screen readers get the report's text form, wrapped at this many columns.
+    private static let altTextColumns = 200
 
-    private func size(_ bytes: Int) -> String { GoText.size(Int64(bytes)) }
-    private func share(_ bytes: Int, of tree: TreeMap) -> Double {
-        min(1, Double(bytes) / Double(max(1, tree.sizeBytes)))
+    /// The report as a drawing.
+    package var diagram: Canvas {
+        let report = StorageReport(self)
+        let altText = report.text(width: Self.altTextColumns).plain
+        var diagram = StorageDiagram(canvas: Canvas(title: report.headline, subtitle: report.subtitle, about: altText))
+        if let wal { diagram.addWAL(wal) }
+
+        guard let database = report.database else { return diagram.canvas }
+        diagram.addTree(of: database)
+
+        guard database.hasIntactMeta else { return diagram.canvas }
+        diagram.addSpaceUsage(of: database)
+        diagram.addKeyTable(database.keyTable())
+        return diagram.canvas
     }
-    private func percent(_ bytes: Int, of tree: TreeMap) -> String {
-        let number = Int(100 * share(bytes, of: tree) + 0.5)
-        return number == 0 && bytes > 0 ? "<1%" : "\(number)%"
+}
+
+/// A canvas that's filled with sections from top to bottom.
+private struct StorageDiagram {
+    var canvas: Canvas
+    /// Where the next line goes. It starts a little high, because the first heading brings its own margin.
+    var y = Canvas.top - 10
+
+    private static let width = 760.0
+    /// The palette's blue. This diagram doesn't show Raft terms, so it can borrow term 2's color.
+    private static let accentColor = Palette.outline(ofTerm: 2)
+    private static let accentBox = BoxStyle.rounded(fill: Palette.background(ofTerm: 2), line: accentColor)
+    private static let neutralBox = Palette.laneHeader
+
+    // MARK: - Text
+
+    private static let fontSize = 10.0
+    private static let lineHeight = 15.0
+    private static let headingFontSize = 12.0
+    /// The height that a heading takes with its margins, and how far down in that its text goes.
+    private static let headingHeight = 46.0
+    private static let headingOffset = 24.0
+
+    private mutating func addHeading(_ text: String) {
+        canvas.text(RichText(text, size: Self.headingFontSize, isBold: true), at: Point(0, y + Self.headingOffset))
+        y += Self.headingHeight
     }
 
-    private func headline(_ space: SpaceUse?) -> String {
-        if wal?.isCorrupt == true { return "The WAL cannot be read to the end" }
-        guard let tree, let space else { return "There is a WAL but no database" }
-        guard tree.currentMeta != nil else { return "This is not a database, or both meta pages are corrupt" }
-        guard tree.problems.isEmpty else { return "The database is corrupt" }
-        return
-            "The database is \(size(tree.sizeBytes)), and its current revisions take up \(percent(space.parts[0].bytes, of: tree)) of that"
-    }
-
-    private func title(of tree: TreeMap) -> String {
-        guard tree.currentMeta != nil else { return "The database" }
-        let file =
-            size(tree.fileBytes) == size(tree.sizeBytes)
-            ? "" : ". Its file is \(size(tree.fileBytes)), with room to grow"
-        return "The database, in pages of \(tree.pageSize) bytes" + file
-    }
-
-    private func lines(of log: WALMap) -> [String] {
-        log.files.map { "\($0.name): \(Typography.pluralized($0.records, "record")), \(size($0.bytes))" }
-    }
-
-    private func shape(ofMeta page: Int, in tree: TreeMap) -> TreeShape {
-        guard let meta = tree.metas[page] else {
-            return TreeShape(title: "meta page \(page)", detail: "corrupt", isCorrupt: true)
+    private mutating func addParagraph(_ text: String, isFailure: Bool = false) {
+        let color = isFailure ? Palette.failureText : Palette.muted
+        for line in Typography.wrapped(text, width: Self.width, size: Self.fontSize) {
+            canvas.text(RichText(line, size: Self.fontSize, color: color), at: Point(0, y))
+            y += Self.lineHeight
         }
-        let isCurrent = page == tree.currentMeta
-        return TreeShape(
-            title: "meta page \(page)", detail: "transaction \(meta.transaction), \(isCurrent ? "current" : "older")",
-            isOlderMeta: !isCurrent, children: isCurrent ? [TreeShape(meta.root, in: tree)] : [])
-    }
-
-    private func problems(of tree: TreeMap) -> [String] {
-        tree.problems.prefix(3) + (tree.problems.count > 3 ? ["`etcdutl db check` lists more problems."] : [])
-    }
-
-    /// A title, and rows of two columns.
-    private func keys(of tree: TreeMap, _ space: SpaceUse) -> (title: String, rows: [(String, String)]) {
-        var index: [ByteSlice: [StoredRow]] = [:]
-        for row in tree.rows where index.count <= Self.mostRows { index[row.key, default: []].append(row) }
-        guard index.count > Self.mostRows else {
-            let rows = index.sorted { $0.key < $1.key }.map { key, rows in
-                let last = rows.suffix(Self.mostRows).map { "\($0.revision)" + ($0.isTombstone ? " (tombstone)" : "") }
-                let earlier = rows.count > last.count ? ["\(rows.count - last.count) earlier ones"] : []
-                return (Typography.printable(key.view, limit: 200), (earlier + last).joined(separator: ", "))
-            }
-            return ("The index, from keys to revisions", rows)
-        }
-        let rows = space.prefixes.prefix(Self.mostRows).map {
-            (
-                Typography.printable($0.name.view, limit: 200),
-                "\(Typography.pluralized($0.keys, "key")), \(size($0.currentBytes)) current, \(size($0.oldBytes)) old"
-            )
-        }
-        return (
-            rows.count < space.prefixes.count ? "The largest of \(space.prefixes.count) prefixes" : "The prefixes", rows
-        )
     }
 
     // MARK: Text
 
-    package func text(width: Int) -> TextPage {
-        let space = tree.map { SpaceUse($0) }
-        var page = TextPage(headline(space), Typography.printable(name), width: width)
-        if let wal { write(wal, to: &page) }
-        guard let tree, let space else { return page }
-        page.paragraph(title(of: tree), .bold)
-        page.paragraph(Self.treeTerms, .muted)
-        for meta in 0...1 { write(shape(ofMeta: meta, in: tree), depth: 1, to: &page) }
-        for problem in problems(of: tree) { page.paragraph(problem, .failure, indent: 2, start: "  ") }
-        guard tree.currentMeta != nil else { return page }
-        page.line()
-        page.paragraph("Space usage", .bold)
-        for (name, bytes) in space.parts where bytes > 0 {
-            let bar = String(
-                repeating: "█", count: Int(share(bytes, of: tree) * Double(max(0, min(40, width - 54))) + 0.5))
-            let numbers = TextPage.fitted(size(bytes), 8) + TextPage.fitted(percent(bytes, of: tree), 5)
-            page.line([TextSpan("  " + TextPage.fitted(name, min(37, width - 15)) + numbers), TextSpan(bar, .entry)])
-        }
-        let (heading, rows) = keys(of: tree, space)
-        guard !rows.isEmpty else { return page }
-        page.line()
-        page.paragraph(heading, .bold)
-        let column = min(width / 2, 4 + (rows.map { TextPage.displayWidth($0.0) }.max() ?? 0))
-        for (key, text) in rows {
-            let isLong = TextPage.displayWidth(key) + 3 > column
-            if isLong { page.paragraph(key, indent: 2, start: "  ") }
-            page.paragraph(text, indent: column, start: TextPage.fitted(isLong ? "" : "  " + key, column))
-        }
-        return page
+    private enum SectorLayout {
+        static let maxRows = 3
+        static let rowHeight = 35.0
+        /// From `y` down to the middle of a row's boxes.
+        static let centerOffset = 14.0
+        static let nameWidth = 80.0
+        static let pointsPerByte = (StorageDiagram.width - nameWidth) / Double(WALMap.sectorBytes)
+        static let recordHeight = 30.0
+        static let recordGap = 2.0
+        static let labelPadding = 4.0
+        static let gapAboveFootnotes = 8.0
     }
 
-    private func write(_ log: WALMap, to page: inout TextPage) {
-        page.paragraph("The WAL and its last records", .bold)
-        page.paragraph(Self.logTerms, .muted)
-        for line in lines(of: log) { page.paragraph(line, indent: 2, start: "  ") }
-        for record in log.records.suffix(Self.mostRows) {
-            let start = record.range.lowerBound
-            let location = TextPage.fitted("    sector \(start / WALMap.sectorBytes), byte \(start)", 34)
-            page.paragraph("\(record.label.kind) \(record.label.title)", indent: 34, start: location)
-        }
-        page.paragraph(log.endReason, log.isCorrupt || log.isTorn ? .failure : .muted, indent: 2, start: "  ")
-        page.line()
+    mutating func addWAL(_ wal: WALMap) {
+        addHeading("The WAL and its last sectors")
+        addParagraph(StorageReport.walGlossary)
+        for segment in wal.files { addParagraph(segment.summary) }
+        addLastSectors(of: wal.records)
+        addParagraph(wal.endReason, isFailure: wal.isCorrupt || wal.isTorn)
     }
 
-    private func write(_ shape: TreeShape, depth: Int, to page: inout TextPage) {
-        let start = String(repeating: "  ", count: min(depth, 8)) + (depth > 1 ? "└ " : "")
-        page.paragraph(
-            "\(shape.title) (\(shape.detail))", shape.isCorrupt ? .failure : .plain, indent: start.count, start: start)
-        for child in shape.children { write(child, depth: depth + 1, to: &page) }
+    /// Draws one row per sector, followed by footnotes for the labels that didn't fit in their boxes.
+    private mutating func addLastSectors(of records: [WALMap.Record]) {
+        guard let endOffset = records.last?.range.upperBound else { return }
+        let lastSector = (endOffset - 1) / WALMap.sectorBytes
+        var footnotes: [String] = []
+        for sector in (0...lastSector).suffix(SectorLayout.maxRows) {
+            addSector(sector, records: records, footnotes: &footnotes)
+        }
+
+        y += SectorLayout.gapAboveFootnotes
+        let numberedFootnotes = footnotes.enumerated().map { index, text in "(\(index + 1)) \(text)" }
+        addParagraph(numberedFootnotes.joined(separator: "   "))
+    }
+
+    /// Draws a sector's records to scale. A record that crosses a sector boundary gets a box in each row.
+    private mutating func addSector(_ sector: Int, records: [WALMap.Record], footnotes: inout [String]) {
+        let sectorRange = sector * WALMap.sectorBytes..<(sector + 1) * WALMap.sectorBytes
+        let centerY = y + SectorLayout.centerOffset
+        canvas.text(RichText("sector \(sector)", size: Self.fontSize, color: Palette.muted), at: Point(0, centerY))
+
+        for record in records where record.range.overlaps(sectorRange) {
+            let visibleRange = record.range.clamped(to: sectorRange)
+            let offsetInSector = visibleRange.lowerBound - sectorRange.lowerBound
+            let left = SectorLayout.nameWidth + Double(offsetInSector) * SectorLayout.pointsPerByte
+            let width = Double(visibleRange.count) * SectorLayout.pointsPerByte
+
+            // Records other than log entries are small, so they only show their kind, with one word per line.
+            let label = record.label
+            let lines = record.isEntry ? [label.kind, label.title] : label.kind.split(separator: " ").map(String.init)
+            let text = Self.labelOrFootnote(lines, maxWidth: width - SectorLayout.labelPadding, footnotes: &footnotes)
+            let style = record.isEntry ? Self.accentBox : Self.neutralBox
+            canvas.box(
+                at: Point(left + width / 2, centerY), width: width - SectorLayout.recordGap,
+                height: SectorLayout.recordHeight, style, words: text, tooltip: "\(label.kind) \(label.title)")
+        }
+        y += SectorLayout.rowHeight
+    }
+
+    /// Returns `lines` as a label if they fit. Otherwise, moves them to a footnote and returns that footnote's number.
+    private static func labelOrFootnote(_ lines: [String], maxWidth: Double, footnotes: inout [String]) -> RichText {
+        let fits = lines.allSatisfy { Typography.width($0, size: RichText.defaultFontSize) <= maxWidth }
+        if fits { return RichText(lines.joined(separator: "\n")) }
+
+        let footnote = lines.joined(separator: " ")
+        if let index = footnotes.firstIndex(of: footnote) { return RichText("\(index + 1)") }
+        footnotes.append(footnote)
+        return RichText("\(footnotes.count)")
     }
 
     // MARK: The diagram
 
-    package var diagram: Canvas {
-        let space = tree.map { SpaceUse($0) }
-        let headline = headline(space)
-        var sheet = StorageSheet(
-            canvas: Canvas(title: headline, subtitle: Typography.printable(name), about: text(width: 200).plain))
-        if let wal {
-            sheet.heading("The WAL and its last sectors")
-            sheet.write(Self.logTerms)
-            for line in lines(of: wal) { sheet.write(line) }
-            sheet.draw(wal.records)
-            sheet.write(wal.endReason, isFailure: wal.isCorrupt || wal.isTorn)
-        }
-        guard let tree, let space else { return sheet.canvas }
-        sheet.heading(title(of: tree))
-        sheet.write(Self.treeTerms)
-        sheet.y += 10
-        sheet.draw(metas: (0...1).map { shape(ofMeta: $0, in: tree) })
-        for problem in problems(of: tree) { sheet.write(problem, isFailure: true) }
-        guard tree.currentMeta != nil else { return sheet.canvas }
-        sheet.heading("Space usage")
-        for (number, (name, bytes)) in space.parts.enumerated() where bytes > 0 {
-            sheet.row(
-                name, "\(size(bytes)), \(percent(bytes, of: tree))", share: share(bytes, of: tree),
-                isCurrent: number == 0)
-        }
-        let (heading, rows) = keys(of: tree, space)
-        if !rows.isEmpty { sheet.heading(heading) }
-        for (key, text) in rows { sheet.row(key, text) }
-        return sheet.canvas
-    }
-}
-
-/// A canvas that is filled from the top.
-private struct StorageSheet {
-    var canvas: Canvas
-    var y = Canvas.top - 10
-
-    static let width = 760.0
-    static let column = 210.0
-    static let used = BoxStyle.rounded(fill: Palette.background(ofTerm: 2), line: Palette.outline(ofTerm: 2))
-
-    mutating func heading(_ text: String) {
-        canvas.text(RichText(text, size: 12, isBold: true), at: Point(0, y + 24))
-        y += 46
+    private enum TreeLayout {
+        /// The space above the middle of the top row of boxes, and below the middle of the bottom row.
+        static let topMargin = 22.0
+        static let bottomMargin = 36.0
+        /// How far the two meta pages are to the left and right of the diagram's center.
+        static let metaOffset = 85.0
+        static let levelSpacing = 72.0
+        /// Includes `boxGap`.
+        static let maxBoxWidth = 160.0
+        static let boxGap = 6.0
+        static let boxHeight = 46.0
+        static let labelPadding = 12.0
     }
 
-    mutating func write(_ text: String, isFailure: Bool = false) {
-        for line in Typography.wrapped(text, width: Self.width, size: 10) {
-            canvas.text(
-                RichText(line, size: 10, color: isFailure ? Palette.failureText : Palette.muted), at: Point(0, y))
-            y += 15
-        }
-    }
+    mutating func addTree(of database: DatabaseReport) {
+        addHeading(database.treeTitle)
+        addParagraph(StorageReport.treeGlossary)
 
-    mutating func row(_ name: String, _ text: String, share: Double = 0, isCurrent: Bool = false) {
-        let length = share * (Self.width - Self.column - 90)
-        let look = BoxStyle.square(fill: isCurrent ? Palette.outline(ofTerm: 2) : Palette.gridLine, line: nil)
-        canvas.text(RichText(name, size: 10), at: Point(0, y))
-        if Typography.width(name, size: 10) > Self.column - 10 { y += 14 }
-        if share > 0 { canvas.box(at: Point(Self.column + length / 2, y), width: length, height: 12, look) }
-        canvas.text(
-            RichText(text, size: 10, color: Palette.muted), at: Point(Self.column + length + (share > 0 ? 6 : 0), y))
-        y += 18
-    }
+        // Divide the diagram's width into one column per childless box.
+        let metas = database.metaShapes
+        let columnCount = metas.map(\.leafCount).max() ?? 1
+        let columnWidth = min(TreeLayout.maxBoxWidth, Self.width / Double(columnCount))
 
-    /// Each row is a sector, and each record is as wide as its bytes.
-    mutating func draw(_ records: [WALMap.Record]) {
-        guard let end = records.last?.range.upperBound else { return }
-        let bytes = WALMap.sectorBytes
-        let last = (end - 1) / WALMap.sectorBytes
-        let scale = (Self.width - 80) / Double(bytes)
-        var labels: [String] = []
-        for sector in max(0, last - 2)...last {
-            let whole = sector * bytes..<(sector + 1) * bytes
-            let middle = y + 14
-            canvas.text(RichText("sector \(sector)", size: 10, color: Palette.muted), at: Point(0, middle))
-            for record in records where record.range.overlaps(whole) {
-                let part = record.range.clamped(to: whole)
-                let (title, kind) = record.label
-                let width = Double(part.count) * scale
-                // A label that does not fit becomes a number, which is explained below the sectors.
-                var lines = record.isEntry ? [kind, title] : kind.split(separator: " ").map(String.init)
-                if lines.contains(where: { Typography.width($0, size: 9) > width - 4 }) {
-                    let label = lines.joined(separator: " ")
-                    if !labels.contains(label) { labels.append(label) }
-                    lines = ["\(1 + labels.prefix { $0 != label }.count)"]
-                }
-                canvas.box(
-                    at: Point(80 + Double(part.lowerBound - whole.lowerBound) * scale + width / 2, middle),
-                    width: width - 2,
-                    height: 30, record.isEntry ? Self.used : Palette.laneHeader,
-                    words: RichText(lines.joined(separator: "\n")), tooltip: "\(kind) \(title)")
-            }
-            y += 35
-        }
-        y += 8
-        write(labels.enumerated().map { "(\($0 + 1)) \($1)" }.joined(separator: "   "))
-    }
-
-    mutating func draw(metas: [TreeShape]) {
-        let step = min(160, Self.width / Double(metas.map(\.leafCount).max() ?? 1))
-        var bottom = y
+        // The meta pages sit side by side. The tree is centered below them, whichever one it belongs to.
+        let centerX = Self.width / 2
+        var lowestY = y
         for (page, meta) in metas.enumerated() {
-            let middle = Point(Self.width / 2 + (page == 0 ? -85 : 85), y + 12)
-            bottom = max(bottom, draw(meta, at: middle, childrenAround: Self.width / 2, step: step, width: 160))
+            let offset = page == 0 ? -TreeLayout.metaOffset : TreeLayout.metaOffset
+            let center = Point(centerX + offset, y + TreeLayout.topMargin)
+            drawBox(meta, at: center, width: TreeLayout.maxBoxWidth)
+            let subtreeY = drawDescendants(of: meta, at: center, centeredOn: centerX, columnWidth: columnWidth)
+            lowestY = max(lowestY, subtreeY)
         }
-        y = bottom + 36
+        y = lowestY + TreeLayout.bottomMargin
+
+        for problem in database.problems { addParagraph(problem, isFailure: true) }
     }
 
-    /// Returns the y of the lowest box.
-    private mutating func draw(
-        _ shape: TreeShape, at middle: Point, childrenAround x: Double, step: Double, width: Double
+    /// Draws the boxes below `parent`, giving each child as many columns as its subtree needs. Returns the y coordinate
+    /// of the lowest box's center.
+    private mutating func drawDescendants(
+        of parent: TreeShape, at parentCenter: Point, centeredOn centerX: Double, columnWidth: Double
     ) -> Double {
-        let look = shape.isCorrupt ? Palette.badOutcome : shape.isOlderMeta ? Palette.laneHeader : Self.used
-        let lines = [shape.title, shape.detail].flatMap { Typography.wrapped($0, width: width - 12, size: 9) }
-        canvas.box(at: middle, width: width - 6, height: 46, look, words: RichText(lines.joined(separator: "\n")))
-        var left = x - step * Double(shape.leafCount) / 2
-        var bottom = middle.y
-        for child in shape.children {
-            let room = step * Double(child.leafCount)
-            let below = Point(left + room / 2, middle.y + 72)
-            let from = canvas.addAnchor(at: Point(middle.x, middle.y + 23))
-            let to = canvas.addAnchor(at: Point(below.x, below.y - 23))
-            canvas.arrow(from: from, to: to, ArrowStyle(color: Palette.outline(ofTerm: 2), width: 1, head: .none))
-            bottom = max(bottom, draw(child, at: below, childrenAround: below.x, step: step, width: min(160, room)))
-            left += room
+        var left = centerX - columnWidth * Double(parent.leafCount) / 2
+        var lowestY = parentCenter.y
+        for child in parent.children {
+            let subtreeWidth = columnWidth * Double(child.leafCount)
+            let center = Point(left + subtreeWidth / 2, parentCenter.y + TreeLayout.levelSpacing)
+            connectBoxes(parent: parentCenter, child: center)
+            drawBox(child, at: center, width: min(TreeLayout.maxBoxWidth, subtreeWidth))
+
+            let subtreeY = drawDescendants(of: child, at: center, centeredOn: center.x, columnWidth: columnWidth)
+            lowestY = max(lowestY, subtreeY)
+            left += subtreeWidth
         }
-        return bottom
+        return lowestY
+    }
+
+    private mutating func connectBoxes(parent: Point, child: Point) {
+        let parentBottom = canvas.addAnchor(at: Point(parent.x, parent.y + TreeLayout.boxHeight / 2))
+        let childTop = canvas.addAnchor(at: Point(child.x, child.y - TreeLayout.boxHeight / 2))
+        canvas.arrow(from: parentBottom, to: childTop, ArrowStyle(color: Self.accentColor, width: 1, head: .none))
+    }
+
+    private mutating func drawBox(_ shape: TreeShape, at center: Point, width: Double) {
+        var style = shape.isOlderMeta ? Self.neutralBox : Self.accentBox
+        if shape.isCorrupt { style = Palette.badOutcome }
+
+        let lines = [shape.title, shape.detail].flatMap { text in
+            Typography.wrapped(text, width: width - TreeLayout.labelPadding, size: RichText.defaultFontSize)
+        }
+        let label = RichText(lines.joined(separator: "\n"))
+        canvas.box(at: center, width: width - TreeLayout.boxGap, height: TreeLayout.boxHeight, style, words: label)
+    }
+
+    // MARK: - Tables
+
+    private enum TableLayout {
+        static let rowHeight = 18.0
+        static let maxNameWidth = 200.0
+        /// The height of the extra line that a wider name gets.
+        static let longNameHeight = 14.0
+        static let secondColumnX = 210.0
+        /// The space kept free for the numbers after the longest possible bar.
+        static let barLabelWidth = 90.0
+        static let maxBarWidth = StorageDiagram.width - secondColumnX - barLabelWidth
+        static let barHeight = 12.0
+        static let gapAfterBar = 6.0
+    }
+
+    mutating func addSpaceUsage(of database: DatabaseReport) {
+        addHeading("Space usage")
+        for category in database.nonemptyCategories {
+            startRow(named: category.name)
+
+            let barWidth = database.fraction(for: category.bytes) * TableLayout.maxBarWidth
+            let barCenter = Point(TableLayout.secondColumnX + barWidth / 2, y)
+            let style = BoxStyle.square(fill: category.isLiveData ? Self.accentColor : Palette.gridLine, line: nil)
+            canvas.box(at: barCenter, width: barWidth, height: TableLayout.barHeight, style)
+
+            let detail = "\(StorageReport.formatSize(category.bytes)), \(database.percentage(for: category.bytes))"
+            finishRow(with: detail, x: TableLayout.secondColumnX + barWidth + TableLayout.gapAfterBar)
+        }
+    }
+
+    mutating func addKeyTable(_ table: DatabaseReport.KeyTable) {
+        guard !table.rows.isEmpty else { return }
+        addHeading(table.title)
+        for row in table.rows {
+            startRow(named: row.key)
+            finishRow(with: row.detail, x: TableLayout.secondColumnX)
+        }
+    }
+
+    /// Draws a row's first column. If the name is too wide for it, the row continues on the next line.
+    private mutating func startRow(named name: String) {
+        canvas.text(RichText(name, size: Self.fontSize), at: Point(0, y))
+        if Typography.width(name, size: Self.fontSize) > TableLayout.maxNameWidth { y += TableLayout.longNameHeight }
+    }
+
+    private mutating func finishRow(with detail: String, x: Double) {
+        canvas.text(RichText(detail, size: Self.fontSize, color: Palette.muted), at: Point(x, y))
+        y += TableLayout.rowHeight
     }
 }

@@ -19,14 +19,23 @@ package import Bytes
 /// The layout of a data directory, or of a snapshot, which has no WAL. It borrows the database's bytes and must not
 /// outlive them.
 package struct StorageMap {
+    private static let snapshotChecksumBytes = 32
+    /// A database's size is always a multiple of this.
+    private static let databaseAlignment = 512
+
     let name: String
     let wal: WALMap?
     let tree: TreeMap?
 
-    package init(_ name: String, log: WALMap?, database: ByteView?) {
+    package init(_ name: String, log wal: WALMap?, database: ByteView?) {
         self.name = name
-        self.wal = log
-        // A snapshot ends with a checksum of 32 bytes.
-        tree = database.map { TreeMap($0.count % 512 == 32 ? $0.prefix($0.count - 32) : $0) }
+        self.wal = wal
+        tree = database.map { file in TreeMap(Self.withoutSnapshotChecksum(file)) }
+    }
+
+    /// A snapshot is a database with a checksum appended, so we can recognize one by the bytes left over at its end.
+    private static func withoutSnapshotChecksum(_ file: ByteView) -> ByteView {
+        guard file.count % databaseAlignment == snapshotChecksumBytes else { return file }
+        return file.prefix(file.count - snapshotChecksumBytes)
     }
 }

@@ -16,60 +16,88 @@ import Identifiers
 import MVCC
 import Protobuf
 
+/// Sizes in the database's file format (Node.swift and Meta.swift).
+enum PageFormat {
+    static let metaPageCount = 2
+    static let headerBytes = 16
+    /// A node has one fixed-size header per element, in addition to the element's key and value.
+    static let elementHeaderBytes = 16
+}
+
 /// One revision of a key in a leaf.
 package struct StoredRow {
     package let key: ByteSlice
-    fileprivate let stored: StoredKey
+    /// The B+tree's key, which encodes the revision.
+    fileprivate let storedKey: StoredKey
     /// What it takes in its page.
     package let bytes: Int
 
-    package var revision: Int64 { stored.revision.main.rawValue }
-    package var isTombstone: Bool { stored.isTombstone }
+    package var revision: Int64 { storedKey.revision.main.rawValue }
+    /// Whether this revision deleted the key.
+    package var isTombstone: Bool { storedKey.isTombstone }
 }
 
 /// What a node contains, whether or not a tree uses it.
 package struct PageContent {
-    package enum Kind: String { case buckets, branch, leaf }
+    package enum Kind: String {
+        /// A leaf that lists buckets.
+        case buckets
+        case branch
+        case leaf
+    }
+
+    package struct Child {
+        package let page: Int
+        /// The bucket's name if the child is a bucket's root, and otherwise nil.
+        let bucket: String?
+    }
 
     package let pages: Int
     package private(set) var kind: Kind
-    /// The pages that it refers to. Each root of a bucket has its name.
-    package private(set) var children: [(page: Int, bucket: String?)] = []
+    package private(set) var children: [Child] = []
     package fileprivate(set) var rows: [StoredRow] = []
-    private(set) var usedBytes = 16
-    let elements: Int
+    private(set) var usedBytes = PageFormat.headerBytes
+    let elementCount: Int
 
     fileprivate init(_ node: RawNode, pageSize: Int) {
         pages = (node.bytes.count + pageSize - 1) / pageSize
-        elements = node.count
+        elementCount = node.count
         kind = node.isLeaf ? .leaf : .branch
         for index in 0..<node.count {
             if let child = node.child(index) {
-                children.append((Int(clamping: child.page), nil))
-                usedBytes += 16 + child.firstKey.count
+                children.append(Child(page: Int(clamping: child.page), bucket: nil))
+                usedBytes += PageFormat.elementHeaderBytes + child.firstKey.count
             } else if let element = node.element(index) {
-                usedBytes += 16 + element.key.count + element.value.count
-                if element.isBucket { addBucket(element.key, element.value) } else { add(element.key, element.value) }
+                usedBytes += PageFormat.elementHeaderBytes + element.key.count + element.value.count
+                if element.isBucket {
+                    addBucket(name: element.key, value: element.value)
+                } else {
+                    addRow(key: element.key, value: element.value)
+                }
             }
         }
     }
 
-    private mutating func addBucket(_ name: ByteView, _ value: ByteView) {
+    private mutating func addBucket(name: ByteView, value: ByteView) {
         kind = .buckets
         switch RawNode.BucketRoot(value) {
-        case .page(let page): children.append((Int(clamping: page), Typography.printable(name)))
-        case .inline(let node): for row in (0..<node.count).compactMap(node.element) { add(row.key, row.value) }
+        case .page(let page):
+            children.append(Child(page: Int(clamping: page), bucket: Typography.printable(name)))
+        case .inline(let node):
+            for element in (0..<node.count).compactMap(node.element) {
+                addRow(key: element.key, value: element.value)
+            }
         case nil: break
         }
     }
 
-    private mutating func add(_ key: ByteView, _ value: ByteView) {
-        guard let stored = StoredKey(key), let keyValue = try? KeyValue.View(decoding: value), !keyValue.key.isEmpty
-        else {
-            return
-        }
-        rows.append(
-            StoredRow(key: ByteSlice(copying: keyValue.key), stored: stored, bytes: 16 + key.count + value.count))
+    /// Adds a leaf element to `rows` if it decodes as a revision. A page doesn't say which bucket it's in, so this
+    /// is also how we skip the other buckets' data.
+    private mutating func addRow(key: ByteView, value: ByteView) {
+        guard let storedKey = StoredKey(key) else { return }
+        guard let keyValue = try? KeyValue.View(decoding: value), !keyValue.key.isEmpty else { return }
+        let size = PageFormat.elementHeaderBytes + key.count + value.count
+        rows.append(StoredRow(key: ByteSlice(copying: keyValue.key), storedKey: storedKey, bytes: size))
     }
 }
 
@@ -78,7 +106,16 @@ package struct TreeMap {
     package struct MetaPage {
         package let transaction: UInt64
         package let root: Int
+
+        fileprivate init?(_ meta: Meta?) {
+            guard let meta else { return nil }
+            transaction = meta.transaction
+            root = Int(clamping: meta.root)
+        }
     }
+
+    /// A prefix of this length contains all of meta page 0's fields, but never reaches page 1.
+    private static let firstMetaBytes = 512
 
     let rawPages: RawPages
     let fileBytes: Int
@@ -86,8 +123,8 @@ package struct TreeMap {
     package let metas: [MetaPage?]
     /// The one of them with the higher transaction.
     package let currentMeta: Int?
-    /// The pages that have ever been used, according to it.
-    let usedPages: Int
+    /// The number of pages that have ever been allocated, including those that are free again.
+    private let allocatedPages: Int
     /// The nodes of its tree, by their first page, and without their rows.
     package private(set) var nodes: [Int: PageContent] = [:]
     /// The rows of all of them, oldest first.
@@ -96,24 +133,37 @@ package struct TreeMap {
     package let problems: [String]
 
     package var pageSize: Int { rawPages.pageSize }
-    /// What etcd reports as the size of the database. The file can be longer, because it grows in large steps.
-    var sizeBytes: Int { min(usedPages * pageSize, fileBytes) }
+    /// The database size that etcd reports. The file can be longer, because it grows in large steps.
+    var sizeBytes: Int { min(allocatedPages * pageSize, fileBytes) }
 
     package init(_ file: ByteView) {
-        let loose = RawPages(file)
-        let first = RawPages(file.prefix(min(file.count, 512))).metas.first
-        let second =
-            first == nil
-            ? loose.metas.first : loose.metas.count < 2 ? nil : loose.metas[loose.metas[0] == first ? 1 : 0]
-        self.rawPages = loose
+        rawPages = RawPages(file)
         fileBytes = file.count
-        metas = [first, second].map { $0.map { MetaPage(transaction: $0.transaction, root: Int(clamping: $0.root)) } }
-        currentMeta = loose.metas.first.map { $0 == first ? 0 : 1 }
-        usedPages = min(loose.count, Int(clamping: loose.metas.first?.highWater ?? .max))
+        problems = Self.findProblems(in: file)
+
+        // `RawPages` lists the intact meta pages newest first, without their page numbers. To find out which is which,
+        // we decode page 0 on its own. Whatever else is in the list must be page 1.
+        let pageZero = RawPages(file.prefix(min(file.count, Self.firstMetaBytes))).metas.first
+        var otherMetas = rawPages.metas
+        if let index = otherMetas.firstIndex(where: { $0 == pageZero }) { otherMetas.remove(at: index) }
+        metas = [MetaPage(pageZero), MetaPage(otherMetas.first)]
+
+        guard let newestMeta = rawPages.metas.first else {
+            currentMeta = nil
+            allocatedPages = rawPages.count
+            return
+        }
+        currentMeta = newestMeta == pageZero ? 0 : 1
+        allocatedPages = min(rawPages.count, Int(clamping: newestMeta.highWater))
+        walkTree(from: Int(clamping: newestMeta.root))
+    }
+
+    private static func findProblems(in file: ByteView) -> [String] {
         do throws(BoltError) {
-            problems = try FrozenVersion(mapping: file, fileLength: file.count).check().map(\.description)
-        } catch { problems = [error.description] }
-        walk(from: loose.metas.prefix(1).map { Int(clamping: $0.root) })
+            return try FrozenVersion(mapping: file, fileLength: file.count).check().map(\.description)
+        } catch {
+            return [error.description]
+        }
     }
 
     /// The node that was written for this page, if the page looks like one.
@@ -122,17 +172,21 @@ package struct TreeMap {
         return PageContent(node, pageSize: pageSize)
     }
 
-    /// No page is taken twice, because a damaged reference can lead in a circle.
-    private mutating func walk(from roots: [Int]) {
-        var pending = roots
-        var taken = Set<Int>()
-        while let page = pending.popLast() {
-            guard !taken.contains(page), var node = content(of: page), page + node.pages <= usedPages,
-                (page..<page + node.pages).allSatisfy({ !taken.contains($0) })
-            else { continue }
-            taken.formUnion(page..<page + node.pages)
-            pending += node.children.reversed().map(\.page)
-            rows += exchange(&node.rows, with: [])
+    /// Fills in `nodes` and `rows` with a depth-first traversal.
+    private mutating func walkTree(from root: Int) {
+        var stack = [root]
+        var visited = Set<Int>()
+        while let page = stack.popLast() {
+            // In a corrupt file, references can form a cycle, and nodes can overlap or run past the allocated pages.
+            guard !visited.contains(page), var node = content(of: page) else { continue }
+            let occupiedPages = page..<page + node.pages
+            guard occupiedPages.upperBound <= allocatedPages, visited.isDisjoint(with: occupiedPages) else { continue }
+            visited.formUnion(occupiedPages)
+
+            // Pushing the children in reverse visits them from left to right, which yields the rows in revision order.
+            stack += node.children.reversed().map(\.page)
+            rows += node.rows
+            node.rows = []
             nodes[page] = node
         }
     }

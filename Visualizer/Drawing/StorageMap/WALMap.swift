@@ -12,6 +12,13 @@ import RaftMessages
 import WriteAheadLog
 
 package struct WALMap {
+    package struct Segment {
+        package let name: String
+        var recordCount = 0
+        /// The offset at which the last valid record ends.
+        var usedBytes = 0
+    }
+
     package struct Record {
         /// Its frame in the file.
         package let range: Range<Int>
@@ -19,8 +26,8 @@ package struct WALMap {
         fileprivate let data: ByteSlice
     }
 
-    /// The files that were read, oldest first. Only the last one can be corrupt, because reading ends there.
-    package private(set) var files: [(name: String, records: Int, bytes: Int)] = []
+    /// The segments that were read, oldest first. Only the last one can be corrupt, because reading stops there.
+    package private(set) var files: [Segment] = []
     /// The valid records in the last `shownBytes` of the last of them.
     package private(set) var records: [Record] = []
     /// Why no record follows, in the words of the server.
@@ -30,37 +37,54 @@ package struct WALMap {
     package private(set) var isCorrupt = false
 
     package static let sectorBytes = Frame.sectorBytes
-    private static let shownBytes = 4096
+    private static let tailBytes = 4096
+    /// An upper bound on the number of records in the tail, since each frame takes at least one word.
+    private static let maxTailRecords = tailBytes / Frame.wordBytes
 
     package init(_ directory: String, on disk: some Disk) {
-        var current: SegmentName?
-        var read: [Record] = []
         do throws(LogError) {
-            let names = try LogReader.segments(in: directory, on: disk, reachingBackTo: nil)
-            let end = try LogReader.walk(names, in: directory, on: disk) { file, record in
-                if file != current {
-                    files.append((file.description, 0, 0))
-                    current = file
-                    read = []
-                }
-                files[files.count - 1].records += 1
-                files[files.count - 1].bytes = record.end
-                if read.count == 1024 { read.removeFirst(512) }
-                let data = ByteSlice(copying: record.data)
-                read.append(Record(range: record.offset..<record.end, type: record.type, data: data))
-            }
-            endReason = end.row.meaning
-            isTorn = end.row.verdict == .repair
+            try readSegments(in: directory, on: disk)
         } catch {
             endReason = error.description
             isCorrupt = true
+
             if case .corrupt(_, let corruption) = error, corruption.file != files.last?.name {
-                files.append((corruption.file, 0, 0))
-                read = []
+                startSegment(named: corruption.file)
             }
         }
-        let end = files.last?.bytes ?? 0
-        records = read.filter { $0.range.upperBound > end - Self.shownBytes }
+
+        let tailStart = (files.last?.usedBytes ?? 0) - Self.tailBytes
+        records.removeAll { $0.range.upperBound <= tailStart }
+    }
+
+    private mutating func readSegments(in directory: String, on disk: some Disk) throws(LogError) {
+        let segments = try LogReader.segments(in: directory, on: disk, reachingBackTo: nil)
+        var currentSegment: SegmentName?
+        let end = try LogReader.walk(segments, in: directory, on: disk) { segment, record in
+            if segment != currentSegment {
+                startSegment(named: segment.description)
+                currentSegment = segment
+            }
+            append(Record(range: record.offset..<record.end, type: record.type, data: ByteSlice(copying: record.data)))
+        }
+
+        // The reader classifies the way the WAL ends by looking it up in a table, and returns the matching row.
+        endReason = end.row.meaning
+        isTorn = end.row.verdict == .repair
+    }
+
+    private mutating func startSegment(named name: String) {
+        files.append(Segment(name: name))
+        records = []
+    }
+
+    private mutating func append(_ record: Record) {
+        files[files.count - 1].recordCount += 1
+        files[files.count - 1].usedBytes = record.range.upperBound
+
+        // Drop records that are too old to be in the tail. Doing so in batches avoids shifting the array every time.
+        if records.count == 2 * Self.maxTailRecords { records.removeFirst(Self.maxTailRecords) }
+        records.append(record)
     }
 
     /// The length that the frame at the beginning of these bytes claims, even if its checksum is wrong.
@@ -68,18 +92,36 @@ package struct WALMap {
 }
 
 extension WALMap.Record {
+    package struct Label {
+        /// What sort of record this is, such as "entry 5".
+        package let kind: String
+        /// A summary of its contents, such as "put x". It's "?" if they can't be decoded.
+        package var title = ""
+    }
+
+    /// Longer keys are shortened in labels.
+    private static let maxKeyLength = 200
+
     package var isEntry: Bool { type == .entry }
+
     /// Whether this is a checksum record other than the one that starts the segment.
     package var isSyncMark: Bool { type == .crc && range.lowerBound != 0 }
 
-    /// What the record says, and what it is: `put x` and `entry 5`.
-    package var label: (title: String, kind: String) {
+    package var label: Label {
         switch type {
-        case .crc: return ("", isSyncMark ? "sync mark" : "start")
-        case .metadata: return ("", "owner")
-        case .snapshot: return ((try? SnapshotRecord(decoding: data)).map { "at \($0.index)" } ?? "?", "snapshot")
-        case .state: return ((try? HardState(decoding: data)).map { "commit \($0.commit)" } ?? "?", "state")
-        default: return (try? Entry(decoding: data)).map { (Self.title(of: $0), "entry \($0.index)") } ?? ("?", "entry")
+        case .crc:
+            return Label(kind: isSyncMark ? "sync mark" : "start")
+        case .metadata:
+            return Label(kind: "owner")
+        case .snapshot:
+            guard let snapshot = try? SnapshotRecord(decoding: data) else { return Label(kind: "snapshot", title: "?") }
+            return Label(kind: "snapshot", title: "at \(snapshot.index)")
+        case .state:
+            guard let state = try? HardState(decoding: data) else { return Label(kind: "state", title: "?") }
+            return Label(kind: "state", title: "commit \(state.commit)")
+        default:
+            guard let entry = try? Entry(decoding: data) else { return Label(kind: "entry", title: "?") }
+            return Label(kind: "entry \(entry.index)", title: Self.title(of: entry))
         }
     }
 
@@ -87,9 +129,11 @@ extension WALMap.Record {
     private static func title(of entry: Entry) -> String {
         if entry.type != .normal { return "members" }
         if entry.data.isEmpty { return "empty" }
-        switch (try? InternalRaftRequest(decoding: entry.data))?.command {
-        case .put(let put): return "put \(Typography.printable(put.key, limit: 200))"
-        case .deleteRange(let range): return "del \(Typography.printable(range.key, limit: 200))"
+
+        let request = try? InternalRaftRequest(decoding: entry.data)
+        switch request?.command {
+        case .put(let put): return "put \(Typography.printable(put.key, limit: maxKeyLength))"
+        case .deleteRange(let range): return "del \(Typography.printable(range.key, limit: maxKeyLength))"
         case .compaction(let compaction): return "compact \(compaction.revision)"
         case .txn: return "txn"
         case .leaseGrant, .leaseRevoke: return "lease"

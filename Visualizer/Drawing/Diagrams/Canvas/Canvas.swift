@@ -30,55 +30,6 @@ package struct Point: Hashable, Sendable {
     }
 }
 
-/// A piece of text in one style.
-struct TextRun: Hashable, Sendable {
-    var text: String
-    /// Nil: the colour of the surrounding text.
-    var color: Color?
-    var isBold: Bool
-    /// In points. Nil: the size of the surrounding text.
-    var size: Double?
-
-    init(_ text: String, color: Color? = nil, isBold: Bool = false, size: Double? = nil) {
-        self.text = text
-        self.color = color
-        self.isBold = isBold
-        self.size = size
-    }
-}
-
-/// Lines of text, each made of runs.
-package struct RichText: Hashable, Sendable {
-    var lines: [[TextRun]]
-    /// The size in points of runs that do not set their own.
-    var size = 9.0
-    /// The colour of runs that do not set their own.
-    var color = Palette.text
-
-    var plain: String { lines.map { $0.map(\.text).joined() }.joined(separator: "\n") }
-    /// The estimated width in points (see `Typography`).
-    var width: Double {
-        lines.map { line in
-            line.reduce(0) { $0 + Typography.width($1.text, size: $1.size ?? size, isBold: $1.isBold) }
-        }.max() ?? 0
-    }
-    /// The estimated height in points.
-    var height: Double {
-        lines.reduce(0) { sum, line in sum + (line.map { $0.size ?? size }.max() ?? size) * 1.2 }
-    }
-    var isEmpty: Bool { lines.allSatisfy { $0.allSatisfy(\.text.isEmpty) } }
-}
-
-extension RichText: ExpressibleByStringLiteral {
-    /// Plain text. `\n` starts a new line.
-    package init(_ text: String, size: Double = 9, color: Color = Palette.text, isBold: Bool = false) {
-        let lines = text.split(separator: "\n", omittingEmptySubsequences: false)
-        self.init(lines: lines.map { [TextRun(String($0), isBold: isBold)] }, size: size, color: color)
-    }
-    /// Plain text in the default size and colour.
-    package init(stringLiteral text: String) { self.init(text) }
-}
-
 /// Which part of a text is at the given position.
 package enum Alignment: Hashable, Sendable {
     /// The left edge, so the text extends to the right.
@@ -119,13 +70,16 @@ package struct Canvas: Sendable {
     var hasArrowsOnTop = false
 
     /// The layers, from bottom to top.
-    enum Layer: Int, CaseIterable, Sendable { case background, bar, mark, text }
+    enum Layer: Int, CaseIterable, Sendable { case background, box, mark, text }
+
+    /// A node's shape, by its name in Graphviz.
+    enum Shape: String, Sendable { case box, circle, diamond, star, square, plaintext, point }
 
     struct Node: Sendable {
         var center: Point
         var width: Double
         var height: Double
-        var shape = "box"
+        var shape = Shape.box
         var style: BoxStyle?
         var label: RichText?
         var alignment = Alignment.center
@@ -141,59 +95,78 @@ package struct Canvas: Sendable {
         var classes: String
     }
 
-    var nodes: [Node] = []
-    var layers: [[Int]] = Array(repeating: [], count: Layer.allCases.count)
-    var edges: [Edge] = []
+    private(set) var nodes: [Node] = []
+    /// For each `Layer`, the indexes of its nodes in drawing order.
+    private(set) var layers: [[Int]] = Array(repeating: [], count: Layer.allCases.count)
+    private(set) var edges: [Edge] = []
 
-    /// An empty canvas with a headline. Draw below y = `Canvas.top`.
-    package init(title: String, subtitle: String, about: String) {
+    /// The y coordinate where the space below the title and subtitle begins.
+    package static let top = 50.0
+    /// The width and height of an invisible anchor.
+    static let anchorSize = 0.7
+    private static let titlePosition = Point(0, 10)
+    private static let subtitlePosition = Point(0, 31)
+    private static let minimumBoxSize = 0.5
+    /// How much wider a text node is than its text.
+    private static let textPadding = 4.0
+    /// The character inside a mark stops shrinking at this scale, so it stays legible.
+    private static let minimumSymbolScale = 0.8
+
+    /// Creates a canvas and draws its title and subtitle. Draw everything else below `Canvas.top`.
+    package init(title: String, subtitle: String, about altText: String) {
         self.title = title
         self.subtitle = subtitle
-        self.altText = about
-        text(RichText(title, size: 16, color: Palette.headline, isBold: true), at: Point(0, 10), classes: "title")
-        text(RichText(subtitle, size: 10, color: Palette.muted), at: Point(0, 31), classes: "subtitle")
+        self.altText = altText
+        text(RichText(title, size: 16, color: Palette.headline, isBold: true), at: Self.titlePosition, classes: "title")
+        text(RichText(subtitle, size: 10, color: Palette.muted), at: Self.subtitlePosition, classes: "subtitle")
     }
 
-    /// An empty canvas on which the caller draws the title.
-    init(title: String, about: String) {
+    /// Creates an empty canvas, leaving it to the caller to draw the title.
+    init(title: String, about altText: String) {
         self.title = title
-        subtitle = ""
-        self.altText = about
+        self.subtitle = ""
+        self.altText = altText
     }
 
-    /// Where the space below the headline begins.
-    package static let top = 50.0
-
-    private mutating func add(_ node: Node, _ layer: Layer) -> Int {
+    /// Adds a node on top of the others in its layer, and returns its index.
+    @discardableResult
+    private mutating func add(_ node: Node, to layer: Layer) -> Int {
+        let index = nodes.count
         nodes.append(node)
-        layers[layer.rawValue].append(nodes.count - 1)
-        return nodes.count - 1
+        layers[layer.rawValue].append(index)
+        return index
     }
 
     /// Draws a box. With `isGround`, it goes below everything except arrows; use that for frames and backgrounds.
     package mutating func box(
-        at center: Point, width: Double, height: Double, _ look: BoxStyle, words: RichText? = nil,
-        isGround: Bool = false,
-        tooltip: String = "", classes: String = ""
+        at center: Point, width: Double, height: Double, _ style: BoxStyle, words label: RichText? = nil,
+        isGround isBackground: Bool = false, tooltip: String = "", classes: String = ""
     ) {
-        _ = add(
-            Node(
-                center: center, width: max(width, 0.5), height: max(height, 0.5), style: look, label: words,
-                tooltip: tooltip, classes: classes), isGround ? .background : .bar)
+        let node = Node(
+            center: center, width: max(width, Self.minimumBoxSize), height: max(height, Self.minimumBoxSize),
+            style: style, label: label, tooltip: tooltip, classes: classes)
+        add(node, to: isBackground ? .background : .box)
     }
 
     /// Draws a text. `point` is its vertical centre, and horizontally the edge or centre given by the alignment.
     /// `slack` is space for a font that is wider than expected.
     package mutating func text(
-        _ words: RichText, at point: Point, _ alignment: Alignment = .left, slack: Double = 0, classes: String = ""
+        _ label: RichText, at point: Point, _ alignment: Alignment = .left, slack: Double = 0, classes: String = ""
     ) {
-        guard !words.isEmpty else { return }
-        let width = words.width + 4 + slack
-        let shift = alignment == .left ? width / 2 : alignment == .right ? -width / 2 : 0
-        _ = add(
-            Node(
-                center: Point(point.x + shift, point.y), width: width, height: words.height, shape: "plaintext",
-                label: words, alignment: alignment, classes: classes), .text)
+        guard !label.isEmpty else { return }
+
+        // Graphviz positions a node by its center.
+        let width = label.width + Self.textPadding + slack
+        let centerX =
+            switch alignment {
+            case .left: point.x + width / 2
+            case .center: point.x
+            case .right: point.x - width / 2
+            }
+        let node = Node(
+            center: Point(centerX, point.y), width: width, height: label.height, shape: .plaintext, label: label,
+            alignment: alignment, classes: classes)
+        add(node, to: .text)
     }
 
     /// Draws a mark. Returns the number of its node, to which arrows can be attached.
@@ -201,39 +174,55 @@ package struct Canvas: Sendable {
     package mutating func mark(
         _ mark: Mark, at point: Point, _ color: Color, scale: Double = 1, tooltip: String = "", classes: String = ""
     ) -> Int {
-        let (size, shape, fill): (Double, String, Color) =
-            switch mark {
-            case .dot: (6, "circle", color)
-            case .ring: (6, "circle", Palette.white)
-            case .diamond: (13, "diamond", color)
-            case .star: (16, "star", Palette.star)
-            case .square: (9, "square", color)
-            case .cross, .question: (13, "circle", Palette.white)
-            }
-        let sign = mark == .cross ? "×" : mark == .question ? "?" : nil
-        let node = Node(
-            center: point, width: size * scale, height: size * scale, shape: shape,
-            style: BoxStyle(fill: fill, line: color, lineWidth: 1.3),
-            label: sign.map { RichText($0, size: 9 * max(0.8, scale), color: color, isBold: true) }, tooltip: tooltip,
-            classes: classes)
-        return add(node, .mark)
+        let appearance = mark.appearance(in: color)
+        let size = appearance.size * scale
+        var node = Node(
+            center: point, width: size, height: size, shape: appearance.shape,
+            style: BoxStyle(fill: appearance.fill, line: color, lineWidth: 1.3), tooltip: tooltip, classes: classes)
+        if let symbol = appearance.symbol {
+            let fontSize = RichText.defaultFontSize * max(Self.minimumSymbolScale, scale)
+            node.label = RichText(symbol, size: fontSize, color: color, isBold: true)
+        }
+        return add(node, to: .mark)
     }
 
     /// Adds an invisible point to which arrows can be attached, and returns the number of its node.
     package mutating func addAnchor(at point: Point) -> Int {
-        add(Node(center: point, width: 0.7, height: 0.7, shape: "point"), .background)
+        add(Node(center: point, width: Self.anchorSize, height: Self.anchorSize, shape: .point), to: .background)
     }
 
     /// Draws an arrow between two nodes.
-    package mutating func arrow(
-        from: Int, to: Int, _ look: ArrowStyle, tooltip: String = "", classes: String = ""
-    ) {
-        edges.append(Edge(from: from, to: to, style: look, tooltip: tooltip, classes: classes))
+    package mutating func arrow(from: Int, to: Int, _ style: ArrowStyle, tooltip: String = "", classes: String = "") {
+        edges.append(Edge(from: from, to: to, style: style, tooltip: tooltip, classes: classes))
     }
 
     /// Draws an arrow between two positions, or a plain line if `style.head` is `.none`.
-    mutating func arrow(from: Point, to: Point, _ look: ArrowStyle, classes: String = "") {
+    mutating func arrow(from: Point, to: Point, _ style: ArrowStyle, classes: String = "") {
         let start = addAnchor(at: from)
-        arrow(from: start, to: addAnchor(at: to), look, classes: classes)
+        let end = addAnchor(at: to)
+        arrow(from: start, to: end, style, classes: classes)
+    }
+}
+
+extension Mark {
+    fileprivate struct Appearance {
+        let shape: Canvas.Shape
+        /// The width and height in points, before scaling.
+        let size: Double
+        let fill: Color
+        /// A character to draw inside the shape.
+        var symbol: String?
+    }
+
+    fileprivate func appearance(in color: Color) -> Appearance {
+        switch self {
+        case .dot: Appearance(shape: .circle, size: 6, fill: color)
+        case .ring: Appearance(shape: .circle, size: 6, fill: Palette.white)
+        case .diamond: Appearance(shape: .diamond, size: 13, fill: color)
+        case .star: Appearance(shape: .star, size: 16, fill: Palette.star)
+        case .square: Appearance(shape: .square, size: 9, fill: color)
+        case .cross: Appearance(shape: .circle, size: 13, fill: Palette.white, symbol: "×")
+        case .question: Appearance(shape: .circle, size: 13, fill: Palette.white, symbol: "?")
+        }
     }
 }

@@ -22,134 +22,170 @@
 extension Canvas {
     /// The last name is a generic family that every SVG viewer supports.
     private static let font = "Helvetica,Arial,Liberation Sans,sans-serif"
+    private static let pointsPerInch = 72.0
+    private static let graphvizTextColor = Color("#000000")
+    /// Appended to a hex color to make it 40% opaque, for boxes that show inferred state.
+    private static let inferredAlpha = "66"
 
     /// The DOT source of the diagram.
     package var dot: String {
         let order = hasArrowsOnTop ? "nodesfirst" : "edgesfirst"
         var text = """
-            digraph "\(Self.quoted(title))" {
+            digraph "\(Self.escapingQuotes(title))" {
               graph [layout=nop, splines=line, outputorder=\(order), bgcolor=white, pad=0.25, charset="UTF-8", \
             fontname="\(Self.font)"];
               node [fontname="\(Self.font)", fontsize=9, fixedsize=shape, margin=0, shape=box, label=""];
               edge [arrowsize=0.7];
 
             """
+
         for layer in layers {
-            for number in layer {
-                text += "  n\(number) [" + Self.attributes(nodes[number]) + "];\n"
+            for index in layer {
+                text += "  n\(index) [" + Self.attributes(of: nodes[index]) + "];\n"
             }
         }
-        for edge in edges { text += "  n\(edge.from) -> n\(edge.to) [" + Self.attributes(edge) + "];\n" }
+        for edge in edges {
+            text += "  n\(edge.from) -> n\(edge.to) [" + Self.attributes(of: edge) + "];\n"
+        }
         return text + "}\n"
     }
 
-    private static func attributes(_ node: Node) -> String {
-        let position =
-            Typography.decimal(node.center.x, 1) + "," + Typography.decimal(-node.center.y, 1)
-        var list = [
-            "pos=\"\(position)\"", "width=\(Typography.decimal(node.width / 72, 3))",
-            "height=\(Typography.decimal(node.height / 72, 3))",
-        ]
-        if node.shape == "point" { list.append("style=invis") }
-        if node.shape != "box" { list.append("shape=\(node.shape)") }
-        if let look = node.style { list += attributes(look) }
-        if let words = node.label, !words.isEmpty { list += label(words, node) }
-        if !node.classes.isEmpty { list.append("class=\"\(quoted(node.classes))\"") }
-        return list.joined(separator: ", ")
+    // MARK: - Attributes
+    //
+    // An attribute that has its default value is left out.
+
+    private static func attributes(of node: Node) -> String {
+        // In DOT, y grows upward. Positions are in points, but sizes are in inches.
+        let x = Typography.decimal(node.center.x, 1)
+        let y = Typography.decimal(-node.center.y, 1)
+        let width = Typography.decimal(node.width / pointsPerInch, 3)
+        let height = Typography.decimal(node.height / pointsPerInch, 3)
+
+        var attributes = ["pos=\"\(x),\(y)\"", "width=\(width)", "height=\(height)"]
+        if node.shape == .point { attributes.append("style=invis") }
+        if node.shape != .box { attributes.append("shape=\(node.shape.rawValue)") }
+        if let style = node.style { attributes += styleAttributes(style) }
+        if let label = node.label, !label.isEmpty { attributes += labelAttributes(label, in: node) }
+        if !node.classes.isEmpty { attributes.append("class=\"\(escapingQuotes(node.classes))\"") }
+        return attributes.joined(separator: ", ")
     }
 
-    private static func attributes(_ look: BoxStyle) -> [String] {
-        var styles: [String] = []
-        if look.fill != nil { styles.append("filled") }
-        if look.isRounded { styles.append("rounded") }
-        if look.stroke != .solid || look.isInferred { styles.append(look.isInferred ? "dashed" : look.stroke.rawValue) }
-        var list: [String] = []
-        if !styles.isEmpty { list.append("style=\"\(styles.joined(separator: ","))\"") }
-        if let fill = look.fill { list.append("fillcolor=\"\(fill.hex)\(look.isInferred ? "66" : "")\"") }
-        if let line = look.line {
-            list.append("color=\"\(line.hex)\"")
-            if look.lineWidth != 1 { list.append("penwidth=\(Typography.decimal(look.lineWidth, 1))") }
-        } else {
-            list.append("penwidth=0")
+    private static func styleAttributes(_ style: BoxStyle) -> [String] {
+        let stroke = style.isInferred ? .dashed : style.stroke
+        var keywords: [String] = []
+        if style.fill != nil { keywords.append("filled") }
+        if style.isRounded { keywords.append("rounded") }
+        if stroke != .solid { keywords.append(stroke.rawValue) }
+
+        var attributes: [String] = []
+        if !keywords.isEmpty { attributes.append("style=\"\(keywords.joined(separator: ","))\"") }
+        if let fill = style.fill {
+            let alpha = style.isInferred ? inferredAlpha : ""
+            attributes.append("fillcolor=\"\(fill.hex)\(alpha)\"")
         }
-        return list
+        if let outline = style.line {
+            attributes.append("color=\"\(outline.hex)\"")
+            if style.lineWidth != 1 { attributes.append("penwidth=\(Typography.decimal(style.lineWidth, 1))") }
+        } else {
+            attributes.append("penwidth=0")
+        }
+        return attributes
     }
 
-    private static func attributes(_ edge: Edge) -> String {
-        var list = ["color=\"\(edge.style.color.hex)\""]
-        if edge.style.width != 1 { list.append("penwidth=\(Typography.decimal(edge.style.width, 1))") }
-        if edge.style.stroke != .solid { list.append("style=\(edge.style.stroke.rawValue)") }
-        if edge.style.head != .normal { list.append("arrowhead=\(edge.style.head.rawValue)") }
-        if !edge.classes.isEmpty { list.append("class=\"\(quoted(edge.classes))\"") }
-        return list.joined(separator: ", ")
+    private static func attributes(of edge: Edge) -> String {
+        var attributes = ["color=\"\(edge.style.color.hex)\""]
+        if edge.style.width != 1 { attributes.append("penwidth=\(Typography.decimal(edge.style.width, 1))") }
+        if edge.style.stroke != .solid { attributes.append("style=\(edge.style.stroke.rawValue)") }
+        if edge.style.head != .normal { attributes.append("arrowhead=\(edge.style.head.rawValue)") }
+        if !edge.classes.isEmpty { attributes.append("class=\"\(escapingQuotes(edge.classes))\"") }
+        return attributes.joined(separator: ", ")
     }
 
     // MARK: Words
 
-    private static func label(_ words: RichText, _ node: Node) -> [String] {
-        let runs = words.lines.flatMap { $0 }
-        let isPlain = runs.allSatisfy { $0.size == nil && $0.color == nil && !$0.isBold }
-        guard isPlain else { return ["label=<\(html(words, node))>"] }
-        let end = node.alignment == .left ? "\\l" : node.alignment == .right ? "\\r" : "\\n"
-        // Centred text needs no mark at the end of the last line.
-        let lines = words.lines.map { escapingEntities(quoted(Typography.printable($0.map(\.text).joined()))) }
-        var text = lines.joined(separator: end)
-        if node.alignment != .center { text += end }
-        var list = ["label=\"\(text)\""]
-        if words.size != 9 { list.append("fontsize=\(Typography.decimal(words.size, 1))") }
-        if words.color != Color("#000000") { list.append("fontcolor=\"\(words.color.hex)\"") }
-        return list
+    private static func labelAttributes(_ label: RichText, in node: Node) -> [String] {
+        let isPlain = label.lines.joined().allSatisfy { run in run.size == nil && run.color == nil && !run.isBold }
+        guard isPlain else { return ["label=<\(htmlLabel(label, in: node))>"] }
+
+        var attributes = ["label=\"\(plainLabel(label, alignment: node.alignment))\""]
+        if label.size != RichText.defaultFontSize { attributes.append("fontsize=\(Typography.decimal(label.size, 1))") }
+        if label.color != graphvizTextColor { attributes.append("fontcolor=\"\(label.color.hex)\"") }
+        return attributes
     }
 
-    /// Text in several styles. The cell is as wide as the estimated text, so that its edge is at the intended position.
-    private static func html(_ words: RichText, _ node: Node) -> String {
-        let side = node.alignment == .left ? "LEFT" : node.alignment == .right ? "RIGHT" : "CENTER"
-        let lines = words.lines.map { line in line.map { html($0, in: words) }.joined() }
-        let end = "<BR ALIGN=\"\(side)\"/>"
-        var text = lines.joined(separator: end)
-        if node.alignment != .center { text += end }
+    /// Returns the contents of a quoted label.
+    private static func plainLabel(_ label: RichText, alignment: Alignment) -> String {
+        let lines = label.lines.map { runs in
+            let line = Typography.printable(runs.map(\.text).joined())
+            return escapingEntities(escapingQuotes(line))
+        }
+
+        // A line is aligned by the escape sequence that ends it. A last line without one is centered.
+        return switch alignment {
+        case .left: lines.joined(separator: "\\l") + "\\l"
+        case .right: lines.joined(separator: "\\r") + "\\r"
+        case .center: lines.joined(separator: "\\n")
+        }
+    }
+
+    /// Returns the contents of an HTML label.
+    private static func htmlLabel(_ label: RichText, in node: Node) -> String {
+        let alignment =
+            switch node.alignment {
+            case .left: "LEFT"
+            case .center: "CENTER"
+            case .right: "RIGHT"
+            }
+        let lines = label.lines.map { runs in runs.map { fontElement(for: $0, in: label) }.joined() }
+        let lineBreak = "<BR ALIGN=\"\(alignment)\"/>"
+        var text = lines.joined(separator: lineBreak)
+        if node.alignment != .center { text += lineBreak }
+
         if node.style != nil { return text }
         return """
             <TABLE BORDER="0" CELLBORDER="0" CELLSPACING="0" CELLPADDING="0"><TR><TD \
-            WIDTH="\(Int(node.width))" ALIGN="\(side)" BALIGN="\(side)">\(text)</TD></TR></TABLE>
+            WIDTH="\(Int(node.width))" ALIGN="\(alignment)" BALIGN="\(alignment)">\(text)</TD></TR></TABLE>
             """
     }
 
-    private static func html(_ run: TextRun, in words: RichText) -> String {
+    private static func fontElement(for run: TextRun, in label: RichText) -> String {
         // Graphviz reports an empty element as a syntax error.
         guard !run.text.isEmpty else { return "" }
-        var text = quoted(escapingEntities(Typography.printable(run.text), alsoBrackets: true))
+
+        var text = escapingQuotes(escapingEntities(Typography.printable(run.text), forMarkup: true))
         if run.isBold { text = "<B>\(text)</B>" }
-        let size = Typography.decimal(run.size ?? words.size, 1)
-        return "<FONT POINT-SIZE=\"\(size)\" COLOR=\"\((run.color ?? words.color).hex)\">\(text)</FONT>"
+        let size = Typography.decimal(run.size ?? label.size, 1)
+        let color = run.color ?? label.color
+        return "<FONT POINT-SIZE=\"\(size)\" COLOR=\"\(color.hex)\">\(text)</FONT>"
     }
 
     // MARK: Escaping
 
-    /// Escapes a text for use inside double quotes.
-    static func quoted(_ text: String) -> String {
-        // Most texts need no escaping.
-        let special: (UInt8) -> Bool = { $0 == UInt8(ascii: "\\") || $0 == UInt8(ascii: "\"") }
-        guard text.utf8.contains(where: special) else { return text }
-        var quoted = ""
-        for character in text.unicodeScalars {
-            if character == "\\" || character == "\"" { quoted += "\\" }
-            quoted.unicodeScalars.append(character)
+    /// Puts a backslash before each double quote and backslash.
+    private static func escapingQuotes(_ text: String) -> String {
+        let needsEscaping = text.utf8.contains { $0 == UInt8(ascii: "\\") || $0 == UInt8(ascii: "\"") }
+        guard needsEscaping else { return text }
+
+        var escaped = ""
+        for scalar in text.unicodeScalars {
+            if scalar == "\\" || scalar == "\"" { escaped += "\\" }
+            escaped.unicodeScalars.append(scalar)
         }
-        return quoted
+        return escaped
     }
 
-    /// Replaces `&`, and with `alsoBrackets` also `<`, `>` and `"`, by entities.
-    static func escapingEntities(_ text: String, alsoBrackets: Bool = false) -> String {
+    /// Replaces `&` with its entity. `forMarkup` also replaces `<`, `>` and `"`, as HTML and XML require.
+    static func escapingEntities(_ text: String, forMarkup: Bool = false) -> String {
         guard text.utf8.contains(where: { "&<>\"".utf8.contains($0) }) else { return text }
+
         var escaped = ""
-        for character in text.unicodeScalars {
-            switch character {
+        for scalar in text.unicodeScalars {
+            switch scalar {
             case "&": escaped += "&amp;"
-            case "<" where alsoBrackets: escaped += "&lt;"
-            case ">" where alsoBrackets: escaped += "&gt;"
-            case "\"" where alsoBrackets: escaped += "&quot;"
-            default: escaped.unicodeScalars.append(character)
+            case "<" where forMarkup: escaped += "&lt;"
+            case ">" where forMarkup: escaped += "&gt;"
+            case "\"" where forMarkup: escaped += "&quot;"
+            default: escaped.unicodeScalars.append(scalar)
             }
         }
         return escaped

@@ -15,71 +15,129 @@
 // READ NEXT  MessageFormatter.swift
 
 extension Canvas {
-    /// Finishes an SVG that Graphviz made from `dot`.
-    package func svg(finishing raw: String) -> String {
-        var tips: [Substring: String] = [:]
-        for (number, node) in nodes.enumerated() where !node.tooltip.isEmpty { tips["n\(number)"] = node.tooltip }
-        for edge in edges where !edge.tooltip.isEmpty { tips["n\(edge.from)&#45;&gt;n\(edge.to)"] = edge.tooltip }
-        var page = ""
-        page.reserveCapacity(raw.utf8.count + 2000)
+    /// Extra capacity to reserve for what we add to the SVG.
+    private static let estimatedAddedBytes = 2000
+
+    /// Post-processes `rendered`, the SVG that Graphviz produced from this canvas's `dot`.
+    package func svg(finishing rendered: String) -> String {
+        let tooltips = tooltipsByElementName()
+        var output = ""
+        output.reserveCapacity(rendered.utf8.count + Self.estimatedAddedBytes)
+
         var isInComment = false
-        var isInHead = false
-        // Split by bytes. Finding whole characters in megabytes of coordinates would take longer than drawing them.
-        for bytes in raw.utf8.split(separator: UInt8(ascii: "\n")) {
-            let starts = { (text: String) in bytes.starts(with: text.utf8) }
-            if isInComment || starts("<!--") {
-                isInComment = !bytes.reversed().starts(with: "-->".utf8.reversed())
+        var isInRootTag = false
+
+        // We work on bytes, because finding character boundaries in megabytes of coordinates would take longer than
+        // rendering them did.
+        for line in rendered.utf8.split(separator: UInt8(ascii: "\n")) {
+            if isInComment || line.hasPrefix("<!--") {
+                isInComment = !line.hasSuffix("-->")
                 continue
             }
-            if starts("<!DOCTYPE") || starts(" \"http://www.w3.org/Graphics") { continue }
-            let line = Substring(bytes)
-            if starts("<title>"), bytes.reversed().starts(with: "</title>".utf8.reversed()) {
-                let name = Substring(bytes.dropFirst(7).dropLast(8))
-                if let tip = tips[name] { page += "<title>\(Self.xml(tip))</title>\n" }
+            let isDoctype = line.hasPrefix("<!DOCTYPE") || line.hasPrefix(" \"http://www.w3.org/Graphics")
+            if isDoctype { continue }
+
+            if line.hasPrefix("<title>"), line.hasSuffix("</title>") {
+                let name = Substring(line.dropFirst("<title>".utf8.count).dropLast("</title>".utf8.count))
+                if let tooltip = tooltips[name] { output += "<title>\(Self.escapingXML(tooltip))</title>\n" }
                 continue
             }
-            if starts("<svg ") {
-                page +=
-                    "<svg role=\"img\" aria-labelledby=\"picture-title picture-desc\" \(Substring(bytes.dropFirst(5)))"
-                isInHead = true
-            } else if starts("<text ") {
-                page += Self.fitted(line)
+
+            if line.hasPrefix("<svg ") {
+                let attributes = Substring(line.dropFirst("<svg ".utf8.count))
+                output += "<svg role=\"img\" aria-labelledby=\"picture-title picture-desc\" \(attributes)"
+                isInRootTag = true
+            } else if line.hasPrefix("<text ") {
+                output += Self.addingTextLength(to: Substring(line))
             } else {
-                page += line
+                output += Substring(line)
             }
-            if isInHead, bytes.last == UInt8(ascii: ">") {
-                isInHead = false
-                page += "\n<title id=\"picture-title\">\(Self.xml(title))</title>\n"
-                page += "<desc id=\"picture-desc\">\(Self.xml(altText.isEmpty ? subtitle : altText))</desc>"
+            if isInRootTag, line.last == UInt8(ascii: ">") {
+                isInRootTag = false
+                output += "\n" + screenReaderElements
             }
-            page += "\n"
+            output += "\n"
         }
-        return page
+        return output
     }
 
-    /// A `<text>` element with its width.
-    private static func fitted(_ line: Substring) -> String {
-        guard line.hasSuffix("</text>"), let start = line.firstIndex(of: ">"),
-            let name = line.firstRange(of: "font-size=\""),
-            let size = Double(line[name.upperBound...].prefix { $0 != "\"" })
-        else { return String(line) }
-        var text = String(line[line.index(after: start)...].dropLast(7))
-        for (entity, character) in [
-            ("&lt;", "<"), ("&gt;", ">"), ("&quot;", "\""), ("&#39;", "'"), ("&#45;", "-"), ("&#160;", " "),
-            ("&amp;", "&"),
-        ]
-        where text.contains("&") { text = text.replacing(entity, with: character) }
-        // The widths of rare characters are only estimates. In a short text, they could do more harm than another font.
-        let rare = text.unicodeScalars.count { $0.value > 126 && $0 != "·" }
-        guard !text.isEmpty, rare * 8 <= text.unicodeScalars.count else { return String(line) }
-        let isBold = line[..<start].contains("font-weight=\"bold\"")
-        let width = Typography.decimal(Typography.width(text, size: size, isBold: isBold), 1)
-        // The width includes spaces at both ends, which a browser would otherwise remove.
-        return
-            "<text xml:space=\"preserve\" textLength=\"\(width)\" lengthAdjust=\"spacingAndGlyphs\" \(line.dropFirst(6))"
+    /// Returns our tooltips, keyed by the name that Graphviz puts in each element's `<title>`.
+    private func tooltipsByElementName() -> [Substring: String] {
+        var tooltips: [Substring: String] = [:]
+        for (index, node) in nodes.enumerated() where !node.tooltip.isEmpty {
+            tooltips["n\(index)"] = node.tooltip
+        }
+
+        // An edge has a name like "n1->n2", with the arrow escaped.
+        for edge in edges where !edge.tooltip.isEmpty {
+            tooltips["n\(edge.from)&#45;&gt;n\(edge.to)"] = edge.tooltip
+        }
+        return tooltips
     }
 
-    private static func xml(_ text: String) -> String {
-        escapingEntities(Typography.printable(text), alsoBrackets: true)
+    private var screenReaderElements: String {
+        let description = altText.isEmpty ? subtitle : altText
+        return """
+            <title id="picture-title">\(Self.escapingXML(title))</title>
+            <desc id="picture-desc">\(Self.escapingXML(description))</desc>
+            """
     }
+
+    // MARK: - Text widths
+
+    /// We only trust a width estimate if at most one in this many characters has an unknown width. Stretching text to
+    /// a bad estimate could look worse than leaving it to the reader's font.
+    private static let charactersPerUnknownWidth = 8
+
+    /// Adds our estimated width to a `<text>` element. Returns the element unchanged if there's no reliable estimate.
+    private static func addingTextLength(to element: Substring) -> String {
+        guard element.hasSuffix("</text>"), let tagEnd = element.firstIndex(of: ">"),
+            let fontSize = fontSize(of: element)
+        else { return String(element) }
+
+        let content = element[element.index(after: tagEnd)...].dropLast("</text>".utf8.count)
+        let text = unescapingXML(content)
+        guard hasReliableWidth(text) else { return String(element) }
+
+        // The width includes leading and trailing spaces, so we also have to stop the browser from trimming them.
+        let isBold = element[..<tagEnd].contains("font-weight=\"bold\"")
+        let width = Typography.decimal(Typography.width(text, size: fontSize, isBold: isBold), 1)
+        let remainder = element.dropFirst("<text ".utf8.count)
+        return "<text xml:space=\"preserve\" textLength=\"\(width)\" lengthAdjust=\"spacingAndGlyphs\" \(remainder)"
+    }
+
+    private static func fontSize(of element: Substring) -> Double? {
+        guard let attribute = element.firstRange(of: "font-size=\"") else { return nil }
+        return Double(element[attribute.upperBound...].prefix { $0 != "\"" })
+    }
+
+    private static func hasReliableWidth(_ text: String) -> Bool {
+        // `Typography` only has exact widths for printable ASCII and the middle dot.
+        let unknownCount = text.unicodeScalars.count { $0 > "~" && $0 != "·" }
+        return !text.isEmpty && unknownCount * charactersPerUnknownWidth <= text.unicodeScalars.count
+    }
+
+    // MARK: - Escaping
+
+    /// The entities that Graphviz writes. The ampersand comes last, so that nothing is unescaped twice.
+    private static let xmlEntities: [(entity: String, character: String)] = [
+        ("&lt;", "<"), ("&gt;", ">"), ("&quot;", "\""), ("&#39;", "'"), ("&#45;", "-"), ("&#160;", " "), ("&amp;", "&"),
+    ]
+
+    private static func unescapingXML(_ escaped: Substring) -> String {
+        var text = String(escaped)
+        for (entity, character) in xmlEntities where text.contains("&") {
+            text = text.replacing(entity, with: character)
+        }
+        return text
+    }
+
+    private static func escapingXML(_ text: String) -> String {
+        escapingEntities(Typography.printable(text), forMarkup: true)
+    }
+}
+
+extension Substring.UTF8View {
+    fileprivate func hasPrefix(_ prefix: String) -> Bool { starts(with: prefix.utf8) }
+    fileprivate func hasSuffix(_ suffix: String) -> Bool { reversed().starts(with: suffix.utf8.reversed()) }
 }

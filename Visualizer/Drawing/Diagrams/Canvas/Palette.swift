@@ -24,103 +24,6 @@ import Identifiers
 import Trace
 import TraceModel
 
-/// A colour as Graphviz and SVG write it: `#RRGGBB`, or `#RRGGBBAA` if it is transparent.
-package struct Color: Hashable, Sendable {
-    package let hex: String
-    /// The colour of the same meaning in a terminal.
-    let terminalColor: TextColor
-
-    package init(_ hex: String, _ ink: TextColor = .plain) {
-        self.hex = hex
-        self.terminalColor = ink
-    }
-}
-
-package enum Stroke: String, Hashable, Sendable {
-    case solid
-    case dashed
-    case dotted
-}
-
-package struct BoxStyle: Hashable, Sendable {
-    /// The colour of the inside. Nil: not filled.
-    var fill: Color?
-    /// The colour of the outline. Nil: no outline.
-    var line: Color?
-    var stroke = Stroke.solid
-    /// In points.
-    var lineWidth = 1.0
-    var isRounded = false
-    /// The width in points of a bar with this look. Boxes set their own width.
-    var barWidth = 9.0
-    /// The character for a bar with this look in a terminal, and its colour.
-    var glyph: Character = "│"
-    var terminalColor = TextColor.entry
-    /// Whether it shows something that was not recorded, but follows from what others recorded. It is paler, with a
-    /// dashed outline.
-    private(set) var isInferred = false
-
-    func drawn(isInferred: Bool) -> BoxStyle {
-        var look = self
-        look.isInferred = isInferred
-        return look
-    }
-}
-
-extension BoxStyle {
-    fileprivate func colored(_ fill: Color, _ term: Term) -> BoxStyle {
-        var look = self
-        look.fill = fill
-        look.line = Palette.outline(ofTerm: term.rawValue)
-        return look
-    }
-
-    package static func rounded(fill: Color, line: Color?, stroke: Stroke = .solid) -> BoxStyle {
-        BoxStyle(fill: fill, line: line, stroke: stroke, isRounded: true)
-    }
-
-    package static func square(fill: Color, line: Color?, stroke: Stroke = .solid) -> BoxStyle {
-        BoxStyle(fill: fill, line: line, stroke: stroke)
-    }
-}
-
-package enum ArrowHead: String, Hashable, Sendable {
-    /// Filled: a request.
-    case normal
-    /// Open: a response.
-    case vee
-    /// No head: a plain line, or a message that never arrived.
-    case none
-}
-
-package struct ArrowStyle: Hashable, Sendable {
-    /// Also used for the arrow's label.
-    var color: Color
-    /// In points.
-    var width: Double
-    var stroke: Stroke
-    var head: ArrowHead
-
-    package init(color: Color, width: Double, stroke: Stroke = .solid, head: ArrowHead = .normal) {
-        self.color = color
-        self.width = width
-        self.stroke = stroke
-        self.head = head
-    }
-
-    /// The look of the response to such a message: dashed, thinner, with an open head.
-    package var reply: ArrowStyle {
-        if stroke == .dotted { return ArrowStyle(color: color, width: 1, stroke: .dotted, head: .vee) }
-        return ArrowStyle(color: color, width: min(width, 1.3), stroke: .dashed, head: .vee)
-    }
-    /// The look of such a message if the traces do not show whether it arrived.
-    package var unconfirmed: ArrowStyle { ArrowStyle(color: Palette.muted, width: 1.1, stroke: .dotted, head: .none) }
-    /// The look of such a message if it was lost.
-    package var lost: ArrowStyle {
-        ArrowStyle(color: Palette.failure, width: min(width, 1.5), stroke: stroke, head: .none)
-    }
-}
-
 /// The shared colours and looks, by meaning.
 package enum Palette {
     // Text.
@@ -265,24 +168,47 @@ package enum Palette {
             stroke: isDurable ? .solid : .dashed, lineWidth: isCommitted ? 2 : 0.8)
     }
 
-    /// The background of entries of a term. There are four tints, used in turn; the term is always printed as well.
-    package static func background(ofTerm term: UInt64) -> Color { grounds[hue(ofTerm: term)] }
-    /// The matching outline.
-    package static func outline(ofTerm term: UInt64) -> Color { lines[hue(ofTerm: term)] }
+    /// The light variant of a term's color.
+    package static func background(ofTerm term: UInt64) -> Color { colors(ofTerm: term).background }
+
+    /// The dark variant of a term's color.
+    package static func outline(ofTerm term: UInt64) -> Color { colors(ofTerm: term).outline }
+
+    private struct ColorPair {
+        let background: Color
+        let outline: Color
+    }
+
+    /// A new cluster starts in term 1 without a leader, so its first election is for term 2.
+    private static let firstElectedTerm: UInt64 = 2
+    private static let gray = ColorPair(background: Color("#E8E9EC"), outline: Color("#666C77"))
+    private static let termColors = [
+        ColorPair(background: Color("#D6E4FA"), outline: Color("#2563C9")),  // blue
+        ColorPair(background: Color("#FBE3AE"), outline: Color("#AD5B00")),  // orange
+        ColorPair(background: Color("#E6D8F5"), outline: Color("#7440A8")),  // purple
+        ColorPair(background: Color("#E0ECC8"), outline: Color("#4D7016")),  // green
+    ]
+
+    /// Cycles through `termColors`, so that consecutive terms look different.
+    private static func colors(ofTerm term: UInt64) -> ColorPair {
+        guard term >= firstElectedTerm else { return gray }
+        return termColors[Int((term - firstElectedTerm) % UInt64(termColors.count))]
+    }
+
+    // MARK: - Colors without a meaning
+
+    private static let tints = [
+        ColorPair(background: Color("#D7EBDD"), outline: Color("#2F7D4F")),  // green
+        ColorPair(background: Color("#CFE3F3"), outline: Color("#0072B2")),  // blue
+        ColorPair(background: Color("#FBE3AE"), outline: Color("#B87A00")),  // orange
+        ColorPair(background: Color("#E9CFE0"), outline: Color("#8B3F78")),  // purple
+    ]
 
     /// Four pairs of colours for things that only have to look different, used in turn.
     package static func tint(_ number: UInt64) -> (ground: Color, line: Color) {
-        let (ground, line) = [
-            ("#D7EBDD", "#2F7D4F"), ("#CFE3F3", "#0072B2"), ("#FBE3AE", "#B87A00"), ("#E9CFE0", "#8B3F78"),
-        ][Int(number % 4)]
-        return (Color(ground), Color(line))
+        let colors = tints[Int(number % UInt64(tints.count))]
+        return (colors.background, colors.outline)
     }
-
-    /// Term 1 has no leader, and is grey.
-    private static func hue(ofTerm term: UInt64) -> Int { term < 2 ? 4 : Int((term - 2) % 4) }
-
-    private static let grounds = ["#D6E4FA", "#FBE3AE", "#E6D8F5", "#E0ECC8", "#E8E9EC"].map { Color($0) }
-    private static let lines = ["#2563C9", "#AD5B00", "#7440A8", "#4D7016", "#666C77"].map { Color($0) }
 }
 
 extension Replica {
@@ -291,15 +217,26 @@ extension Replica {
     /// The look of the member's bar.
     var barStyle: BoxStyle {
         switch role {
-        case .leader: Palette.leader.colored(Palette.outline(ofTerm: term.rawValue), term)
-        case .candidate: Palette.candidate.colored(Palette.background(ofTerm: term.rawValue), term)
+        case .leader: recolored(Palette.leader, fill: Palette.outline(ofTerm: term.rawValue))
+        case .candidate: recolored(Palette.candidate, fill: Palette.background(ofTerm: term.rawValue))
         case .preCandidate: Palette.preCandidate
         case .follower: isLearner ? Palette.learner : Palette.follower
         }
     }
 
-    /// The member's role in words.
-    var roleName: String { role == .preCandidate ? "pre-candidate" : isLearner ? "learner" : "\(role)" }
+    /// Returns `style` with a new fill, outlined in the color of this member's term.
+    private func recolored(_ style: BoxStyle, fill: Color) -> BoxStyle {
+        var style = style
+        style.fill = fill
+        style.line = Palette.outline(ofTerm: term.rawValue)
+        return style
+    }
+
+    /// The member's role as it appears in labels.
+    var roleName: String {
+        if role == .preCandidate { return "pre-candidate" }
+        return isLearner ? "learner" : "\(role)"
+    }
 }
 
 extension TextColor {

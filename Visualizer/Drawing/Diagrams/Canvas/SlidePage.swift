@@ -13,52 +13,91 @@ struct SlidePage {
     /// The lower edge of what has been drawn.
     var bottom = 0.0
 
-    /// Starts a slide with its headline and summary. `size` is the font size of ordinary sentences.
-    init(answer: String, summary: [String], about sentences: [String], size: Double) {
-        canvas = Canvas(title: answer, about: (summary + sentences).joined(separator: " "))
-        let large = min(17, size + 5)
-        let lines = StepDiagram.lines(ofAnswer: answer) {
-            Typography.width($0, size: large, isBold: true) <= Self.width - 36
+    // MARK: - Text
+
+    /// How much larger the headline's font is than the body's, up to `maxHeadlineSize`.
+    private static let headlineSizeIncrease = 5.0
+    private static let maxHeadlineSize = 17.0
+    private static let maxHeadlineWidth = width - 36
+    private static let leftMargin = 4.0
+    private static let rightMargin = 30.0
+    /// The vertical space around a paragraph, and how much of that goes above it.
+    private static let paragraphSpacing = 3.0
+    private static let spaceAboveParagraph = 1.0
+
+    /// Starts a slide with its headline and summary. `size` is the body's font size. The sentences in `altText` aren't
+    /// drawn, but screen readers read them after the summary.
+    init(answer headline: String, summary: [String], about altText: [String], size: Double) {
+        canvas = Canvas(title: headline, about: (summary + altText).joined(separator: " "))
+
+        let headlineSize = min(Self.maxHeadlineSize, size + Self.headlineSizeIncrease)
+        let headlineLines = StepDiagram.lines(ofAnswer: headline) { line in
+            Typography.width(line, size: headlineSize, isBold: true) <= Self.maxHeadlineWidth
         }
-        paragraph(lines.joined(separator: "\n"), size: large, Palette.headline, isBold: true)
+        paragraph(headlineLines.joined(separator: "\n"), size: headlineSize, Palette.headline, isBold: true)
         paragraph(summary.joined(separator: " "), size: size, Palette.text)
     }
 
-    mutating func paragraph(_ text: String, size: Double, _ color: Color, isBold: Bool = false, x: Double = 4) {
+    /// Adds word-wrapped text at the bottom of the page, with its left edge at `x`.
+    mutating func paragraph(_ text: String, size: Double, _ color: Color, isBold: Bool = false, x: Double = leftMargin)
+    {
         if text.isEmpty { return }
-        let words = RichText(wrapping: text, width: Self.width - 30 - x, size: size, color, isBold: isBold)
-        canvas.write(words, at: Point(x, bottom + 1 + words.height / 2))
-        bottom += words.height + 3
+        let availableWidth = Self.width - Self.rightMargin - x
+        let wrapped = RichText(wrapping: text, width: availableWidth, size: size, color, isBold: isBold)
+        canvas.write(wrapped, at: Point(x, bottom + Self.spaceAboveParagraph + wrapped.height / 2))
+        bottom += wrapped.height + Self.paragraphSpacing
     }
 
-    /// Marks where a message was lost.
-    mutating func cross(at point: Point) {
-        for slope in [-3.0, 3] {
-            canvas.arrow(
-                from: Point(point.x - 3, point.y - slope), to: Point(point.x + 3, point.y + slope), Palette.cross)
-        }
-    }
 
-    /// A step's number in a circle.
-    mutating func badge(_ number: Int, at point: Point, _ color: Color = Palette.text) {
-        canvas.mark(.dot, at: point, color, scale: 1.6)
-        canvas.write(RichText("\(number)", size: 8, color: Palette.white, isBold: true), at: point, .center)
-    }
+    private static let badgeColumnWidth = 20.0
+    private static let timeColumnLeft = 24.0
+    /// The width of the time column, as a multiple of the font size.
+    private static let timeColumnEms = 4.4
+    private static let gapAfterTime = 6.0
 
     /// A step's number, time and sentence.
     mutating func caption(
         _ number: Int, at time: String, _ sentence: String, size: Double, _ color: Color = Palette.text
     ) {
-        let middle = bottom + 1 + size * 0.6
-        let indent = time.isEmpty ? 20 : 24 + size * 4.4
-        badge(number, at: Point(10, middle), color)
-        canvas.write(RichText(time, size: size, color: Palette.muted), at: Point(indent - 6, middle), .right)
-        paragraph(sentence, size: size, Palette.text, x: indent)
+        let lineHeight = size * RichText.lineHeightFactor
+        let firstLineY = bottom + Self.spaceAboveParagraph + lineHeight / 2
+        let sentenceX = time.isEmpty ? Self.badgeColumnWidth : Self.timeColumnLeft + size * Self.timeColumnEms
+
+        badge(number, at: Point(Self.badgeColumnWidth / 2, firstLineY), color)
+        let timeLabel = RichText(time, size: size, color: Palette.muted)
+        canvas.write(timeLabel, at: Point(sentenceX - Self.gapAfterTime, firstLineY), .right)
+        paragraph(sentence, size: size, Palette.text, x: sentenceX)
     }
+
+    // MARK: - Symbols
+
+    private static let badgeScale = 1.6
+    private static let badgeFontSize = 8.0
+    private static let crossRadius = 3.0
+
+    /// Draws a step's number in a filled circle.
+    mutating func badge(_ number: Int, at point: Point, _ color: Color = Palette.text) {
+        canvas.mark(.dot, at: point, color, scale: Self.badgeScale)
+        let label = RichText("\(number)", size: Self.badgeFontSize, color: Palette.white, isBold: true)
+        canvas.write(label, at: point, .center)
+    }
+
+    /// Draws an X to mark where a message was lost.
+    mutating func cross(at center: Point) {
+        let left = center.x - Self.crossRadius
+        let right = center.x + Self.crossRadius
+        let upper = center.y - Self.crossRadius
+        let lower = center.y + Self.crossRadius
+        canvas.arrow(from: Point(left, lower), to: Point(right, upper), Palette.cross)
+        canvas.arrow(from: Point(left, upper), to: Point(right, lower), Palette.cross)
+    }
+
+    // MARK: - Finishing
 
     /// Pads the drawing to the size of a slide.
     mutating func fillSlide() {
-        _ = canvas.addAnchor(at: Point(0.35, 0.35))
-        _ = canvas.addAnchor(at: Point(Self.width - 0.35, max(Self.height, bottom) - 0.35))
+        let inset = Canvas.anchorSize / 2
+        _ = canvas.addAnchor(at: Point(inset, inset))
+        _ = canvas.addAnchor(at: Point(Self.width - inset, max(Self.height, bottom) - inset))
     }
 }

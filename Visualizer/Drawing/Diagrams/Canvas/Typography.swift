@@ -17,8 +17,17 @@ package import Trace
 
 /// Text widths and safe text.
 package enum Typography {
-    /// The widths of the characters from space to `~`, in thousandths of the font size.
-    private static let widths: [Int] = [
+    // MARK: - Measuring
+
+    /// The characters from space to `~`.
+    private static let printableASCII: Range<UInt32> = 32..<127
+    /// Character widths are in thousandths of the font size.
+    private static let unitsPerFontSize = 1000.0
+    /// Roughly how much wider bold text is.
+    private static let boldWidthFactor = 1.07
+
+    /// The widths of the printable ASCII characters in Helvetica.
+    private static let asciiWidths: [Int] = [
         278, 278, 355, 556, 556, 889, 667, 191, 333, 333, 389, 584, 278, 333, 278, 278, 556, 556, 556, 556, 556, 556,
         556, 556, 556, 556, 278, 278, 584, 584, 584, 556, 1015, 667, 667, 722, 722, 667, 611, 778, 722, 278, 500, 667,
         556, 833, 722, 778, 667, 778, 722, 667, 611, 722, 667, 944, 667, 667, 611, 278, 278, 278, 469, 556, 333, 556,
@@ -28,153 +37,220 @@ package enum Typography {
 
     /// The estimated width of one line of text, in points.
     package static func width(_ text: some StringProtocol, size: Double, isBold: Bool = false) -> Double {
-        var sum = 0
-        for scalar in text.unicodeScalars {
-            switch scalar.value {
-            case 32..<127: sum += widths[Int(scalar.value) - 32]
-            case 0xB7: sum += 278
-            case 0x1100...0x115F, 0x2E80...0xFFDC, 0x1F000...0x3FFFD: sum += 1000
-            default: sum += 700
-            }
-        }
-        return Double(sum) / 1000 * size * (isBold ? 1.07 : 1)
+        var units = 0
+        for scalar in text.unicodeScalars { units += characterWidth(scalar) }
+        return Double(units) / unitsPerFontSize * size * (isBold ? boldWidthFactor : 1)
     }
 
-    /// Replaces control characters, invisible characters and changes of writing direction by escapes.
+    private static func characterWidth(_ scalar: Unicode.Scalar) -> Int {
+        switch scalar.value {
+        case printableASCII: asciiWidths[Int(scalar.value - printableASCII.lowerBound)]
+        case 0xB7: 278  // the middle dot, which labels use as a separator
+        case 0x1100...0x115F, 0x2E80...0xFFDC, 0x1F000...0x3FFFD: 1000  // East Asian characters and emoji
+        default: 700  // a guess, about as wide as a capital letter
+        }
+    }
+
+    // MARK: - Escaping
+
+    /// How many characters of a key or value are shown, unless the caller sets a limit.
+    package static let defaultLengthLimit = 24
+
+    /// Replaces control characters, invisible characters and writing direction overrides with escape sequences.
     package static func printable(_ text: some StringProtocol) -> String {
-        var drawn = ""
+        var escaped = ""
         for scalar in text.unicodeScalars {
-            if isDrawn(scalar) {
-                drawn.unicodeScalars.append(scalar)
-            } else if scalar.value < 256 {
-                drawn += "\\x" + hex(scalar.value, digits: 2)
+            if isPrintable(scalar) {
+                escaped.unicodeScalars.append(scalar)
+            } else if scalar.value <= 0xFF {
+                escaped += "\\x" + hex(scalar.value, digits: 2)
             } else {
-                drawn += "\\u{" + hex(scalar.value, digits: 4) + "}"
+                escaped += "\\u{" + hex(scalar.value, digits: 4) + "}"
             }
         }
-        return drawn
+        return escaped
     }
 
-    /// A key or value for display. Valid UTF-8 is shown as text; otherwise bytes outside printable ASCII become
-    /// `\x00`. If the result has more than `limit` characters, the middle is left out.
-    package static func printable(_ bytes: ByteView, limit: Int = 24) -> String {
-        var pieces: [String] = []
-        // Text if the bytes are valid UTF-8, otherwise byte by byte.
+    /// Formats a key or value for display, as text if it's valid UTF-8 and byte by byte otherwise. If it has more than
+    /// `limit` characters, the middle is left out. An escape sequence counts as one character and is never split.
+    package static func printable(_ bytes: ByteView, limit: Int = defaultLengthLimit) -> String {
+        // Lossy decoding turns invalid UTF-8 into the replacement character, U+FFFD.
         let text = bytes.lossyText
-        if !text.unicodeScalars.contains("\u{FFFD}") {
-            pieces = text.map { printable(String($0)) }
-        } else {
-            for byte in (0..<bytes.count).map({ bytes[$0] }) {
-                let isPlain = (32..<127).contains(byte)
-                pieces.append(isPlain ? String(Unicode.Scalar(byte)) : "\\x" + hex(UInt32(byte), digits: 2))
+        let isBinary = text.unicodeScalars.contains("\u{FFFD}")
+        let characters =
+            if isBinary {
+                (0..<bytes.count).map { printableByte(bytes[$0]) }
+            } else {
+                text.map { printable(String($0)) }
             }
-        }
-        return shortened(pieces, limit)
+        return elidingMiddle(of: characters, limit: limit)
     }
 
-    /// The same for bytes inside a trace event. The slice keeps them alive during the call.
-    package static func printable(_ bytes: TraceBytes, limit: Int = 24) -> String {
+    /// Formats a key or value from a trace event. Passing the slice keeps the bytes alive during the call.
+    package static func printable(_ bytes: TraceBytes, limit: Int = defaultLengthLimit) -> String {
         printable(bytes.slice, limit: limit)
     }
 
-    package static func printable(_ bytes: ByteSlice, limit: Int = 24) -> String {
+    package static func printable(_ bytes: ByteSlice, limit: Int = defaultLengthLimit) -> String {
         printable(bytes.view, limit: limit)
     }
 
-    /// Leaves out the middle of a text that has more than `limit` characters.
-    package static func shortened(_ text: String, limit: Int) -> String { shortened(text.map(String.init), limit) }
+    private static func printableByte(_ byte: UInt8) -> String {
+        if printableASCII.contains(UInt32(byte)) { return String(Unicode.Scalar(byte)) }
+        return "\\x" + hex(UInt32(byte), digits: 2)
+    }
+
+    private static func isPrintable(_ scalar: Unicode.Scalar) -> Bool {
+        switch scalar.value {
+        // Control characters.
+        case 0..<32, 127..<160: false
+        // Invisible formatting: the soft hyphen, zero-width characters, line separators and direction marks.
+        case 0xAD, 0x061C, 0x200B...0x200F, 0x2028...0x202E, 0x2060...0x206F, 0xFEFF: false
+        // Surrogates, private use areas, variation selectors, specials and tags.
+        case 0xD800...0xDFFF, 0xE000...0xF8FF, 0xFE00...0xFE0F, 0xFFF0...0xFFFF, 0xE0000...0x10FFFF: false
+        // Code points that end in FFFE or FFFF are reserved as noncharacters.
+        default: scalar.value & 0xFFFE != 0xFFFE
+        }
+    }
+
+    // MARK: - Shortening
+
+    /// Text is never shortened to fewer characters than this, including the ellipsis.
+    private static let minimumLength = 3
+
+    /// Shortens `text` to `limit` characters by replacing its middle with an ellipsis.
+    package static func shortened(_ text: String, limit: Int) -> String {
+        elidingMiddle(of: text.map(String.init), limit: limit)
+    }
 
     /// Leaves out the middle of a text that is wider than `limit` points.
     package static func fitted(_ text: String, width limit: Double, size: Double, isBold: Bool = false) -> String {
         var fitted = text
-        var kept = text.count
-        while kept > 3, width(fitted, size: size, isBold: isBold) > limit {
-            kept -= 1
-            fitted = shortened(text, limit: kept)
+        var length = text.count
+        while length > minimumLength, width(fitted, size: size, isBold: isBold) > limit {
+            length -= 1
+            fitted = shortened(text, limit: length)
         }
         return fitted
     }
+
+    private static func elidingMiddle(of characters: [String], limit: Int) -> String {
+        let length = max(limit, minimumLength)
+        guard characters.count > length else { return characters.joined() }
+
+        // The ellipsis takes one character. Two thirds of the rest come from the start, and one third from the end.
+        let keptCount = length - 1
+        let suffixCount = keptCount / 3
+        return characters.prefix(keptCount - suffixCount).joined() + "…" + characters.suffix(suffixCount).joined()
+    }
+
+    // MARK: - Wrapping
+
+    /// How many points to narrow the text by in each attempt to balance its lines. A smaller step would balance them
+    /// more evenly, but take more attempts.
+    private static let balancingStep = 6.0
+    /// The width in points at which those attempts stop.
+    private static let minimumBalancedWidth = 24.0
 
     /// Breaks a text into lines of at most `limit` points. It prefers two lines that break after punctuation.
     /// Otherwise it breaks at spaces and makes the lines about equally long. A word that is too long gets a line of
     /// its own.
     package static func wrapped(_ text: String, width limit: Double, size: Double, isBold: Bool = false) -> [String] {
-        var pieces: [String] = []
-        for word in text.split(separator: " ", omittingEmptySubsequences: false) {
-            // Keep `term 2` together, and do not begin a line with `·`.
-            if let last = pieces.indices.last, word.first.map({ $0.isNumber || $0 == "·" }) ?? true {
-                pieces[last] += " " + word
-            } else {
-                pieces.append(String(word))
-            }
-        }
-        let length = { (line: String) in width(line, size: size, isBold: isBold) }
-        var lines = filled(pieces, limit, length)
+        func measure(_ line: String) -> Double { width(line, size: size, isBold: isBold) }
+        func widestLine(_ lines: [String]) -> Double { lines.map(measure).max() ?? 0 }
+
+        let words = unbreakableWords(in: text)
+        var lines = wrappedGreedily(words, width: limit, measure: measure)
         guard lines.count > 1 else { return lines }
-        let halves = pieces.indices.dropFirst().filter {
-            ",:·".contains(pieces[$0 - 1].last ?? " ") || pieces[$0].first == "(" || pieces[$0] == "AND"
-        }
-        .map { [pieces[..<$0].joined(separator: " "), pieces[$0...].joined(separator: " ")] }
-        let longest = { (lines: [String]) in lines.map(length).max() ?? 0 }
-        if let best = halves.min(by: { longest($0) < longest($1) }), longest(best) <= limit { return best }
-        // Avoid a single word on the last line: keep the number of lines, but make them as narrow as possible.
-        var narrower = limit - 6
-        while narrower > 24, case let other = filled(pieces, narrower, length), other.count == lines.count {
-            lines = other
-            narrower -= 6
+
+        // A break between phrases reads best, so use the most even one if both halves fit.
+        let bestSplit = splitsBetweenPhrases(words).min { widestLine($0) < widestLine($1) }
+        if let bestSplit, widestLine(bestSplit) <= limit { return bestSplit }
+
+        // Greedy wrapping can strand a single word on the last line. To balance the lines, keep narrowing the text for
+        // as long as that doesn't add another line.
+        var trialWidth = limit - balancingStep
+        while trialWidth > minimumBalancedWidth {
+            let trialLines = wrappedGreedily(words, width: trialWidth, measure: measure)
+            guard trialLines.count == lines.count else { break }
+            lines = trialLines
+            trialWidth -= balancingStep
         }
         return lines
     }
 
-    private static func filled(_ pieces: [String], _ limit: Double, _ length: (String) -> Double) -> [String] {
-        var lines: [String] = []
-        for piece in pieces {
-            if let line = lines.last, length("\(line) \(piece)") <= limit {
-                lines[lines.count - 1] += " " + piece
+    /// Splits `text` at the spaces where a line may break. A number stays with the word before it, as in "term 2", and
+    /// so do a middle dot and any extra spaces.
+    private static func unbreakableWords(in text: String) -> [String] {
+        var words: [String] = []
+        for word in text.split(separator: " ", omittingEmptySubsequences: false) {
+            let staysWithPrevious = word.isEmpty || word.first?.isNumber == true || word.first == "·"
+            if staysWithPrevious, !words.isEmpty {
+                words[words.count - 1] += " " + word
             } else {
-                lines.append(piece)
+                words.append(String(word))
+            }
+        }
+        return words
+    }
+
+    /// Returns every way to split `words` into two lines at a phrase boundary: after punctuation, or before an opening
+    /// parenthesis or an emphasized conjunction.
+    private static func splitsBetweenPhrases(_ words: [String]) -> [[String]] {
+        var splits: [[String]] = []
+        for index in words.indices.dropFirst() {
+            let followsPunctuation = ",:·".contains(words[index - 1].last ?? " ")
+            let startsPhrase = words[index].first == "(" || words[index] == "AND"
+            if followsPunctuation || startsPhrase {
+                splits.append([words[..<index].joined(separator: " "), words[index...].joined(separator: " ")])
+            }
+        }
+        return splits
+    }
+
+    /// Fills each line with as many words as fit before starting the next.
+    private static func wrappedGreedily(_ words: [String], width: Double, measure: (String) -> Double) -> [String] {
+        var lines: [String] = []
+        for word in words {
+            if let line = lines.last, measure("\(line) \(word)") <= width {
+                lines[lines.count - 1] += " " + word
+            } else {
+                lines.append(word)
             }
         }
         return lines
     }
 
-    private static func shortened(_ pieces: [String], _ limit: Int) -> String {
-        guard pieces.count > max(limit, 3) else { return pieces.joined() }
-        let kept = max(limit, 3) - 1
-        return pieces.prefix(kept - kept / 3).joined() + "…" + pieces.suffix(kept / 3).joined()
-    }
-
-    private static func isDrawn(_ scalar: Unicode.Scalar) -> Bool {
-        switch scalar.value {
-        case 0..<32, 127..<160, 0xAD, 0x061C, 0x200B...0x200F, 0x2028...0x202E, 0x2060...0x206F, 0xD800...0xDFFF,
-            0xE000...0xF8FF, 0xFE00...0xFE0F, 0xFEFF, 0xFFF0...0xFFFF, 0xE0000...0x10FFFF:
-            false
-        default: scalar.value & 0xFFFE != 0xFFFE
-        }
-    }
+    // MARK: - Numbers
 
     private static func hex(_ value: UInt32, digits: Int) -> String {
-        let text = String(value, radix: 16)
-        return String(repeating: "0", count: max(0, digits - text.count)) + text
+        zeroPadded(String(value, radix: 16), to: digits)
+    }
+
+    private static func zeroPadded(_ digits: String, to length: Int) -> String {
+        String(repeating: "0", count: max(0, length - digits.count)) + digits
     }
 
     /// A number with at most `places` decimals, formatted identically on every machine.
     package static func decimal(_ value: Double, _ places: Int) -> String {
         var scale = 1
         for _ in 0..<places { scale *= 10 }
-        let whole = Int((abs(value) * Double(scale)).rounded())
-        let fraction = String(whole % scale)
-        let sign = value < 0 && whole != 0 ? "-" : ""
-        guard places > 0, whole % scale != 0 else { return sign + String(whole / scale) }
-        var text =
-            sign + String(whole / scale) + "." + String(repeating: "0", count: places - fraction.count) + fraction
-        while text.hasSuffix("0") { text.removeLast() }
-        return text
+        let scaled = Int((abs(value) * Double(scale)).rounded())
+
+        let sign = value < 0 && scaled != 0 ? "-" : ""
+        let integerPart = sign + String(scaled / scale)
+        let fraction = scaled % scale
+        guard fraction != 0 else { return integerPart }
+
+        var fractionDigits = zeroPadded(String(fraction), to: places)
+        while fractionDigits.hasSuffix("0") { fractionDigits.removeLast() }
+        return integerPart + "." + fractionDigits
     }
 
     /// A number with its noun, such as `1 key`, `2 keys` or `3 entries`.
     package static func pluralized(_ count: Int, _ noun: String) -> String {
-        let plural = noun.hasSuffix("y") && !noun.hasSuffix("key") ? noun.dropLast() + "ies" : noun + "s"
-        return "\(count) \(count == 1 ? noun : plural)"
+        if count == 1 { return "1 \(noun)" }
+        if noun.hasSuffix("y"), !noun.hasSuffix("key") { return "\(count) \(noun.dropLast())ies" }
+        return "\(count) \(noun)s"
     }
 }

@@ -23,22 +23,6 @@ import Trace
 import TraceModel
 
 package struct EventList {
-    package static func draw(_ request: DiagramRequest, width: Int) throws(DiagramError) -> Diagram {
-        var scene = try EventList(request)
-        scene.walk()
-        if scene.lines.isEmpty {
-            let members = request.names.list(scene.members)
-            throw DiagramError("no event on \(members) matches the filter; a message counts where it arrives")
-        }
-        let title = request.title ?? "Timeline of \(request.names.list(scene.members))"
-        return scene.diagram(request.isFigureOnly ? "" : title, width: width)
-    }
-
-    func diagram(_ title: String, width: Int) -> Diagram {
-        let (canvas, bottom) = canvas(title)
-        return Diagram(canvas, text(title, width), excerpt.footnotes, below: bottom, stating: claims)
-    }
-
     struct Line {
         /// When it happened, as `CausalHistory.DisplayedEvent` counts.
         var moment: Int64
@@ -49,185 +33,211 @@ package struct EventList {
         var color: TextColor
         /// The state of each lane.
         var laneStyles: [BoxStyle?]
-        /// The lane that a message came from. For a lost message, the lane that it was sent to.
-        var peerLane: Int?
-        var fate = DeliveryStatus.received
-        var arrowStyle: ArrowStyle?
+        /// Nil unless the event is a message between two members that both have a lane.
+        var arrow: MessageArrow?
         /// Counts a few folded events that came after this one.
         var collapsedNote = ""
+    }
+
+    struct MessageArrow {
+        /// The lane at the other end: the sender's if the message arrived, and otherwise the intended recipient's.
+        let peerLane: Int
+        let delivery: DeliveryStatus
+        let style: ArrowStyle
     }
 
     private var excerpt: Excerpt
     private let narrator: Narrator
     private(set) var lines: [Line] = []
-    private var looks: [BoxStyle?]
-    private var folded: [String: Int] = [:]
     private var claims: [Claim] = []
-    /// The moments of the first event and of the current one.
-    private var (start, now): (Int64, Int64) = (0, 0)
-    /// Whether whole milliseconds are enough: in simulations, and for long histories.
-    private var isCoarse = true
+
+    /// Each member's role as of the event being processed.
+    private var laneStyles: [BoxStyle?]
+    /// How many events have been collapsed since the last line, by the noun that describes them.
+    private var collapsedCounts: [String: Int] = [:]
+    private var firstMoment: Int64 = 0
+    private var currentMoment: Int64 = 0
+    private var showsWholeMilliseconds = true
 
     var names: MemberNames { excerpt.names }
     var members: [MemberID] { excerpt.members }
-    private var history: CausalHistory { excerpt.history }
-    /// A selected event gets a line even if it is minor.
-    private var showsMinor: Bool { excerpt.filter.showsAll || excerpt.selection != nil }
+    var history: CausalHistory { excerpt.history }
 
-    init(_ request: DiagramRequest) throws(DiagramError) {
+    /// Minor events get their own lines with `--all`, or when the user asked about particular keys or a request.
+    private var showsMinorEvents: Bool { excerpt.filter.showsAll || excerpt.selection != nil }
+
+    /// Draws the list, with its text form `width` columns wide. Throws if no event matches the filter.
+    package static func draw(_ request: DiagramRequest, width: Int) throws(DiagramError) -> Diagram {
+        var list = try EventList(request)
+        list.collectLines()
+        let memberNames = request.names.list(list.members)
+        if list.lines.isEmpty {
+            throw DiagramError("no event on \(memberNames) matches the filter; a message counts where it arrives")
+        }
+
+        var title = request.title ?? "Timeline of \(memberNames)"
+        if request.isFigureOnly { title = "" }
+        let (canvas, bottom) = list.canvas(title: title)
+        let text = list.text(title: title, width: width)
+        return Diagram(canvas, text, list.excerpt.footnotes, below: bottom, stating: list.claims)
+    }
+
+    private init(_ request: DiagramRequest) throws(DiagramError) {
         excerpt = try Excerpt(request)
         if request.history.detailedRange.lowerBound > .min {
             excerpt.footnotes.hint("The traces are long, so this is an excerpt. Give a time range to see more.")
         }
         narrator = Narrator(request)
-        looks = Array(repeating: nil, count: excerpt.members.count)
+        laneStyles = Array(repeating: nil, count: excerpt.members.count)
     }
 
-    private mutating func walk() {
-        var chronicle = HistoryCursor(history)
-        start = chronicle.remainingEvents.first.map(history.moment) ?? 0
-        while let occurrence = chronicle.next() {
-            now = history.moment(of: occurrence.event)
-            let member = occurrence.record.member
-            let isInRange =
-                excerpt.range.contains(occurrence.position) && history.detailedRange.contains(now)
-                && excerpt.filter.time?.contains(now &- start) != false
+    // MARK: - Turning events into lines
+
+    private mutating func collectLines() {
+        var cursor = HistoryCursor(history)
+        if let firstEvent = cursor.remainingEvents.first { firstMoment = history.moment(of: firstEvent) }
+
+        while let annotated = cursor.next() {
+            currentMoment = history.moment(of: annotated.event)
+            let member = annotated.record.member
+            let isInRange = isInSelectedRange(position: annotated.position, moment: currentMoment)
             guard let lane = excerpt.lanes[member] else {
                 if isInRange { excerpt.footnotes.omit("unselected event") }
                 continue
             }
-            if occurrence.milestone != nil {
-                looks[lane] = Self.look(of: member, in: chronicle)?.drawn(isInferred: history.isInferred(member))
+
+            // Track roles even outside the selected range, so that the lanes are right on the first line. Messages and
+            // bookkeeping events have no milestone, and leave the lane as it is.
+            if annotated.milestone != nil {
+                laneStyles[lane] = Self.roleStyle(of: member, at: cursor)?.drawn(isInferred: history.isInferred(member))
             }
-            if isInRange { add(occurrence, of: chronicle, in: lane) }
+            if isInRange { add(annotated, at: cursor, in: lane) }
         }
-        foldHere()
-        isCoarse = now &- start > 10_000_000_000 || lines.allSatisfy { ($0.moment &- start) % 1_000_000 == 0 }
+        flushCollapsedEvents()
+        chooseTimePrecision()
     }
 
-    private static func look(of member: MemberID, in chronicle: HistoryCursor) -> BoxStyle? {
-        switch chronicle.replicas[member]?.activity {
+    private func isInSelectedRange(position: Int, moment: Int64) -> Bool {
+        guard excerpt.range.contains(position), history.detailedRange.contains(moment) else { return false }
+        guard let selectedTime = excerpt.filter.time else { return true }
+        return selectedTime.contains(moment &- firstMoment)
+    }
+
+    /// Returns the style for a member's lane, or nil if the traces haven't revealed its role yet.
+    private static func roleStyle(of member: MemberID, at cursor: HistoryCursor) -> BoxStyle? {
+        switch cursor.replicas[member]?.activity {
         case .down: Palette.down
         case .paused: Palette.paused
-        default: chronicle.knowsRole(of: member) ? chronicle.replicas[member]?.barStyle : nil
+        default: cursor.knowsRole(of: member) ? cursor.replicas[member]?.barStyle : nil
         }
     }
 
-    private mutating func add(_ occurrence: AnnotatedEvent, of chronicle: HistoryCursor, in lane: Int) {
-        if excerpt.selection?.isAbout(occurrence.event) == false { return fold("unselected event") }
+    /// Gives an event its own line, collapses it or skips it.
+    private mutating func add(_ annotated: AnnotatedEvent, at cursor: HistoryCursor, in lane: Int) {
+        if let selection = excerpt.selection, !selection.isAbout(annotated.event) {
+            return collapse(as: "unselected event")
+        }
+
         var message: SentMessage?
-        switch chronicle.context(of: occurrence) {
+        switch cursor.context(of: annotated) {
         case .departure(let sent) where sent.delivery == .merged:
-            return fold((showsMinor ? "repeated " : "") + MessageFormatter.noun(sent.content.type))
+            let noun = MessageFormatter.noun(sent.content.type)
+            return collapse(as: showsMinorEvents ? "repeated " + noun : noun)
         case .departure: return
         case .transmission where !excerpt.filter.showsAll: return
-        case .message(let sent) where !sent.content.isMajor && !showsMinor:
-            return fold(MessageFormatter.noun(sent.content.type))
+        case .message(let sent) where !sent.content.isMajor && !showsMinorEvents:
+            return collapse(as: MessageFormatter.noun(sent.content.type))
         case .message(let sent): message = sent
         default: break
         }
-        let narration = narrator.narration(of: occurrence, in: chronicle)
-        guard narration.isMajor || showsMinor else { return fold("minor event") }
+
+        let narration = narrator.narration(of: annotated, in: cursor)
+        guard narration.isMajor || showsMinorEvents else { return collapse(as: "minor event") }
+
         var line = Line(
-            moment: now, lane: lane, glyph: narration.glyph, text: narration.text, color: narration.color,
-            laneStyles: looks)
+            moment: currentMoment, lane: lane, glyph: narration.glyph, text: narration.text, color: narration.color,
+            laneStyles: laneStyles)
         if let message {
-            line.peerLane = excerpt.lanes[message.receiveEvent == nil ? message.content.to : message.content.from]
-            line.fate = message.delivery
-            line.arrowStyle = MessageFormatter.arrowStyle(message.content)
+            line.arrow = arrow(for: message)
             claims.append(.message(message.delivery, at: message.sendEvent))
         }
-        foldHere()
+        flushCollapsedEvents()
         lines.append(line)
     }
 
-    private mutating func fold(_ noun: String) { folded[noun, default: 0] += 1 }
+    /// Returns a message's arrow, or nil if the member at the other end isn't shown.
+    private func arrow(for message: SentMessage) -> MessageArrow? {
+        let peer = message.receiveEvent == nil ? message.content.to : message.content.from
+        guard let peerLane = excerpt.lanes[peer] else { return nil }
+        let style = MessageFormatter.arrowStyle(message.content)
+        return MessageArrow(peerLane: peerLane, delivery: message.delivery, style: style)
+    }
 
-    private mutating func foldHere() {
-        guard !folded.isEmpty else { return }
-        let parts = folded.keys.sorted().map { Typography.pluralized(folded[$0]!, $0) }.joined(separator: ", ")
-        let count = folded.values.reduce(0, +)
-        folded = [:]
-        let aside = "  (+ \(parts))"
-        if count <= Self.fewFolded, let last = lines.last, last.lane != nil,
-            last.text.count + aside.count <= Self.lineLimit
-        {
-            lines[lines.count - 1].collapsedNote = aside
+    // MARK: - Collapsing minor events
+
+    /// Up to this many collapsed events are noted at the end of the previous line, which keeps the list short. More
+    /// than that get their own line, where they're harder to overlook.
+    private static let maxEventsInNote = 5
+    /// A note is only appended if the line's text stays within this many characters.
+    private static let maxLengthWithNote = 84
+
+    private mutating func collapse(as noun: String) { collapsedCounts[noun, default: 0] += 1 }
+
+    /// Adds a summary of the events that have been collapsed since the last line.
+    private mutating func flushCollapsedEvents() {
+        guard !collapsedCounts.isEmpty else { return }
+        let sortedCounts = collapsedCounts.sorted { $0.key < $1.key }
+        let summary = sortedCounts.map { noun, count in Typography.pluralized(count, noun) }.joined(separator: ", ")
+        let total = collapsedCounts.values.reduce(0, +)
+        collapsedCounts = [:]
+
+        let note = "  (+ \(summary))"
+        if total <= Self.maxEventsInNote, fitsOnLastLine(note) {
+            lines[lines.count - 1].collapsedNote = note
         } else {
-            lines.append(
-                Line(moment: now, lane: nil, glyph: .other, text: "(\(parts))", color: .muted, laneStyles: looks))
+            let summaryLine = Line(
+                moment: currentMoment, lane: nil, glyph: .other, text: "(\(summary))", color: .muted,
+                laneStyles: laneStyles)
+            lines.append(summaryLine)
         }
     }
 
-    /// Up to this many folded events are counted at the end of the previous line.
-    private static let fewFolded = 5
-    /// But only if that line does not become longer than this.
-    private static let lineLimit = 84
+    private func fitsOnLastLine(_ note: String) -> Bool {
+        guard let lastLine = lines.last, lastLine.lane != nil else { return false }
+        return lastLine.text.count + note.count <= Self.maxLengthWithNote
+    }
 
     // MARK: - Text
 
-    func text(_ title: String, _ width: Int) -> TextPage {
-        var page = TextPage(
-            title,
-            "\(legendText); a message is shown where it arrives. █ leader  ▓ candidate  "
-                + "░ pre-candidate  │ follower  ┊ learner  : down  = paused", width: width)
-        let pitch = max(4, min(8, (names.members.map { TextPage.displayWidth(names[$0]) }.max() ?? 2) + 2))
-        let start = 8 + pitch * members.count
-        var head = history.hasTimes ? "    ms  " : "  step  "
-        for member in members { head += TextPage.fitted(names[member], pitch - 1) + " " }
-        page.line(head, .bold)
-        for line in lines {
-            let space = max(20, width - start)
-            var pieces = TextPage.wrapped(line.text, width: space).map { [TextSpan($0, line.color)] }
-            if TextPage.displayWidth(pieces.last![0].text + line.collapsedNote) > space {
-                pieces += TextPage.wrapped(line.collapsedNote, width: space).map { [TextSpan($0, .muted)] }
-            } else {
-                pieces[pieces.count - 1].append(TextSpan(line.collapsedNote, .muted))
-            }
-            for (number, piece) in pieces.enumerated() {
-                let time = TextSpan(number == 0 ? timeColumn(line) : "        ", .muted)
-                page.line([time] + columns(line, pitch, isFirst: number == 0) + piece)
-            }
-        }
-        return page
+    private static let nanosecondsPerMillisecond: Int64 = 1_000_000
+    /// Past ten seconds, a time in milliseconds has five digits, and the column has no room for a fraction.
+    private static let maxDurationWithFractions = 10_000 * nanosecondsPerMillisecond
+
+    /// Drops the fractions of a millisecond if the run is long, or if they're all zero, as they are in a simulation.
+    private mutating func chooseTimePrecision() {
+        let isLong = currentMoment &- firstMoment > Self.maxDurationWithFractions
+        showsWholeMilliseconds =
+            isLong || lines.allSatisfy { ($0.moment &- firstMoment) % Self.nanosecondsPerMillisecond == 0 }
     }
 
-    var legendText: String {
+    var timeColumnLegend: String {
         history.hasTimes ? "ms = milliseconds since the first event" : "step = length of the longest causal chain"
     }
 
     /// The moment of a line, in at most six characters for traces of up to 16 minutes.
     func timeLabel(_ line: Line) -> String {
         guard history.hasTimes else { return "\(line.moment)" }
-        let microseconds = (line.moment &- start) / 1000
-        if isCoarse { return "\(microseconds / 1000)" }
-        return Typography.decimal(
-            Double(microseconds) / 1000, microseconds < 100_000 ? 3 : microseconds < 1_000_000 ? 2 : 1)
-    }
+        let microseconds = (line.moment &- firstMoment) / 1000
+        let milliseconds = microseconds / 1000
+        if showsWholeMilliseconds { return "\(milliseconds)" }
 
-    private func timeColumn(_ line: Line) -> String {
-        let text = line.lane == nil ? ".." : timeLabel(line)
-        return String(repeating: " ", count: max(0, 6 - text.count)) + text + "  "
-    }
-
-    private func columns(_ line: Line, _ pitch: Int, isFirst: Bool) -> [TextSpan] {
-        var spans: [TextSpan] = []
-        for lane in members.indices {
-            let look = line.laneStyles[lane]
-            var sign = look?.glyph ?? " "
-            var ink = look?.terminalColor ?? .plain
-            if isFirst, line.lane == lane {
-                sign = line.glyph.rawValue
-                ink = line.color
+        // Use as many decimal places as fit: 12.345, 123.45 or 1234.5.
+        let decimalPlaces =
+            switch milliseconds {
+            case ..<100: 3
+            case ..<1000: 2
+            default: 1
             }
-            spans.append(TextSpan(String(sign), ink))
-            var filler: Character = " "
-            if isFirst, let own = line.lane, let other = line.peerLane, lane >= min(own, other), lane < max(own, other)
-            {
-                filler = line.fate == .received ? "─" : "╌"
-            }
-            spans.append(TextSpan(String(repeating: filler, count: pitch - 1), filler == " " ? .plain : line.color))
-        }
-        return spans
+        return Typography.decimal(Double(microseconds) / 1000, decimalPlaces)
     }
 }
