@@ -1,27 +1,31 @@
-// Diagram.swift: the input and the output of every diagram.
+// Diagram.swift: the input and output that all kinds of diagram share.
 //
-//     CausalHistory + names + filter  -->  a diagram  -->  a canvas (svg, png, pdf, dot)  and lines of text (txt)
+// A caller describes what it wants in a `DiagramRequest`, passes that to `DiagramKind.draw` and gets a `Diagram` back:
 //
-// The text is not a translation of the canvas. It is written for terminals and screen readers.
+//     DiagramRequest                          Diagram
+//     (history, member names, filter)  --->   canvas   for SVG, PNG, PDF and DOT
+//                                             text     for terminals and screen readers
 //
-// RULES    A diagram shows only what an event in the trace reports, and it states what it leaves out. Below it are
-//          counted the events that a filter hides, FOLDED events that are not drawn, such as repeated heartbeats, and
-//          the problems found in the traces.
+// The text is laid out separately, rather than converted from the canvas.
+//
+// RULES    A diagram only shows what the traces report, and says what it leaves out. It counts the events that were
+//          filtered out or collapsed (repeated heartbeats, for example), and lists any problems with the traces.
 // READ NEXT  DiagramKind.swift
 
 import Identifiers
 package import TraceModel
 
-/// The input of a diagram.
+/// The history to draw, and the user's choices about what to show.
 package struct DiagramRequest: Sendable {
     package var history: CausalHistory
     package var names: MemberNames
     package var filter: Filter
-    /// Replaces the diagram's own headline. Scenarios of the simulator have a title.
+    /// Overrides the diagram's headline, for example with the title of a simulator scenario.
     package var title: String?
     package var level = DiagramLevel.details
-    /// The episode or the members that the user chose (EpisodeSelection.swift).
+    /// The episode, such as an election or a write, that the user picked by number, if any (EpisodeSelection.swift).
     package internal(set) var episode: Episode?
+    /// The members that the user asked about. Empty means any member.
     var subjects: [MemberID] = []
     /// Whether the user typed `draw`, rather than running `visualizer`.
     package var isAtPrompt = false
@@ -36,14 +40,13 @@ package struct DiagramRequest: Sendable {
     }
 }
 
-/// A diagram in both forms.
+/// A finished diagram, both as a drawing and as text.
 package struct Diagram: Sendable {
-    /// For svg, png, pdf and dot.
     package var canvas: Canvas
-    /// For a terminal.
     package var text: TextPage
-    /// What the diagram states. The tests compare it with what the simulator knows.
+    /// The facts that the diagram asserts. Tests check them against what really happened in the simulator.
     package var claims: [Claim] = []
+    /// The same diagram in Mermaid syntax, or nil if this kind of diagram has no Mermaid form.
     var mermaid: String?
 
     package func mermaidSource() throws(DiagramError) -> String {
@@ -54,7 +57,7 @@ package struct Diagram: Sendable {
     }
 }
 
-/// What `visualizer` and `draw` can write.
+/// The file formats that `visualizer` and `draw` can write.
 package enum OutputFormat: String, CaseIterable, Sendable {
     case svg, png, pdf, dot, txt, mermaid, html, ndjson, tla
 
@@ -63,7 +66,7 @@ package enum OutputFormat: String, CaseIterable, Sendable {
     /// Whether the format is a diagram and not a trace.
     package var isDiagram: Bool { self != .ndjson && self != .tla }
 
-    /// The format that a file's extension stands for.
+    /// Infers the format from a file's extension. Returns nil if the extension is missing or unknown.
     package init?(ofFile path: String) {
         guard path.contains("." as Character) else { return nil }
         guard let fileExtension = path.split(separator: ".").last?.lowercased() else { return nil }

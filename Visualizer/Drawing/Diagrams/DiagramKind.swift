@@ -1,19 +1,23 @@
 // DiagramKind.swift: the available diagrams, by the names used on the command line.
 //
+// This is the module's entry point. The user names a kind of diagram, such as `election`, and may add a level of detail
+// and a filter. `DiagramKind` checks that the filter makes sense for that diagram, and passes the request to the code
+// that draws it.
+//
 // READ NEXT  EpisodeSelection.swift
 
 package import TraceModel
 
-/// How much a diagram shows. The raw value is its option.
+/// How much detail a diagram shows. The raw value is the command-line option that selects the level.
 package enum DiagramLevel: String, Sendable {
-    /// The answer to one question, for a beginner.
+    /// The default. It answers one question in terms that a beginner can follow.
     case plain = ""
-    /// A space-time diagram, with the Raft paper's names for things. It still fits one screen or slide.
+    /// A space-time diagram that uses the Raft paper's terminology, and still fits on one screen or slide.
     case lecture = "--lecture"
-    /// As long as it takes.
+    /// The most detail, with no attempt to fit on one screen.
     case details = "--details"
 
-    /// How to see more than this level shows.
+    /// Notes that point the reader to the more detailed levels.
     var hints: [String] {
         switch self {
         case .plain: ["More: --lecture, --details."]
@@ -23,6 +27,7 @@ package enum DiagramLevel: String, Sendable {
     }
 }
 
+/// A kind of diagram. The raw value is its name on the command line.
 package enum DiagramKind: String, CaseIterable, Sendable {
     /// The roles of all members over time, with messages and votes.
     case election
@@ -64,7 +69,7 @@ package enum DiagramKind: String, CaseIterable, Sendable {
         return nil
     }
 
-    /// Whether a filter selects events in a way that only the detailed diagram can follow.
+    /// Whether this diagram can only honor the filter at the `--details` level.
     package func needsDetails(for filter: Filter) -> Bool {
         let selectsLogRange = filter.terms != nil || filter.indexes != nil
         let selectsEvents = selectsLogRange || filter.window != nil || filter.request != nil
@@ -76,9 +81,10 @@ package enum DiagramKind: String, CaseIterable, Sendable {
         }
     }
 
+    /// Draws the diagram, with its text form `width` columns wide. Throws if the history has nothing to show.
     package func draw(_ request: DiagramRequest, width: Int) throws(DiagramError) -> Diagram {
         switch self {
-        // Without clocks there is no time axis, only an order.
+        // Traces without timestamps can't be placed on a time axis, so they always get the event list.
         case .timeline where request.level == .details || !request.history.hasTimes:
             try EventList.draw(request, width: width)
         case .timeline: try Timeline(request).diagram(width: width, isFigureOnly: request.isFigureOnly)

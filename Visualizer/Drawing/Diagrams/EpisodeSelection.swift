@@ -1,11 +1,12 @@
-// EpisodeSelection.swift: which episode a diagram shows.
+// EpisodeSelection.swift: choosing which episode a diagram shows.
 //
-// The user picks one by its number on the timeline, or narrows the choice to a member or a key. Otherwise there is one rule: a
-// diagram shows the latest episode of its kind. We never rank episodes by how interesting they look, because a guess that is
-// usually right is harder to work with than a rule you can predict.
+// A run contains many episodes (elections, log repairs, writes and reads), but most diagrams explain just one. The user
+// can pick it by its number on the timeline, or narrow the choice to a member or a key. Otherwise, a diagram shows the
+// latest episode of its kind. We never rank episodes by how interesting they look, because a guess that's usually right
+// is harder to work with than a rule you can predict.
 //
-// Two things don't count as the latest unless there's nothing else: the final shutdown of the whole cluster, and requests from
-// the `load` command.
+// Two things only count as the latest if there's nothing else: the cluster's final shutdown, and the background
+// requests that the `load` command generates.
 //
 // READ NEXT  EpisodeFigure.swift
 
@@ -16,7 +17,8 @@ package import TraceModel
 extension DiagramRequest {
     // MARK: - Recording the user's choice
 
-    /// Picks an episode by number, and returns the diagram that shows it. `kind` is the diagram that the user named.
+    /// Picks an episode by its number on the timeline, and returns the kind of diagram that shows it. `kind` is the
+    /// diagram that the user named, which must either match the episode or be the timeline.
     package mutating func choose(episode number: Int, as kind: DiagramKind) throws(DiagramError) -> DiagramKind {
         let episodes = RunSummary(history).episodes
         guard let match = episodes.first(where: { $0.number == number }),
@@ -58,14 +60,17 @@ extension DiagramRequest {
         subjects.isEmpty || members.contains(where: subjects.contains)
     }
 
+    // MARK: - Elections and log repairs
 
+    /// Returns the election to draw, or nil if none matches.
     func chosen(among elections: [ElectionEpisode]) -> ElectionEpisode? {
         if let episode { return elections.containing(episode, in: history) }
         let candidates = elections.filter { includesSubject($0.episode.members) }
         return candidates.last { !$0.isShutdown } ?? candidates.last
     }
 
-    /// Nil if no log differed on the chosen occasion, or without one on any.
+    /// Returns the log repair to draw: the one the user picked, or else the latest in which a member's log really
+    /// differed. Returns nil if there's no difference to show.
     func chosenRepair(in run: RunSummary, _ logs: LogHistory) -> RepairEpisode? {
         var candidates = run.repairs.filter { repair in
             includesSubject(repair.members) && (repair.isOngoing || history.detailedRange.contains(repair.start))
@@ -89,8 +94,10 @@ extension DiagramRequest {
     /// requests aren't in every member's trace yet, so a slightly older one gives a more complete diagram.
     private static let loadLookback = 40
 
-    /// The arrival of the chosen write or read, and the last such request that was typed at a prompt. If there's only the typed
-    /// one, no member recorded it.
+    /// Finds the read to draw if `kind` is `.read`, and otherwise the write.
+    ///
+    /// `arrival` is the event in which a member received the request. `typed` is the last matching request that the
+    /// user entered at the prompt, if that guided the choice. If only `typed` is set, no member recorded the request.
     func chosenRequest(_ kind: DiagramKind) -> (arrival: Int?, typed: PromptRequest?) {
         if let episode { return (episode.firstEvent(in: history), nil) }
 
@@ -135,8 +142,10 @@ extension DiagramRequest {
         events.max { (history.recordedMoment(of: $0), $0) < (history.recordedMoment(of: $1), $1) }
     }
 
+    // MARK: - The part of the run that a diagram needs
 
-    /// The part of the run that a diagram needs in full detail, and the episode there.
+    /// Returns the time range for which a diagram needs every event, and the episode in that range, if there is one.
+    /// This matters for long runs, where only part of the trace is kept in full detail.
     package func focus(of kind: DiagramKind) -> (time: ClosedRange<Int64>, episode: Episode?) {
         let run = RunSummary(history)
         var target = episode
@@ -172,6 +181,7 @@ extension DiagramRequest {
 }
 
 extension [ElectionEpisode] {
+    /// Returns the election that starts with the same event as `episode`, or failing that, at the closest time.
     func containing(_ episode: Episode, in history: CausalHistory) -> ElectionEpisode? {
         let firstEvent = episode.firstEvent(in: history)
         if let exactMatch = first(where: { $0.stages[0].events[0] == firstEvent }) { return exactMatch }

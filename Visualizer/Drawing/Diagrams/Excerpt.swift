@@ -1,6 +1,9 @@
 // Excerpt.swift: the part of a history that a filter selects.
 //
-// Filter.swift has the rules. This file adds the names of members, and the errors for a filter that selects nothing.
+// A user can narrow a diagram to certain members, keys, terms or log indexes. Filter.swift decides which events match.
+// This file applies the filter to a `DiagramRequest`: it resolves member names, gives each selected member a lane (its
+// column in the diagram), and counts the events that were left out. If the filter matches nothing, the user gets an
+// error that says why instead of an empty diagram.
 //
 // READ NEXT  Timeline.swift
 
@@ -8,7 +11,7 @@ import Identifiers
 import Trace
 import TraceModel
 
-/// What a diagram of the whole cluster shows: the selected part of a history, and the selected members.
+/// The events and members that remain after applying a request's filter.
 struct Excerpt: Sendable {
     /// Keeps a detailed diagram of a long run to a readable length. `--all` lifts the limit.
     private static let defaultStepLimit = 60
@@ -16,7 +19,7 @@ struct Excerpt: Sendable {
     let history: CausalHistory
     let names: MemberNames
     let filter: Filter
-    /// The entries of the selected keys and requests. Nil if the filter names neither keys nor a request.
+    /// The selected requests and their log entries. Nil if the filter names neither keys nor a request.
     let selection: Selection?
     /// The selected part of `CausalHistory.order`.
     let range: Range<Int>
@@ -24,7 +27,7 @@ struct Excerpt: Sendable {
     let members: [MemberID]
     /// The position of each selected member in `members`.
     let lanes: [MemberID: Int]
-    /// Begins with the number of events outside the selected part.
+    /// The notes to print below the diagram. They already count the events outside `range`.
     var footnotes: Footnotes
 
     init(_ request: DiagramRequest) throws(DiagramError) {
@@ -43,9 +46,10 @@ struct Excerpt: Sendable {
     /// The most steps that a `--details` diagram draws. If there are more, it keeps the last ones.
     var stepLimit: Int { filter.showsAll ? .max : Self.defaultStepLimit }
 
+    /// The events in `range`, as indexes into the history.
     var events: Set<Int> { Set(history.order[range].map { Int($0) }) }
 
-    /// Throws if no log entry was selected, because `diagram` would be empty.
+    /// Throws if the selected requests have no log entries, which would leave `diagram` empty.
     func requireEntries(for diagram: DiagramKind) throws(DiagramError) {
         guard selection?.indexes.isEmpty == true else { return }
         throw DiagramError(
@@ -58,6 +62,8 @@ extension DiagramRequest {
     /// Throws if the filter names keys that do not occur in the history.
     package func requireKeys() throws(DiagramError) { _ = try selection() }
 
+    /// Looks up the keys or request that the filter names. Returns nil if it names neither, and throws if nothing in
+    /// the history matches.
     func selection() throws(DiagramError) -> Selection? {
         let selection = Selection(filter, in: history)
         guard selection?.isEmpty == true else { return selection }
@@ -70,7 +76,7 @@ extension DiagramRequest {
         throw DiagramError("no request in these traces \(criteria.joined(separator: " and "))")
     }
 
-    /// The requests that match the filter, newest first.
+    /// Returns the arrival events of the requests that use one of `methods` and match the filter, newest first.
     func newest(_ methods: Set<TraceMethod>) -> [Int] {
         let members = filter.members.isEmpty ? names.members : filter.members.flatMap { names.members(called: $0) }
         return history.newestRequests(methods, filter, at: subjects.isEmpty ? members : subjects)
@@ -78,7 +84,8 @@ extension DiagramRequest {
 }
 
 extension Filter {
-    /// The selected members, or all members if the filter names none.
+    /// Returns the selected members in display order, or all of them if the filter names none. Throws if a name is
+    /// unknown.
     func chosenMembers(_ names: MemberNames) throws(DiagramError) -> [MemberID] {
         var chosen: [MemberID] = []
         for name in members {

@@ -9,8 +9,8 @@
 // Graphviz makes this module throw.
 //
 // Only one graph is rendered at a time, because libgvc keeps global state and isn't thread-safe. We create a single
-// context on first use, and hold its lock while rendering. The only other lock protects `problems`. It's held just long
-// enough to read or append a message, and no other lock is acquired meanwhile, so the two can't deadlock.
+// context on first use, and hold its lock while rendering. The only other lock protects `pendingMessages`. It's held
+// just long enough to read or append a message, and no other lock is acquired meanwhile, so the two can't deadlock.
 //
 // libgvc finds its output formats through a plugin list, which Debian creates when it installs the libgvc6 package. If
 // the list is missing, rendering always fails with an error that says so.
@@ -23,6 +23,7 @@ package import Bytes
 internal import CGraphviz
 internal import Synchronization
 
+/// An image format, by its name in Graphviz.
 package enum DiagramFormat: String, Hashable, Sendable, CaseIterable {
     case svg
     /// 144 dots per inch.
@@ -58,9 +59,7 @@ package enum Graphviz {
     /// pick one that shares a plugin with `nop`, the engine that our diagrams use.
     private static let defaultEngine = "neato"
 
-    /// Renders a graph in the DOT language and appends the diagram to `output`. The graph's attribute `layout` chooses
-    /// the layout engine; the default is `neato`. Graphviz always loads the default, and this one shares a plugin
-    /// with `nop`, the engine that our diagrams use.
+    /// Renders DOT source and appends the image to `output`. If it throws, `output` is unchanged.
     package static func render(
         _ source: String, as format: DiagramFormat, into output: inout ByteBuffer
     ) throws(GraphvizError) {
@@ -81,6 +80,7 @@ package enum Graphviz {
 
     /// Redirects Graphviz's warnings and errors to `pendingMessages`, then creates a context and returns its address.
     private static func createContext() throws(GraphvizError) -> UInt {
+        // Graphviz delivers a message in several fragments, so the callback concatenates them.
         // SAFETY: the callback captures nothing and only reads the C string during the call.
         agseterr(AGWARN)
         _ = unsafe agseterrf { cString in
@@ -115,8 +115,7 @@ package enum Graphviz {
         // Discard any messages left over from an earlier graph, so they aren't blamed on this one.
         _ = takeMessages()
 
-        // SAFETY: `address` is the context that `begin` created. It is never freed, and the lock prevents concurrent
-        // use.
+        // SAFETY: `address` came from `createContext`. It is never freed, and the lock prevents concurrent use.
         guard let context = unsafe OpaquePointer(bitPattern: address) else {
             throw GraphvizError(step: "starting", message: "no context")
         }
@@ -137,6 +136,8 @@ package enum Graphviz {
         defer { if hasLayout { _ = unsafe gvFreeLayout(context, graph) } }
         try checkForErrors(while: "laying out the graph", failed: !hasLayout)
 
+        // Render into a buffer that Graphviz allocates, and copy the image out of it.
+        // SAFETY: on success, `data` points to `length` bytes. They are copied before they're freed.
         var data: UnsafeMutablePointer<CChar>?
         let (status, length) = withLength { unsafe gvRenderData(context, graph, format.rawValue, &data, &$0) }
         defer { if let data = unsafe data { unsafe gvFreeRenderData(data) } }

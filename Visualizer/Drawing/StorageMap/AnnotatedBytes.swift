@@ -1,10 +1,15 @@
-// AnnotatedBytes.swift: a name and a value for each part of a record or a page.
+// AnnotatedBytes.swift: labeling the bytes of a write-ahead log (WAL) record or a database page.
+//
+// The browser's disk viewer shows a hex dump and explains what each group of bytes means. This file splits the bytes
+// into fields, and gives each field a name and a readable value:
 //
 //     10 02        18 05         0a 01 78      12 01 31
 //     term 2       index 5       key x         value 1
 //
-// The names of a message come from its table (Schema.swift). Frame.swift, Meta.swift and Node.swift describe the rest.
-// No checksum is compared here, so damaged bytes get names, too, as far as they can be read.
+// The regular decoders don't report where each field was, so we parse the bytes again here. Protobuf field names come
+// from the generated schemas (Schema.swift). The fixed layouts follow Frame.swift, Meta.swift and Node.swift.
+//
+// We don't verify checksums, so corrupt data is labeled too, up to the point where it can no longer be parsed.
 //
 // READ NEXT  SpaceUse.swift
 
@@ -23,6 +28,7 @@ package struct AnnotatedBytes {
         /// What a field is in the structure of a B+tree node. The browser groups a leaf's fields by this.
         package enum Role: String { case other, elementHeader, bucket, revision, tombstone }
 
+        /// The field's byte offsets within the record or page.
         package let range: Range<Int>
         package let name: String
         package let value: String
@@ -42,6 +48,7 @@ package struct AnnotatedBytes {
     /// The fields, in the order they appear in the bytes.
     package var all: [Field] { unsortedFields.sorted { $0.range.lowerBound < $1.range.lowerBound } }
 
+    /// Labels `bytes`, which must be a view into `source`. Empty fields are ignored.
     private mutating func add(
         _ bytes: ByteView, name: String, value: String, role: Field.Role = .other, revision: Int = 0
     ) {
@@ -56,14 +63,16 @@ package struct AnnotatedBytes {
         return "\(Typography.printable(bytes.prefix(previewBytes)))… \(bytes.count) bytes"
     }
 
-    // MARK: Records
+    // MARK: - WAL records
 
+    /// Labels a WAL frame, which consists of a length, a protobuf record and padding up to the next word boundary.
     package init(record frame: ByteView) {
         source = frame
         guard frame.count >= Frame.wordBytes else { return }
         let length = Frame.split(frame.littleEndian(at: 0)).recordBytes
         add(frame.prefix(Frame.wordBytes), name: "length", value: "\(length) bytes")
 
+        // The length may be corrupt, so it doesn't necessarily match the bytes we have.
         let body = frame.dropFirst(Frame.wordBytes)
         addMessage("walpb.Record", body.prefix(min(length, body.count)))
         if length < body.count, body.count - length < Frame.wordBytes {
@@ -148,7 +157,7 @@ package struct AnnotatedBytes {
         return schema.values.first { UInt64(exactly: $0.number) == value }?.name
     }
 
-    // MARK: Pages
+    // MARK: - Database pages
 
     /// A little-endian integer in a fixed layout.
     private struct IntegerField {
@@ -184,7 +193,7 @@ package struct AnnotatedBytes {
         IntegerField(name: "sequence", bytes: 8),
     ]
 
-    /// `bytes` are those of this page in the file of `tree`, with all further pages of its node.
+    /// Labels a database page. `bytes` must be a view into `tree`'s file that covers the page and its overflow pages.
     package init(page: Int, _ bytes: ByteView, in tree: TreeMap) {
         source = bytes
         if page < PageFormat.metaPageCount { addIntegers(Self.pageHeaderLayout + Self.metaLayout, bytes) }
@@ -201,6 +210,8 @@ package struct AnnotatedBytes {
         }
     }
 
+    /// Labels a B+tree node: its page header, an array of element headers, and the keys and values they point to.
+    /// `isInline` is set for a small bucket's node that's embedded in its parent, where we don't look for more buckets.
     private mutating func addNode(_ node: RawNode, isInline: Bool = false) {
         addIntegers(Self.pageHeaderLayout, node.bytes)
         for index in 0..<node.count {

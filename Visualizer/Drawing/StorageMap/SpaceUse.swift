@@ -1,7 +1,13 @@
-// SpaceUse.swift: which part of a database file is needed, and what takes the rest.
+// SpaceUse.swift: a breakdown of what takes up the space in a database file.
 //
-// Each part has its own remedy. Only deleting keys reduces the current revisions. A compaction removes old revisions and
-// tombstones, which turns them into unused space. A defragmentation gives that back to the file system.
+// etcd keeps old revisions of its keys, and the file doesn't shrink by itself, so a database can be much larger than
+// its live data. The breakdown tells an operator which remedy will help:
+//
+//     current revisions                           Delete keys.
+//     old revisions and tombstones (deletions)    Compact, which turns them into unused space.
+//     unused space                                Defragment, which returns it to the file system.
+//
+// We also add up the space by key prefix, to show which keys are responsible.
 //
 // READ NEXT  TreeShape.swift
 
@@ -14,12 +20,13 @@ struct SpaceUse {
         var isLiveData = false
     }
 
+    /// The space used by the keys that share a prefix.
     struct Prefix {
         let name: ByteSlice
         /// The number of keys that currently exist.
         var keyCount = 0
         var currentBytes = 0
-        /// Including the tombstones.
+        /// The size of the old revisions and tombstones.
         var oldBytes = 0
 
         var totalBytes: Int { currentBytes + oldBytes }
@@ -96,8 +103,7 @@ struct SpaceUse {
         ]
     }
 
-    /// The first two directories of a key, such as `/registry/pods/`. Without a directory, what comes before the first
-    /// digit.
+    /// Returns the prefix that a key is grouped under. The key must not be empty.
     private static func prefix(of key: ByteSlice) -> ByteSlice {
         // A leading slash or digit doesn't end the prefix, so we start at the second byte.
         let offsets = 1..<key.count

@@ -1,9 +1,16 @@
-// StorageDiagram.swift: the map of a member's files, as text and as a diagram.
+// StorageDiagram.swift: drawing the report on a member's files on a canvas.
 //
-// Both forms have the same parts: the end of the log, the two meta pages with the tree, what takes the space, and the keys.
-// A few keys are listed with their revisions, and more than that by prefix. Values never appear.
+// StorageReport.swift decides what to say about the write-ahead log (WAL) and the database. This file stacks the
+// sections from top to bottom: the WAL's last disk sectors with their records drawn to scale, the database's B+tree, a
+// bar chart of the space usage, and a table of keys.
 //
-// This is the last file of the module.
+//     sector 3   [ entry 5    ][ state ][ entry 6      ]
+//
+//              [ meta page 0 ]   [ meta page 1 ]
+//                               /
+//                       [ root page 4 ]
+//
+// Dimensions are in points. This is the last file in the module.
 
 package import Diagrams
 
@@ -62,7 +69,7 @@ private struct StorageDiagram {
         }
     }
 
-    // MARK: Text
+    // MARK: - The WAL
 
     private enum SectorLayout {
         static let maxRows = 3
@@ -134,7 +141,7 @@ private struct StorageDiagram {
         return RichText("\(footnotes.count)")
     }
 
-    // MARK: The diagram
+    // MARK: - The tree
 
     private enum TreeLayout {
         /// The space above the middle of the top row of boxes, and below the middle of the bottom row.

@@ -3,9 +3,9 @@
 // A member keeps its data in a write-ahead log (WAL) and a B+tree database, both in binary formats. This module works
 // out where the WAL records and database pages are and what they contain, so that the visualizer can draw them:
 //
-//     member/wal/*.wal --LogReader--> LogMap ---+--> StorageDiagram.swift    `visualizer storage`
-//     member/snap/db ----RawPages---> TreeMap --+--> DiskAnimation.swift          the disk viewer in the browser
-//                                               '--> AnnotatedBytes.swift        the bytes of one record or page
+//     member/wal/*.wal --LogReader--> WALMap ---+--> StorageReport.swift     `visualizer storage`
+//     member/snap/db ----RawPages---> TreeMap --+--> DiskAnimation.swift     the disk viewer in the browser
+//                                               '--> AnnotatedBytes.swift    the bytes of one record or page
 //
 // We use the same readers as the server and `etcdutl`, and report corruption with the same messages. The readers accept
 // arbitrary bytes, so even a corrupt file can be mapped. The WAL's map ends where a server would stop reading, and the
@@ -23,8 +23,11 @@ package struct StorageMap {
     /// A database's size is always a multiple of this.
     private static let databaseAlignment = 512
 
+    /// The path to show in the diagram.
     let name: String
+    /// Nil if there's no WAL.
     let wal: WALMap?
+    /// Nil if there's no database.
     let tree: TreeMap?
 
     package init(_ name: String, log wal: WALMap?, database: ByteView?) {

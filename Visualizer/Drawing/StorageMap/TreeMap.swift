@@ -1,9 +1,15 @@
-// TreeMap.swift: the pages of a database, as the tree of its current meta page.
+// TreeMap.swift: finding out which pages of a database file are in its B+tree, and what they hold.
 //
-//     meta page --> the root: a leaf with the buckets --> branches of the bucket `key` --> leaves with revisions
-//                   (a small bucket is inside it)
+// The file is an array of fixed-size pages. Pages 0 and 1 are meta pages. Commits alternate between the two, and the
+// newer one points to the current root. The root lists the buckets, which are named B+trees, and the bucket called
+// `key` holds every stored revision of every key:
 //
-// The walk skips a page that cannot be read, so the pages below it look like free pages.
+//     meta page --> root (lists the buckets) --> branch pages of `key` --> leaf pages with revisions
+//
+// A small bucket is stored inline in the root rather than on its own page. A large node can span several pages.
+//
+// We walk the tree from the root and summarize each node. The file may be corrupt, so the walk skips any page that it
+// can't read, and the pages below that one then look as if they were free.
 //
 // COST     Reads every page of the tree twice. Needs about 100 bytes for each revision, plus its key.
 // READ NEXT  AnnotatedBytes.swift
@@ -24,12 +30,13 @@ enum PageFormat {
     static let elementHeaderBytes = 16
 }
 
-/// One revision of a key in a leaf.
+/// One revision of a key, as stored in a leaf.
 package struct StoredRow {
+    /// The user's key.
     package let key: ByteSlice
     /// The B+tree's key, which encodes the revision.
     fileprivate let storedKey: StoredKey
-    /// What it takes in its page.
+    /// The space that the row takes in its page, including its element header.
     package let bytes: Int
 
     package var revision: Int64 { storedKey.revision.main.rawValue }
@@ -37,7 +44,7 @@ package struct StoredRow {
     package var isTombstone: Bool { storedKey.isTombstone }
 }
 
-/// What a node contains, whether or not a tree uses it.
+/// A summary of one B+tree node, which may or may not still be part of the tree.
 package struct PageContent {
     package enum Kind: String {
         /// A leaf that lists buckets.
@@ -52,9 +59,11 @@ package struct PageContent {
         let bucket: String?
     }
 
+    /// The number of consecutive pages that the node occupies.
     package let pages: Int
     package private(set) var kind: Kind
     package private(set) var children: [Child] = []
+    /// The revisions stored in this node, including those in its inline buckets.
     package fileprivate(set) var rows: [StoredRow] = []
     private(set) var usedBytes = PageFormat.headerBytes
     let elementCount: Int
@@ -101,10 +110,12 @@ package struct PageContent {
     }
 }
 
-/// Valid as long as the bytes of the file.
+/// The layout of a database file. It borrows the file's bytes and must not outlive them.
 package struct TreeMap {
     package struct MetaPage {
+        /// The ID of the transaction that wrote this meta page.
         package let transaction: UInt64
+        /// The page number of that transaction's root.
         package let root: Int
 
         fileprivate init?(_ meta: Meta?) {
@@ -119,17 +130,17 @@ package struct TreeMap {
 
     let rawPages: RawPages
     let fileBytes: Int
-    /// Pages 0 and 1. Nil where damaged.
+    /// Pages 0 and 1, with nil for one that's corrupt.
     package let metas: [MetaPage?]
-    /// The one of them with the higher transaction.
+    /// The page number of the newest intact meta page, or nil if both are corrupt.
     package let currentMeta: Int?
     /// The number of pages that have ever been allocated, including those that are free again.
     private let allocatedPages: Int
-    /// The nodes of its tree, by their first page, and without their rows.
+    /// The current tree's nodes, by their first page. Their rows have been moved to `rows`.
     package private(set) var nodes: [Int: PageContent] = [:]
-    /// The rows of all of them, oldest first.
+    /// Every revision in the tree, oldest first.
     private(set) var rows: [StoredRow] = []
-    /// What `etcdutl db check` says about the tree.
+    /// The problems that `etcdutl db check` would report for the tree.
     package let problems: [String]
 
     package var pageSize: Int { rawPages.pageSize }
@@ -166,7 +177,7 @@ package struct TreeMap {
         }
     }
 
-    /// The node that was written for this page, if the page looks like one.
+    /// Summarizes the node that starts at `page`. Returns nil if there's none, or its header has another page number.
     package func content(of page: Int) -> PageContent? {
         guard let node = rawPages.node(at: page), node.number == UInt64(page) else { return nil }
         return PageContent(node, pageSize: pageSize)

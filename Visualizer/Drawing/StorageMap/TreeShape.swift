@@ -1,21 +1,31 @@
-// TreeShape.swift: the boxes of a diagram of the tree.
+// TreeShape.swift: reducing a database's B+tree to a handful of boxes that fit in a diagram.
 //
-// A node with few children gets a box for each. With more, each level below it becomes one box, so the number of boxes
-// stays small for a file of any size.
+// A tree can have millions of pages, so we can't always draw a box for each. Instead, every subtree has a budget for
+// how many boxes wide it may be. If a node's children fit, they each get a box and split the budget. If they don't,
+// each level below the node is summarized in a single box:
 //
-// READ NEXT  StorageDiagram.swift
+//             branch page 7                  branch page 7
+//              /         \                         |
+//     leaf page 3       leaf page 5         40 branch pages
+//                                                  |
+//                                           3000 leaf pages
+//
+// READ NEXT  StorageReport.swift
 
 import Diagrams
 
+/// A box in the diagram, together with the boxes below it.
 struct TreeShape {
+    /// What the box stands for, such as "leaf page 3".
     var title: String
+    /// A second line, such as "12 values, 80% full".
     var detail: String
     var isCorrupt = false
-    /// Whether this is the meta page that is not in use.
+    /// Whether this is the older of the two meta pages, which isn't in use.
     var isOlderMeta = false
     var children: [TreeShape] = []
 
-    /// The width of the diagram, in boxes.
+    /// The number of childless boxes in this subtree, which is also its width in boxes.
     var leafCount: Int { max(1, children.reduce(0) { $0 + $1.leafCount }) }
 }
 
@@ -116,6 +126,7 @@ extension TreeShape {
         return TreeShape(title: title, detail: detail(of: nodes, in: tree), isCorrupt: unreadableCount > 0)
     }
 
+    /// Describes how many elements the nodes hold, and how full their pages are.
     private static func detail(of nodes: [PageContent], in tree: TreeMap) -> String {
         guard let kind = nodes.first?.kind else { return "" }
         let noun =

@@ -1,4 +1,9 @@
-// WALMap.swift: the files of a log, its last records, and why they end.
+// WALMap.swift: a summary of a member's write-ahead log (WAL), for drawing.
+//
+// The WAL is a series of segment files, each holding a sequence of checksummed records. It can be far too large to
+// draw, so we read it with the server's own reader and keep just three things: the size of each segment, the last few
+// records, and the reason that reading stopped. That reason is either the clean end of the WAL, a torn write (one that
+// a crash interrupted) or corruption.
 //
 // READ NEXT  TreeMap.swift
 
@@ -20,7 +25,7 @@ package struct WALMap {
     }
 
     package struct Record {
-        /// Its frame in the file.
+        /// The byte range in the segment of the record's frame, which includes its length prefix and padding.
         package let range: Range<Int>
         fileprivate let type: RecordType
         fileprivate let data: ByteSlice
@@ -28,12 +33,13 @@ package struct WALMap {
 
     /// The segments that were read, oldest first. Only the last one can be corrupt, because reading stops there.
     package private(set) var files: [Segment] = []
-    /// The valid records in the last `shownBytes` of the last of them.
+    /// The valid records that reach into the final `tailBytes` of the last segment's data.
     package private(set) var records: [Record] = []
-    /// Why no record follows, in the words of the server.
+    /// The server's explanation of why there are no more records.
     package private(set) var endReason = ""
-    /// Whether a start would remove a torn write there, and whether it would refuse.
+    /// Whether the WAL ends in a torn write, which a server would remove on startup.
     package private(set) var isTorn = false
+    /// Whether reading failed, so that a server would refuse to start.
     package private(set) var isCorrupt = false
 
     package static let sectorBytes = Frame.sectorBytes
@@ -41,6 +47,7 @@ package struct WALMap {
     /// An upper bound on the number of records in the tail, since each frame takes at least one word.
     private static let maxTailRecords = tailBytes / Frame.wordBytes
 
+    /// Reads the WAL in `directory`. Errors are reported through `isCorrupt` and `endReason`.
     package init(_ directory: String, on disk: some Disk) {
         do throws(LogError) {
             try readSegments(in: directory, on: disk)
@@ -48,6 +55,7 @@ package struct WALMap {
             endReason = error.description
             isCorrupt = true
 
+            // If the corruption is at the very start of a segment, we haven't listed that segment yet.
             if case .corrupt(_, let corruption) = error, corruption.file != files.last?.name {
                 startSegment(named: corruption.file)
             }
@@ -87,7 +95,8 @@ package struct WALMap {
         records.append(record)
     }
 
-    /// The length that the frame at the beginning of these bytes claims, even if its checksum is wrong.
+    /// Returns the length declared by the frame at the start of `bytes`, without verifying its checksum. Returns nil
+    /// if there's no readable frame header.
     package static func frameBytes(of bytes: ByteView) -> Int? { FrameHeader(bytes)?.frameBytes }
 }
 
@@ -102,9 +111,11 @@ extension WALMap.Record {
     /// Longer keys are shortened in labels.
     private static let maxKeyLength = 200
 
+    /// Whether the record holds a Raft log entry.
     package var isEntry: Bool { type == .entry }
 
-    /// Whether this is a checksum record other than the one that starts the segment.
+    /// Whether this is a sync mark, which records how much of the segment had been fsynced (SyncMarks.swift). Every
+    /// checksum record is one, except for the one that starts the segment.
     package var isSyncMark: Bool { type == .crc && range.lowerBound != 0 }
 
     package var label: Label {
@@ -125,7 +136,7 @@ extension WALMap.Record {
         }
     }
 
-    /// Values and passwords are left out.
+    /// Summarizes the command in a log entry, without revealing values or passwords.
     private static func title(of entry: Entry) -> String {
         if entry.type != .normal { return "members" }
         if entry.data.isEmpty { return "empty" }

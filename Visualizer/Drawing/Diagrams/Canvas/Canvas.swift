@@ -1,24 +1,22 @@
-// Canvas.swift: boxes, text and arrows at fixed positions.
+// Canvas.swift: a drawing made of boxes, text and arrows at fixed positions.
 //
-// Graphviz can lay out graphs by itself, but it does not know the order that these diagrams need: time runs
-// downwards, members are side by side, and columns are log indexes. Forcing that order on it with ranks and invisible
-// edges takes seconds for a thousand messages, and the result changes with the font. Instead, this module computes all
-// positions, and `layout=nop` makes Graphviz keep them. It only draws straight arrows and renders the result.
+// Graphviz can lay out a graph by itself, but our diagrams need a strict arrangement, such as members side by side with
+// time running down. Forcing that with ranks and invisible edges takes seconds for a thousand messages, and the result
+// changes with the font. So each diagram computes its own positions and records them on a `Canvas`, and we only use
+// Graphviz as a renderer:
 //
-//     Canvas   x to the right, y DOWN, in points (1/72 inch)
-//        |     layers from bottom to top, so the order of calls does not matter:
-//        |         arrows  <  grounds  <  bars  <  marks  <  words
-//        v
-//     CanvasDOT.swift   one node for each box or text, two for the ends of an arrow; y is negated, because it points
-//                       up in DOT
-//        v
-//     Graphviz -> SVG -> CanvasSVG.swift, which adds descriptions for screen readers
+//     Canvas --CanvasDOT.swift--> DOT source --Graphviz--> PNG, PDF or SVG --CanvasSVG.swift--> accessible SVG
 //
-// FONTS do not change the layout. Each text is a node of its own. If a font is wider than expected, the text
-// overflows, but no box grows and nothing moves.
+// Since Graphviz only knows about graphs, every box, mark and piece of text becomes a node, and every arrow an edge.
+// Nodes have a fixed size. If a font is wider than expected, the text may overflow, but nothing grows or moves.
 //
-// COST     Linear.
-// READ NEXT  Palette.swift
+// Coordinates are in points (1/72 inch), with x growing to the right and y growing downward. Elements are stacked in
+// layers, so the order of the drawing calls only matters within a layer. From bottom to top:
+//
+//     arrows, backgrounds, boxes, marks, text
+//
+// COST     Linear in the number of elements.
+// READ NEXT  RichText.swift
 
 /// A position on the canvas, in points. y grows downwards.
 package struct Point: Hashable, Sendable {
@@ -34,18 +32,18 @@ package struct Point: Hashable, Sendable {
 package enum Alignment: Hashable, Sendable {
     /// The left edge, so the text extends to the right.
     case left
-    /// The centre.
     case center
     /// The right edge, so the text extends to the left.
     case right
 }
 
-/// A small symbol for one moment in a lane.
+/// A small symbol that marks an event.
 package enum Mark: Hashable, Sendable {
     /// A message was sent.
     case dot
     /// A message was received.
     case ring
+    /// A member started campaigning.
     case diamond
     /// A member became the leader.
     case star
@@ -63,7 +61,7 @@ package struct Canvas: Sendable {
     package let title: String
     /// Explains how to read the diagram. Drawn below the title.
     package let subtitle: String
-    /// Describes the diagram in a few sentences for people who cannot see it. Becomes the `<desc>` of the SVG.
+    /// Describes the diagram for screen readers. Becomes the `<desc>` of the SVG.
     package var altText: String
 
     /// Whether arrows are drawn above all layers, instead of below them.
@@ -75,18 +73,22 @@ package struct Canvas: Sendable {
     /// A node's shape, by its name in Graphviz.
     enum Shape: String, Sendable { case box, circle, diamond, star, square, plaintext, point }
 
+    /// A box, a mark, a piece of text or an invisible anchor.
     struct Node: Sendable {
         var center: Point
         var width: Double
         var height: Double
         var shape = Shape.box
+        /// Nil for text and anchors, which have no fill or outline.
         var style: BoxStyle?
         var label: RichText?
         var alignment = Alignment.center
         var tooltip = ""
+        /// The element's CSS classes in the SVG, separated by spaces.
         var classes = ""
     }
 
+    /// An arrow or a line. Its ends are indexes into `nodes`.
     struct Edge: Sendable {
         var from: Int
         var to: Int
@@ -137,7 +139,7 @@ package struct Canvas: Sendable {
         return index
     }
 
-    /// Draws a box. With `isGround`, it goes below everything except arrows; use that for frames and backgrounds.
+    /// Draws a box with an optional label. A background box goes underneath all ordinary boxes.
     package mutating func box(
         at center: Point, width: Double, height: Double, _ style: BoxStyle, words label: RichText? = nil,
         isGround isBackground: Bool = false, tooltip: String = "", classes: String = ""
@@ -148,8 +150,8 @@ package struct Canvas: Sendable {
         add(node, to: isBackground ? .background : .box)
     }
 
-    /// Draws a text. `point` is its vertical centre, and horizontally the edge or centre given by the alignment.
-    /// `slack` is space for a font that is wider than expected.
+    /// Draws text, centered vertically on `point` and placed horizontally according to `alignment`. `slack` reserves
+    /// extra width in case the font is wider than expected.
     package mutating func text(
         _ label: RichText, at point: Point, _ alignment: Alignment = .left, slack: Double = 0, classes: String = ""
     ) {
@@ -169,7 +171,7 @@ package struct Canvas: Sendable {
         add(node, to: .text)
     }
 
-    /// Draws a mark. Returns the number of its node, to which arrows can be attached.
+    /// Draws a mark, and returns its node's index so that arrows can be attached to it.
     @discardableResult
     package mutating func mark(
         _ mark: Mark, at point: Point, _ color: Color, scale: Double = 1, tooltip: String = "", classes: String = ""
@@ -186,7 +188,7 @@ package struct Canvas: Sendable {
         return add(node, to: .mark)
     }
 
-    /// Adds an invisible point to which arrows can be attached, and returns the number of its node.
+    /// Adds an invisible node that arrows can be attached to, and returns its index.
     package mutating func addAnchor(at point: Point) -> Int {
         add(Node(center: point, width: Self.anchorSize, height: Self.anchorSize, shape: .point), to: .background)
     }

@@ -1,21 +1,20 @@
-// CanvasDOT.swift: a canvas in Graphviz's language, with a fixed layout.
+// CanvasDOT.swift: converting a canvas to DOT, Graphviz's input language.
 //
-//     graph    layout=nop              keep all positions; draw arrows as straight lines
-//              outputorder=edgesfirst  draw boxes and text on top of arrows
-//     node     fixedsize=shape         a label may be larger than its node, without a warning and without moving
-//                                      anything
-//     text     a node without an outline, as wide as the text is in Helvetica; `\l` and `\r` align the lines inside it
-//     mixed styles in one text         an HTML table with one cell, the only way to get them
+// A canvas already has a position for everything, so we turn off Graphviz's own layout:
 //
-// ESCAPING depends on the kind of label. A missing escape goes unnoticed until a key contains that character:
+//     layout=nop, splines=line   keep our positions, and draw edges as straight lines
+//     fixedsize=shape            let a label overflow its node, without a warning and without moving anything
+//     outputorder=edgesfirst     draw boxes and text on top of arrows
 //
-//     quoted label    \ and " get a backslash             & starts an entity, so it becomes &amp;
-//     HTML label      & < > " become entities             otherwise the label is a syntax error
-//                     \ gets a backslash                  otherwise \N is replaced by the node's name
-//     both            `Typography.printable` has already replaced control characters
+// DOT has two kinds of label. We use a quoted string for plain text, and an HTML-like label for bold or mixed styles.
+// Labels can contain users' keys, so they need escaping, and the rules differ between the two:
 //
-// Because the tests compare the output with golden files, it has one element per line, at most three decimals, and
-// an order that does not depend on hashing.
+//     quoted label    \ and " get a backslash, and & becomes &amp; so that it doesn't start an entity
+//     HTML label      & < > " become entities, and \ is doubled so that \N doesn't expand to the node's name
+//     both            `Typography.printable` replaces control characters
+//
+// Tests compare the output with golden files, so it has one element per line, numbers with at most three decimal
+// places, and an order that doesn't depend on hashing.
 //
 // READ NEXT  CanvasSVG.swift
 
@@ -39,6 +38,7 @@ extension Canvas {
 
             """
 
+        // Graphviz draws nodes in the order they're listed, so we start with the bottom layer.
         for layer in layers {
             for index in layer {
                 text += "  n\(index) [" + Self.attributes(of: nodes[index]) + "];\n"
@@ -101,7 +101,7 @@ extension Canvas {
         return attributes.joined(separator: ", ")
     }
 
-    // MARK: Words
+    // MARK: - Labels
 
     private static func labelAttributes(_ label: RichText, in node: Node) -> [String] {
         let isPlain = label.lines.joined().allSatisfy { run in run.size == nil && run.color == nil && !run.isBold }
@@ -141,6 +141,8 @@ extension Canvas {
         var text = lines.joined(separator: lineBreak)
         if node.alignment != .center { text += lineBreak }
 
+        // That's enough for a label inside a box or mark. Free-standing text goes in a table cell as wide as its node,
+        // so that its aligned edge ends up where the caller put it.
         if node.style != nil { return text }
         return """
             <TABLE BORDER="0" CELLBORDER="0" CELLSPACING="0" CELLPADDING="0"><TR><TD \
@@ -159,7 +161,7 @@ extension Canvas {
         return "<FONT POINT-SIZE=\"\(size)\" COLOR=\"\(color.hex)\">\(text)</FONT>"
     }
 
-    // MARK: Escaping
+    // MARK: - Escaping
 
     /// Puts a backslash before each double quote and backslash.
     private static func escapingQuotes(_ text: String) -> String {

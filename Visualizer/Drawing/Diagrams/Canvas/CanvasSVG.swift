@@ -1,16 +1,15 @@
-// CanvasSVG.swift: finishing the SVG that Graphviz writes.
+// CanvasSVG.swift: post-processing the SVG that Graphviz renders.
 //
-//     role="img", <title>, <desc>    added, so that a screen reader reads a description instead of coordinates
-//     <title> of a group             browsers show it as a tooltip: our text replaces Graphviz's node names such as
-//                                    n17
-//     textLength                     the width for which the diagram was laid out. With a wider font than ours, a
-//                                    browser compresses the text, so that it does not leave its box or cover its
-//                                    neighbors
-//     comments                       removed, because they contain the version of Graphviz and the output should not
-//                                    depend on it
+// Graphviz's SVG needs four changes before it's ready for a browser:
 //
-// Graphviz writes each `<title>` on a line of its own, so the text can be processed line by line, without an XML
-// parser.
+// - We add an image role, a title and a description, so that screen readers have something useful to read.
+// - Browsers show a group's <title> as a tooltip, and Graphviz fills it with an internal name like n17. We substitute
+//   our own tooltip, or remove the element if we have none.
+// - We tell each <text> element the width it was laid out for. If the reader's font is wider than ours, the browser
+//   then squeezes the text instead of letting it spill out of its box or cover its neighbors.
+// - We remove the doctype and the comments. The comments name the Graphviz version, which shouldn't affect our output.
+//
+// Graphviz puts each of these elements on its own line, so we can work line by line without an XML parser.
 //
 // READ NEXT  MessageFormatter.swift
 
@@ -24,6 +23,7 @@ extension Canvas {
         var output = ""
         output.reserveCapacity(rendered.utf8.count + Self.estimatedAddedBytes)
 
+        // Comments and the opening <svg> tag can span several lines.
         var isInComment = false
         var isInRootTag = false
 

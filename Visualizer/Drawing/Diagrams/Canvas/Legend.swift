@@ -1,9 +1,18 @@
+// Legend.swift: the legend that explains a diagram's symbols.
+//
+// Each item is a sample of a symbol followed by a label. Items flow from left to right and wrap like words:
+//
+//     █ leader    ▓ candidate    │ follower
+//     : down      = paused
+//
+// READ NEXT  Footnotes.swift
 
-/// One symbol with its explanation.
+/// A symbol, and the label that explains it.
 package enum LegendItem: Sendable {
     case bar(BoxStyle, String)
     case arrow(ArrowStyle, String)
     case mark(Mark, Color, String)
+    /// A box with sample text inside it.
     case box(BoxStyle, RichText, String)
 
     fileprivate var label: String {

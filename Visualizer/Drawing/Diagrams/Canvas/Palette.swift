@@ -1,22 +1,21 @@
-// Palette.swift: the colours and line styles that the diagrams share, by meaning.
+// Palette.swift: the colors and styles that the diagrams share, named by what they mean.
 //
-// A leader has the colour of its term, and a dashed arrow is always a response, so readers have to learn the
-// signs only once. Pictures use the looks in this file, which combine colour and line style and are named by meaning.
-// Some diagrams also define looks that no other diagram needs.
+// Readers should only have to learn the visual conventions once: a leader is drawn in its term's color, a dashed arrow
+// is a response, and so on. Diagrams therefore take their styles from here, unless no other diagram needs them.
 //
-// COLOUR IS NEVER THE ONLY SIGN. About one man in twelve cannot tell red from green reliably, and people print
-// diagrams in black and white. The hues come from the palette of Masataka Okabe and Kei Ito, which colour-blind
-// readers can tell apart. In addition, each meaning has a second sign that is visible without colour:
+// Color is never the only cue, because about one man in twelve can't reliably tell red from green, and people print in
+// black and white. The hues come from Masataka Okabe and Kei Ito's colorblind-safe palette, and each meaning has a
+// second cue that works without color:
 //
-//     role            width and outline of the bar: leader 20 wide, candidate 15, follower 9, down dotted and empty
-//     message type    line: entries thick, votes medium, heartbeats dotted
-//     direction       requests solid with a filled arrowhead, responses dashed with an open one (except in a
+//     role            the member's bar is widest for a leader, narrow for a follower, dotted and empty when it's down
+//     message type    thick lines for log entries, medium for votes, dotted for heartbeats
+//     direction       requests are solid with a filled arrowhead, responses dashed with an open one (except in a
 //                     space-time diagram, where all arrows are solid)
-//     lost            a cross at the end
-//     term            the number is always printed; the tint only makes it easier to find
-//     an entry        dashed while it is only in memory, outlined on disk, thick or filled when it is committed
+//     lost message    the arrow ends in a cross
+//     term            the number is always printed, and the color only makes it easier to find
+//     log entry       dashed while it's only in memory, solid once it's on disk, thick or filled once it's committed
 //
-// The replay (Page.css) and the stage (Ring.css) have the same colour for each term, and the same signs for entries.
+// The browser pages (Page.css and Ring.css) use the same term colors and the same cues for log entries.
 //
 // READ NEXT  Typography.swift
 
@@ -24,58 +23,52 @@ import Identifiers
 import Trace
 import TraceModel
 
-/// The shared colours and looks, by meaning.
 package enum Palette {
-    // Text.
+    // MARK: - Neutral colors
 
     package static let headline = Color("#111111")
     package static let text = Color("#222222")
     /// Secondary text.
     package static let muted = Color("#555555", .muted)
-    /// Text that only helps with orientation: column numbers, counts of folded events.
+    /// Incidental text, such as column numbers and counts of collapsed events.
     package static let faint = Color("#777777", .muted)
-    /// Decorative lines.
     package static let gridLine = Color("#BBBBBB")
-    /// The background of table headers.
     package static let headerBackground = Color("#F4F4F4")
     package static let white = Color("#FFFFFF")
 
-    // Meanings.
+    // MARK: - Colors with a meaning
+    //
+    // Several of these come with a darker variant for text and a lighter one for backgrounds.
 
     /// Leadership, success, a quorum.
     package static let success = Color("#009E73", .success)
-    /// The same for text.
     package static let successText = Color("#005F45", .success)
     /// Elections and votes.
     package static let vote = Color("#B87A00", .vote)
-    /// The same for text.
     package static let voteText = Color("#8A5B00", .vote)
     /// Disk activity, and candidates.
     package static let disk = Color("#F6C65B")
-    /// Log entries, and what is committed.
+    /// Log entries and commits.
     package static let entry = Color("#0072B2", .entry)
-    /// The same for backgrounds.
     package static let entryBackground = Color("#CFE3F3")
     package static let heartbeat = Color("#7A7A7A", .muted)
     package static let read = Color("#8B3F78", .read)
-    /// The same for text.
     package static let readText = Color("#5E1F50", .read)
-    /// The same for backgrounds.
     package static let readBackground = Color("#F3E3EE")
     /// Lost messages, rejections, deletions.
     package static let failure = Color("#D55E00", .failure)
-    /// The same for text.
     package static let failureText = Color("#A34700", .failure)
-    /// The same for backgrounds. The last two digits make it transparent, so that arrows stay visible.
+    /// Translucent, so that the arrows underneath stay visible.
     package static let failureBackground = Color("#D55E0014")
+    /// The star that marks an election win.
     package static let star = Color("#F0E442")
 
-    // Bars of lanes.
+    // MARK: - Bars that show a member's role or activity over time
 
     package static let leader = BoxStyle(
         fill: success, line: successText, barWidth: 20, glyph: "█", terminalColor: .success)
     package static let candidate = BoxStyle(fill: disk, line: vote, barWidth: 15, glyph: "▓", terminalColor: .vote)
-    /// A member that asks whether it would win an election.
+    /// A member running a pre-vote, a dry run to find out whether it could win an election.
     package static let preCandidate = BoxStyle(
         fill: Color("#FFF4D6"), line: Color("#E69F00"), stroke: .dashed, barWidth: 13, glyph: "░", terminalColor: .vote)
     package static let follower = BoxStyle(fill: Color("#DCE9F5"), line: Color("#7FA8CC"))
@@ -87,12 +80,12 @@ package enum Palette {
     /// A process that is suspended.
     package static let paused = BoxStyle(
         fill: headerBackground, line: faint, stroke: .dotted, glyph: "=", terminalColor: .muted)
-    /// A client, or a part of a member that is idle.
+    /// A client, or an idle component of a member.
     package static let idle = BoxStyle(
         fill: Color("#F0F0F0"), line: Color("#C9C9C9"), barWidth: 7, terminalColor: .muted)
-    /// A part of a member that is working.
+    /// A component that's doing work.
     package static let busy = BoxStyle(fill: entryBackground, line: entry, barWidth: 16, glyph: "┃")
-    /// A disk that is writing or syncing.
+    /// A disk write or fsync.
     package static let syncing = BoxStyle(fill: disk, line: vote, barWidth: 16, glyph: "▒", terminalColor: .vote)
     /// The state machine applying entries.
     package static let applying = BoxStyle(
@@ -103,23 +96,21 @@ package enum Palette {
     /// A read that is being served.
     package static let reading = BoxStyle(fill: read, line: readText, barWidth: 14, glyph: "┃", terminalColor: .read)
 
-    // Boxes.
+    // MARK: - Boxes
 
+    /// Hides whatever is behind a label.
     package static let blank = BoxStyle(fill: white)
-    /// The header of a lane.
+    /// The box with a member's name at the start of its lane (its row or column).
     package static let laneHeader = BoxStyle(fill: headerBackground, line: Color("#999999"), isRounded: true)
-    /// The background of what went wrong, and of what went right.
     package static let badOutcome = BoxStyle(fill: failureBackground, line: failure, isRounded: true)
     package static let goodOutcome = BoxStyle(fill: Color("#009E7314"), line: success, isRounded: true)
-    /// The background of the step at which two futures part.
+    /// Highlights the step at which two alternative runs diverge.
     package static let divergence = BoxStyle(fill: Color("#F0E44230"), line: vote, isRounded: true)
 
-    // Arrows.
+    // MARK: - Arrows, by message type
 
     package static let append = ArrowStyle(color: entry, width: 2)
-    /// A request for a vote.
     package static let voteRequest = ArrowStyle(color: vote, width: 1.8)
-    /// A heartbeat.
     package static let heartbeatArrow = ArrowStyle(color: heartbeat, width: 1.1, stroke: .dotted)
     /// A read, or a request for a read index.
     package static let readRequest = ArrowStyle(color: read, width: 1.8)
@@ -127,7 +118,9 @@ package enum Palette {
     /// A response that rejects a request.
     package static let rejection = ArrowStyle(color: failure, width: 1.5, stroke: .dashed, head: .vee)
 
-    // Pictures of steps, whose colours are reserved for terms and faults.
+    // MARK: - Step-by-step diagrams
+    //
+    // These reserve color for terms and faults, so ordinary messages are black.
 
     static let message = ArrowStyle(color: text, width: 1.3)
     /// A message that arrived too late to matter.
@@ -137,31 +130,36 @@ package enum Palette {
     static let fsync = BoxStyle(fill: white, line: text, lineWidth: 0.7)
     /// Something that a member did, as opposed to its state.
     static let action = BoxStyle.rounded(fill: white, line: muted)
+    /// A message that rejects a request.
     static let refusal = ArrowStyle(color: fault, width: 1.3)
+    /// The two strokes of the cross that marks a lost message.
     static let cross = ArrowStyle(color: fault, width: 1.8, head: .none)
     static let highlighted = BoxStyle(fill: Color("#FFF3B0"))
-    /// The value that a key has now, and one that a compaction has removed.
+    /// A key's latest value.
     static let currentValue = BoxStyle.rounded(fill: Color("#CFEDE4"), line: success)
+    /// An old value that compaction has removed.
     static let compactedValue = BoxStyle.rounded(fill: white, line: gridLine, stroke: .dashed)
     static let lane = ArrowStyle(color: gridLine, width: 1, head: .none)
     static let divider = ArrowStyle(color: Color("#E6E6E6"), width: 0.6, head: .none)
-    /// The red of the stage. Next to the colours of terms, `failure` would look like one of them.
+    /// The same red as in the browser's cluster view. The orange of `failure` could be mistaken for a term's color.
     static let fault = Color("#C4332B", .failure)
     static let faulty = BoxStyle.rounded(fill: Color("#FDECEA"), line: fault)
     static let partitionLine = BoxStyle(fill: fault)
 
-    // The timeline.
+    // MARK: - The timeline
 
     /// A lease that is alive, or a lock that is held.
     static let held = BoxStyle(fill: Color("#CFEDE4"))
+    /// The lifetime of a key's value or of a watch.
     static let value = BoxStyle(fill: Color("#E9EDF2"))
+    /// Successful requests in the throughput chart.
     static let rate = Color("#6CC3A8")
     static let outage = BoxStyle(fill: Color("#C4332B24"))
     static let axisBreak = BoxStyle(fill: Color("#00000012"))
 
-    // Terms.
+    // MARK: - Raft terms
 
-    /// An entry of a log. It is white and dashed until it is on disk.
+    /// The style of a log entry. It's white and dashed until it's on disk, and gets a thick outline once committed.
     package static func entry(ofTerm term: UInt64, isCommitted: Bool, isDurable: Bool) -> BoxStyle {
         BoxStyle(
             fill: isDurable ? background(ofTerm: term) : white, line: outline(ofTerm: term),
@@ -204,7 +202,7 @@ package enum Palette {
         ColorPair(background: Color("#E9CFE0"), outline: Color("#8B3F78")),  // purple
     ]
 
-    /// Four pairs of colours for things that only have to look different, used in turn.
+    /// Returns a background and an outline color for numbered things that only need to look different from each other.
     package static func tint(_ number: UInt64) -> (ground: Color, line: Color) {
         let colors = tints[Int(number % UInt64(tints.count))]
         return (colors.background, colors.outline)
@@ -214,7 +212,7 @@ package enum Palette {
 extension Replica {
     private var isLearner: Bool { configuration.learners.contains(member) }
 
-    /// The look of the member's bar.
+    /// The style of the bar that shows this member's role. Leaders and candidates take their term's color.
     var barStyle: BoxStyle {
         switch role {
         case .leader: recolored(Palette.leader, fill: Palette.outline(ofTerm: term.rawValue))
@@ -240,7 +238,7 @@ extension Replica {
 }
 
 extension TextColor {
-    /// The colour of the same meaning on a canvas.
+    /// The canvas color with the same meaning as this terminal color.
     package var canvasColor: Color {
         switch self {
         case .plain, .bold: Palette.text

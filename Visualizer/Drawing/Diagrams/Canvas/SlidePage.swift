@@ -1,7 +1,11 @@
-// SlidePage.swift: a slide that is filled from top to bottom.
+// SlidePage.swift: a canvas the size of a presentation slide, filled from top to bottom.
 //
-// A PNG has two pixels per point, and Graphviz adds a border of 18 points, so 604 x 324 points become 1280 x 720 pixels.
-// If the content doesn't fit, the slide grows downwards.
+// Most diagrams share one page layout: a headline, a summary, the figure itself, and numbered captions. `SlidePage`
+// draws the text, and keeps track of how far down the page is filled. A diagram draws its figure directly on the
+// canvas, and then moves `bottom` past it.
+//
+// All dimensions are in points. Graphviz adds an 18-point border and a PNG has two pixels per point, so 604 x 324
+// points come out as 1280 x 720 pixels. If the content doesn't fit, the slide grows taller.
 //
 // READ NEXT  Legend.swift
 
@@ -10,7 +14,7 @@ struct SlidePage {
     static let height = 324.0
 
     var canvas: Canvas
-    /// The lower edge of what has been drawn.
+    /// The y coordinate of the bottom of everything drawn so far.
     var bottom = 0.0
 
     // MARK: - Text
@@ -48,6 +52,7 @@ struct SlidePage {
         bottom += wrapped.height + Self.paragraphSpacing
     }
 
+    // MARK: - Captions
 
     private static let badgeColumnWidth = 20.0
     private static let timeColumnLeft = 24.0
@@ -55,7 +60,7 @@ struct SlidePage {
     private static let timeColumnEms = 4.4
     private static let gapAfterTime = 6.0
 
-    /// A step's number, time and sentence.
+    /// Adds a step's caption in three columns: its number in a badge, its time (unless that's empty) and its sentence.
     mutating func caption(
         _ number: Int, at time: String, _ sentence: String, size: Double, _ color: Color = Palette.text
     ) {
@@ -94,7 +99,8 @@ struct SlidePage {
 
     // MARK: - Finishing
 
-    /// Pads the drawing to the size of a slide.
+    /// Pads the drawing to the size of a slide. Graphviz crops an image to its contents, so we put invisible anchors in
+    /// two opposite corners.
     mutating func fillSlide() {
         let inset = Canvas.anchorSize / 2
         _ = canvas.addAnchor(at: Point(inset, inset))

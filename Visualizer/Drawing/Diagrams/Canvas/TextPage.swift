@@ -1,22 +1,18 @@
 // TextPage.swift: the text form of a diagram, for a terminal of a given width.
 //
-// A line must be complete without colour, because screen readers and monochrome terminals do not show it. The colour is
-// stored next to the text, and is used only if the caller wants it when it prints (`--color`, or whether the output is
-// a terminal).
+// A page is a list of lines, and a line is a list of spans that each have one color. Colors are stored separately from
+// the text, so the caller can decide at the end whether to use them: `colored` adds ANSI escape sequences for a
+// terminal, and `plain` leaves them out for files and pipes. Every line has to make sense without color, since screen
+// readers and monochrome terminals won't show it.
 //
-//     TextPage   lines of spans, each span with one ink
-//        |  plain                     |  colored
-//        v                            v
-//     files, pipes, golden files      terminals, with SGR escape sequences
-//
-// WIDTH is counted in columns. Most characters take one column, East Asian characters and emoji two, and combining
-// marks none.
+// Widths are measured in terminal columns, not characters. Most characters take one column, but East Asian characters
+// and emoji take two, and combining marks take none.
 //
 // READ NEXT  CanvasDOT.swift
 
-/// The meaning of a colour. The raw values are SGR codes.
+/// A terminal color, named by what it means. The raw value is its code in an ANSI (SGR) escape sequence.
 package enum TextColor: Int, Hashable, Sendable {
-    /// The default colour of the terminal.
+    /// The terminal's default color.
     case plain = 0
     case bold = 1
     /// Secondary text.
@@ -25,12 +21,13 @@ package enum TextColor: Int, Hashable, Sendable {
     case success = 32
     /// Elections, votes, disks.
     case vote = 33
+    /// Log entries.
     case entry = 34
     case read = 35
     /// Lost messages, rejections, deletions.
     case failure = 31
 
-    /// The CSS class in a replay.
+    /// The CSS class for this color in the HTML replay of a run.
     package var cssClass: String {
         switch self {
         case .plain: "plain"
@@ -45,6 +42,7 @@ package enum TextColor: Int, Hashable, Sendable {
     }
 }
 
+/// A piece of text in one color.
 package struct TextSpan: Hashable, Sendable {
     var text: String
     var color: TextColor
@@ -54,16 +52,17 @@ package struct TextSpan: Hashable, Sendable {
     }
 }
 
+/// Lines of colored text, added from top to bottom.
 package struct TextPage: Hashable, Sendable {
     private static let minimumWidth = 40
 
     private(set) var lines: [[TextSpan]] = []
-    /// In columns.
+    /// The number of columns at which paragraphs wrap.
     package let width: Int
 
     init(width: Int) { self.width = max(Self.minimumWidth, width) }
 
-    /// A page with the title and the explanation of a diagram.
+    /// Creates a page that starts with a title, a subtitle and a blank line.
     package init(_ title: String, _ subtitle: String, width: Int) {
         self.init(width: width)
         paragraph(title, .bold)
@@ -71,6 +70,7 @@ package struct TextPage: Hashable, Sendable {
         line()
     }
 
+    /// Adds one line without wrapping it. With no spans, the line is blank.
     package mutating func line(_ spans: [TextSpan] = []) { lines.append(spans) }
     mutating func line(_ text: String, _ color: TextColor = .plain) { lines.append([TextSpan(text, color)]) }
 
@@ -83,7 +83,7 @@ package struct TextPage: Hashable, Sendable {
         }
     }
 
-    /// The page as plain text.
+    /// The page without colors or trailing spaces.
     package var plain: String {
         var output = ""
         for spans in lines {
@@ -94,7 +94,7 @@ package struct TextPage: Hashable, Sendable {
         return output
     }
 
-    /// The page with colours.
+    /// The page with ANSI escape sequences that set each span's color and reset it afterward.
     package var colored: String {
         var output = ""
         for spans in lines {
@@ -106,9 +106,9 @@ package struct TextPage: Hashable, Sendable {
         return output
     }
 
-    // MARK: Columns
+    // MARK: - Measuring and wrapping
 
-    /// How many columns a text takes.
+    /// Returns the number of terminal columns that `text` occupies.
     package static func displayWidth(_ text: some StringProtocol) -> Int {
         text.unicodeScalars.reduce(0) { $0 + columnCount(of: $1) }
     }
@@ -124,8 +124,7 @@ package struct TextPage: Hashable, Sendable {
         }
     }
 
-    /// Makes a text exactly `width` columns wide. Longer texts are cut and end in `…`; shorter ones are padded with
-    /// spaces.
+    /// Makes `text` exactly `width` columns wide, by padding it with spaces or truncating it with an ellipsis.
     package static func fitted(_ text: String, _ width: Int) -> String {
         let textWidth = displayWidth(text)
         if textWidth <= width { return text + String(repeating: " ", count: width - textWidth) }
@@ -142,7 +141,7 @@ package struct TextPage: Hashable, Sendable {
         return truncated + "…" + String(repeating: " ", count: max(0, remainingColumns))
     }
 
-    /// Breaks a text at spaces into lines of at most `width` columns. A longer word is split.
+    /// Word-wraps `text` into lines of at most `width` columns. Always returns at least one line, which may be empty.
     package static func wrapped(_ text: String, width: Int) -> [String] {
         var lines: [String] = []
         var line = ""
@@ -154,6 +153,7 @@ package struct TextPage: Hashable, Sendable {
             if !line.isEmpty { line += " " }
             line += word
 
+            // A word that's wider than a whole line has to be split.
             while displayWidth(line) > width, width > 1 {
                 let end = splitIndex(in: line, width: width)
                 lines.append(String(line[..<end]))

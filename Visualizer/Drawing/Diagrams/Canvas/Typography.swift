@@ -1,12 +1,12 @@
-// Typography.swift: how wide a text is, and which characters may be drawn.
+// Typography.swift: measuring, wrapping and escaping the text in diagrams.
 //
-// WIDTH. The reader of an SVG may have other fonts than this machine. Layouts are therefore computed with the
-// character widths of Helvetica, which Arial and Liberation Sans share. If the reader's font is wider, a text may
+// Layout code needs to know how wide a label will be, but an SVG is displayed with whatever fonts its reader has. So we
+// estimate widths from Helvetica's metrics, which Arial and Liberation Sans share. With a wider font the text may
 // overflow, but nothing else moves.
 //
-// CHARACTERS. Keys contain arbitrary bytes, and operators choose the names of members. A drawn text may contain
-// letters of any script. Characters that are illegal in XML, that break a line, or that change the direction of
-// writing are replaced by an escape such as `\x00`.
+// Labels also contain text that we don't control: keys are arbitrary bytes, and operators choose their members' names.
+// Letters of any script are fine, but characters that are illegal in XML, break the line or change the writing
+// direction are replaced with an escape sequence such as `\x00`.
 //
 // RULES    Diagrams-D1  The output of `printable` is safe in DOT, in XML and on a terminal, after the quoting that the
 //                       format requires.
@@ -15,7 +15,6 @@
 package import Bytes
 package import Trace
 
-/// Text widths and safe text.
 package enum Typography {
     // MARK: - Measuring
 
@@ -123,7 +122,7 @@ package enum Typography {
         elidingMiddle(of: text.map(String.init), limit: limit)
     }
 
-    /// Leaves out the middle of a text that is wider than `limit` points.
+    /// Shortens `text` to a width of `limit` points by replacing its middle with an ellipsis.
     package static func fitted(_ text: String, width limit: Double, size: Double, isBold: Bool = false) -> String {
         var fitted = text
         var length = text.count
@@ -152,9 +151,7 @@ package enum Typography {
     /// The width in points at which those attempts stop.
     private static let minimumBalancedWidth = 24.0
 
-    /// Breaks a text into lines of at most `limit` points. It prefers two lines that break after punctuation.
-    /// Otherwise it breaks at spaces and makes the lines about equally long. A word that is too long gets a line of
-    /// its own.
+    /// Word-wraps `text` into lines of at most `limit` points. A word that's too long gets a line of its own.
     package static func wrapped(_ text: String, width limit: Double, size: Double, isBold: Bool = false) -> [String] {
         func measure(_ line: String) -> Double { width(line, size: size, isBold: isBold) }
         func widestLine(_ lines: [String]) -> Double { lines.map(measure).max() ?? 0 }
@@ -231,8 +228,9 @@ package enum Typography {
         String(repeating: "0", count: max(0, length - digits.count)) + digits
     }
 
-    /// A number with at most `places` decimals, formatted identically on every machine.
+    /// Formats a number with at most `places` decimal places and no trailing zeros, identically on every machine.
     package static func decimal(_ value: Double, _ places: Int) -> String {
+        // Round to a fixed-point integer. With two places, 3.14159 becomes 314.
         var scale = 1
         for _ in 0..<places { scale *= 10 }
         let scaled = Int((abs(value) * Double(scale)).rounded())
@@ -247,7 +245,7 @@ package enum Typography {
         return integerPart + "." + fractionDigits
     }
 
-    /// A number with its noun, such as `1 key`, `2 keys` or `3 entries`.
+    /// Formats a count with its noun, such as "1 key", "2 keys" or "3 entries".
     package static func pluralized(_ count: Int, _ noun: String) -> String {
         if count == 1 { return "1 \(noun)" }
         if noun.hasSuffix("y"), !noun.hasSuffix("key") { return "\(count) \(noun.dropLast())ies" }

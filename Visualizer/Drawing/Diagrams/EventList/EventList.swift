@@ -1,4 +1,4 @@
-// EventList.swift: all events, one per line. This is `timeline --details`, the diagram to search in.
+// EventList.swift: a searchable list of a run's events, one per line (`timeline --details`).
 //
 //        ms  n1  n2  n3
 //       121  █   │   │   n1 becomes leader in term 2
@@ -6,36 +6,39 @@
 //       124  █   +   │   n2 appends entry 4 of term 2
 //        ..  █   │   │   (4 heartbeat responses, 12 minor events)
 //
-// Each member has a column that shows its role (█ leader, │ follower, ...). On the line of one of its own events, the
-// column has a sign for the kind of event. The words repeat both, so a reader needs neither columns nor colours. A
-// message is on the line where it arrives.
+// Each member has a column, called its lane, that shows its role (█ leader, │ follower, ...). A glyph in the lane marks
+// the member's own events. The text says the same things, so the list also works without the lanes or colors. A message
+// is listed where it arrives, or where it was sent if no arrival was recorded.
 //
-// THE ORDER is that of the recorded times, corrected so that every cause is above its effects (DisplayOrder.swift). For
-// traces without times, the first column is called `step` and has the length of the longest chain of causes.
+// Events are ordered by their timestamps, corrected so that a cause is always above its effects (DisplayOrder.swift).
+// If the traces have no timestamps, the first column shows the length of the longest causal chain instead.
 //
-// FOLDING. Heartbeats, acknowledgements and bookkeeping are only counted: a few of them at the end of the line above,
-// more on a line of their own. `--all` shows them.
+// Heartbeats, acknowledgments and bookkeeping would drown out everything else, so we collapse them into counts unless
+// the user passes `--all`.
 //
-// READ NEXT  EventListCanvas.swift
+// This file builds the lines. EventListText.swift and EventListCanvas.swift draw them.
+//
+// READ NEXT  EventListText.swift
 
 import Identifiers
 import Trace
 import TraceModel
 
 package struct EventList {
+    /// One event, or a summary of consecutive collapsed events.
     struct Line {
-        /// When it happened, as `CausalHistory.DisplayedEvent` counts.
+        /// The corrected timestamp in nanoseconds, or the causal chain's length if the traces have no timestamps.
         var moment: Int64
-        /// The lane of the event. Nil if the line counts folded events.
+        /// The lane of the member that recorded the event. Nil for a summary of collapsed events.
         var lane: Int?
         var glyph: EventGlyph
         var text: String
         var color: TextColor
-        /// The state of each lane.
+        /// The style that shows each member's role at this point, or nil where the role is unknown.
         var laneStyles: [BoxStyle?]
         /// Nil unless the event is a message between two members that both have a lane.
         var arrow: MessageArrow?
-        /// Counts a few folded events that came after this one.
+        /// A note such as "(+ 2 minor events)" about the collapsed events that followed this one. May be empty.
         var collapsedNote = ""
     }
 
@@ -138,6 +141,8 @@ package struct EventList {
             return collapse(as: "unselected event")
         }
 
+        // One message produces several events, as it's sent, written to the connection and received. We list it at the
+        // last of these (`.message`). One that was merged with an identical message never went out, so we count it.
         var message: SentMessage?
         switch cursor.context(of: annotated) {
         case .departure(let sent) where sent.delivery == .merged:
@@ -207,7 +212,7 @@ package struct EventList {
         return lastLine.text.count + note.count <= Self.maxLengthWithNote
     }
 
-    // MARK: - Text
+    // MARK: - The time column
 
     private static let nanosecondsPerMillisecond: Int64 = 1_000_000
     /// Past ten seconds, a time in milliseconds has five digits, and the column has no room for a fraction.
@@ -224,7 +229,7 @@ package struct EventList {
         history.hasTimes ? "ms = milliseconds since the first event" : "step = length of the longest causal chain"
     }
 
-    /// The moment of a line, in at most six characters for traces of up to 16 minutes.
+    /// Formats a line's time. It fits in six characters for runs of up to 16 minutes.
     func timeLabel(_ line: Line) -> String {
         guard history.hasTimes else { return "\(line.moment)" }
         let microseconds = (line.moment &- firstMoment) / 1000

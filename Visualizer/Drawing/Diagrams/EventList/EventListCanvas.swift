@@ -1,6 +1,14 @@
-// EventListCanvas.swift: the event list as a drawing. Each member is a bar that shows its role, and each message is an arrow.
+// EventListCanvas.swift: drawing the event list on a canvas.
 //
-// This is the last file of the module. The program that uses it begins in visualizer/visualizer.swift.
+// Each of the list's lines (EventList.swift) becomes a row, with its time on the left and its description on the right.
+// In between, each member has a lane: a vertical bar whose style shows the member's role. A message is a horizontal
+// arrow between two lanes, and any other event is a mark on its member's lane.
+//
+//            [ n1 ]  [ n2 ]
+//      121     ★       │      n1 becomes leader in term 2
+//      124     █●─────>│      n1 -> n2  Append 2/4
+//
+// This is the last file in the module. The command-line tool that uses it starts in visualizer/visualizer.swift.
 
 import TraceModel
 
