@@ -21,78 +21,117 @@ import Trace
 
 /// For which times the trace of one member is complete.
 struct Coverage: Sendable {
+    /// The longest that we expect one turn of a member's event loop to take. Messages leave at the end of a turn.
+    static let maxTurnDuration: Int64 = 200_000_000
+
     /// How long a message to this member can take, in nanoseconds. Longer delays end with a broken connection.
     let maxMessageDelay: Int64
-    /// How long a turn of a member can take. Messages leave at its end.
-    static let maxTurnDuration: Int64 = 200_000_000
-    /// How long events can wait in memory before they are written to the file.
-    private let writing: Int64
     /// How much the times of two members can differ for the same moment.
     let clockError: Int64
+    /// How long events can stay buffered before they reach the trace file.
+    private let flushDelay: Int64
 
     /// Moments without a record, as `CausalHistory.moments` measures them.
     private var gaps: [ClosedRange<Int64>] = []
     private var pauses: [ClosedRange<Int64>] = []
 
-    /// `newest` is the moment of the last event of any member. With `isComplete`, the traces are those of the
-    /// simulator, whose messages take a few milliseconds.
-    init(_ lanes: some Collection<Int>, in history: CausalHistory, newest: Int64, isComplete: Bool) {
-        (maxMessageDelay, writing, clockError) =
-            isComplete ? (4_000_000, 0, 0) : (1_000_000_000, 50_000_000, 50_000_000)
-        guard history.hasTimes else { return }
-        var end = Int64.min
-        var latest = Int64.min
-        for lane in lanes.map({ history.lanes[$0] }) {
-            guard let first = lane.events.first, let last = lane.events.last else { continue }
-            // Earlier events may be missing, or the first runs.
-            if history.sequences[first] > 1 || latest == .min && lane.epoch.rawValue > 1 {
-                gaps.append(min(latest, history.moments[first])...history.moments[first])
-            }
-            latest = history.moments[last]
-            add(lane.events, in: history, &end)
+    /// Finds the gaps in a member's lanes (one per boot, oldest first). `newest` is the moment of the history's last
+    /// event. `isComplete` means that the traces come from the simulator, which has one clock and loses no events.
+    init(_ laneIndexes: some Collection<Int>, in history: CausalHistory, newest: Int64, isComplete: Bool) {
+        let millisecond: Int64 = 1_000_000
+        if isComplete {
+            maxMessageDelay = 4 * millisecond
+            clockError = 0
+            flushDelay = 0
+        } else {
+            maxMessageDelay = 1000 * millisecond
+            clockError = 50 * millisecond
+            flushDelay = 50 * millisecond
         }
-        // A member that is down receives nothing, and its next run begins with an event that is written at once.
-        if end < .max { gaps.append(min(end, newest)...Int64.max) }
+        guard history.hasTimes else { return }
+
+        var completeUntil = Int64.min
+        var previousLaneEnd = Int64.min
+        for laneIndex in laneIndexes {
+            let lane = history.lanes[laneIndex]
+            guard let first = lane.events.first, let last = lane.events.last else { continue }
+
+            // Events and boots are both numbered from 1, so a higher first number means that something is missing.
+            let lacksEarlierEvents = history.sequences[first] > 1
+            let lacksEarlierBoots = previousLaneEnd == .min && lane.epoch.rawValue > 1
+            if lacksEarlierEvents || lacksEarlierBoots { addGap(from: previousLaneEnd, to: history.moments[first]) }
+            previousLaneEnd = history.moments[last]
+
+            addGaps(within: lane.events, in: history)
+            let pausedSince = addPauses(within: lane.events, in: history)
+
+            if history.isProcessExit(last) {
+                // A member that's down has nothing to record, and a restart would have flushed its first event at once.
+                addGapIfCrashed(first: first, last: last, in: history)
+                completeUntil = .max
+            } else if let pausedSince {
+                completeUntil = pausedSince
+            } else {
+                // A real member may have more events in its buffer. A simulated one has simply done nothing since.
+                completeUntil = isComplete ? newest : history.moments[last]
+            }
+        }
+        if completeUntil < .max { addGap(from: min(completeUntil, newest), to: .max) }
     }
 
-    /// Adds one run of the member. `end` is the moment up to which its trace is known to be complete.
-    private mutating func add(_ events: Range<Int>, in history: CausalHistory, _ end: inout Int64) {
-        guard let first = events.first, let last = events.last else { return }
-        let moments = history.moments
+    private mutating func addGap(from start: Int64, to end: Int64) {
+        gaps.append(min(start, end)...end)
+    }
+
+    /// Adds a gap wherever a lane skips sequence numbers, or has a `Gap` event to say that events were dropped.
+    private mutating func addGaps(within events: Range<Int>, in history: CausalHistory) {
         for event in events.dropFirst() where history.sequences[event] != history.sequences[event - 1] &+ 1 {
-            gaps.append(min(moments[event - 1], moments[event])...moments[event])
+            addGap(from: history.moments[event - 1], to: history.moments[event])
         }
-        var paused: Int64?
+        for event in events where history.payload(Gap.self, at: event) != nil {
+            let previous = max(events.lowerBound, event - 1)
+            addGap(from: history.moments[previous], to: history.moments[event])
+        }
+    }
+
+    /// Adds a lane's completed pauses. If the lane ends during a pause, returns when that pause began.
+    private mutating func addPauses(within events: Range<Int>, in history: CausalHistory) -> Int64? {
+        var pausedSince: Int64?
         for event in events {
-            if history.payload(Gap.self, at: event) != nil {
-                gaps.append(min(moments[max(first, event - 1)], moments[event])...moments[event])
-            } else if let fault = history.payload(FaultInjected.self, at: event)?.fault {
-                if fault == .pause { paused = paused ?? moments[event] }
-                guard let since = paused, fault == .resume else { continue }
-                pauses.append(since...max(since, moments[event]))
-                paused = nil
+            guard let fault = history.payload(FaultInjected.self, at: event)?.fault else { continue }
+            if fault == .pause, pausedSince == nil {
+                pausedSince = history.moments[event]
+            } else if fault == .resume, let start = pausedSince {
+                pauses.append(start...max(start, history.moments[event]))
+                pausedSince = nil
             }
         }
-        // The simulator records everything, so a member without further events has done nothing.
-        end = paused ?? (writing > 0 ? moments[last] : .max - 1)
-        guard history.isProcessExit(last) else { return }
-        // While the member is down, nothing is missing. The simulator records the last events before a crash, too.
-        if writing > 0, history.payload(MemberStopped.self, at: last) == nil {
-            let known = moments[max(first, last - 1)]
-            // A crash that was only inferred has the time of the event before it.
-            gaps.append(known...(moments[last] > known ? moments[last] : max(known, known &+ writing)))
-        }
-        end = Int64.max
+        return pausedSince
+    }
+
+    /// Adds a gap for the buffered events that a crash lost. `first` and `last` are the lane's first event and its
+    /// exit.
+    private mutating func addGapIfCrashed(first: Int, last: Int, in history: CausalHistory) {
+        guard flushDelay > 0, !history.isGracefulStop(last) else { return }
+        let lastRecorded = history.moments[max(first, last - 1)]
+        let crash = history.moments[last]
+
+        // A crash whose time is unknown has the previous event's timestamp, but may have been up to one flush later.
+        let end = crash > lastRecorded ? crash : max(lastRecorded, lastRecorded &+ flushDelay)
+        addGap(from: lastRecorded, to: end)
     }
 
     /// Whether the trace shows what the member did at a moment.
     func covers(_ moment: Int64) -> Bool { covers(moment, for: clockError) }
 
-    /// Whether the trace shows everything that the member did from a moment on, for a time in nanoseconds.
-    func covers(_ moment: Int64, for time: Int64) -> Bool {
-        var end = max(moment, moment &+ time)
-        // The message may arrive before the pause, too.
-        for pause in pauses where pause.overlaps(moment...end) { end = max(end, pause.upperBound &+ time) }
-        return !gaps.contains { $0.overlaps(moment &- clockError...end) }
+    /// Whether the trace shows everything that the member did for `duration`, starting at `moment`.
+    func covers(_ moment: Int64, for duration: Int64) -> Bool {
+        // A paused member only receives its messages once it resumes, so the duration starts over at that point. We
+        // keep the original start, because a message may also have arrived before the pause.
+        var end = max(moment, moment &+ duration)
+        for pause in pauses where pause.overlaps(moment...end) { end = max(end, pause.upperBound &+ duration) }
+
+        let start = moment &- clockError
+        return !gaps.contains { $0.overlaps(start...end) }
     }
 }

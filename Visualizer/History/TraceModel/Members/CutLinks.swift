@@ -10,6 +10,15 @@ package import Identifiers
 package import Trace
 
 package struct CutLinks: Sendable {
+    /// How one member's report changed the set of cut links.
+    package enum Change: Sendable {
+        /// The first group, which has lost the most links, is cut off from the second.
+        case cut([MemberID], from: [MemberID])
+        /// A member can reach these peers again, but other links are still cut.
+        case healed(MemberID, towards: [MemberID])
+        case allHealed
+    }
+
     /// The last report of each process.
     private var unreachable: [MemberID: Set<MemberID>] = [:]
     private var paused: Set<MemberID> = []
@@ -22,45 +31,47 @@ package struct CutLinks: Sendable {
         return unreachable[member, default: []].union(reporters).subtracting(removed)
     }
 
-    /// What the report of one member has changed.
-    package enum Change: Sendable {
-        /// The first list has the members that have lost most links. If n3 is isolated, n2 reports only that it cannot reach n3.
-        case cut([MemberID], from: [MemberID])
-        case healed(MemberID, towards: [MemberID])
-        case allHealed
-    }
-
     /// Applies the next event of any member.
     mutating func apply(_ record: TraceRecord) -> Change? {
         let member = record.member
         switch record.event {
         case .faultInjected(let report) where report.isAboutLinks:
-            let old = peers(of: member)
+            let cutBefore = peers(of: member)
             unreachable[member] = Set(report.unreachable)
+
             for peer in paused where !report.unreachable.contains(peer) { unreachable[peer]?.remove(member) }
-            return change(at: member, from: old)
-        case .faultInjected(let fault) where fault.fault == .pause: paused.insert(member)
-        case .faultInjected(let fault) where fault.fault == .resume: paused.remove(member)
-        case .faultInjected(let fault) where fault.fault.isCrash: end(member)
+            return describeChange(at: member, cutBefore: cutBefore)
+        case .faultInjected(let report) where report.fault == .pause: paused.insert(member)
+        case .faultInjected(let report) where report.fault == .resume: paused.remove(member)
+        case .faultInjected(let report) where report.fault.isCrash: forgetProcess(of: member)
         case .memberStopped(let stopped):
             if stopped.isRemoval { removed.insert(member) }
-            end(member)
+            forgetProcess(of: member)
         default: break
         }
         return nil
     }
 
-    private func change(at member: MemberID, from old: Set<MemberID>) -> Change? {
-        let new = peers(of: member)
-        guard old != new else { return nil }
+    private func describeChange(at member: MemberID, cutBefore: Set<MemberID>) -> Change? {
+        let cutNow = peers(of: member)
+        guard cutBefore != cutNow else { return nil }
+
         let members = Set(unreachable.values.joined()).union(unreachable.keys).sorted()
         if members.allSatisfy({ peers(of: $0).isEmpty }) { return .allHealed }
-        if new.isSubset(of: old) { return .healed(member, towards: old.subtracting(new).sorted()) }
-        let most = ([member] + new.subtracting(old).sorted()).map(peers).max { $0.count < $1.count } ?? new
-        return .cut(members.filter { peers(of: $0) == most }, from: most.sorted())
+        if cutNow.isSubset(of: cutBefore) { return .healed(member, towards: cutBefore.subtracting(cutNow).sorted()) }
+
+        // Describe the cut from the end that has lost the most links. If n3 is isolated, n2 only reports that it can't
+        // reach n3, but "n3 is cut off from n1 and n2" is the better summary.
+        var farSide = cutNow
+        for peer in cutNow.subtracting(cutBefore).sorted() {
+            let cutFromPeer = peers(of: peer)
+            if cutFromPeer.count > farSide.count { farSide = cutFromPeer }
+        }
+        let nearSide = members.filter { peers(of: $0) == farSide }
+        return .cut(nearSide, from: farSide.sorted())
     }
 
-    private mutating func end(_ member: MemberID) {
+    private mutating func forgetProcess(of member: MemberID) {
         unreachable[member] = nil
         paused.remove(member)
     }

@@ -39,245 +39,313 @@ extension CausalHistory {
 
 /// Derives the events of members without a trace.
 struct InferredMembers {
-    private(set) var records: [TraceRecord] = []
-    private let history: CausalHistory
-    /// The members that recorded a trace, in the state after the events read so far.
-    private var replicas: [MemberID: Replica] = [:]
-    /// The members without a trace.
-    private var nodes: [MemberID: Node] = [:]
-
-    /// A message that was sent to the member. Whether it has arrived is not known yet.
-    private struct Pending {
+    /// A message to an untraced member, which may or may not have arrived.
+    private struct PendingMessage {
         let message: TraceMessage
         let name: MessageName
-        let moment: Int64
+        var sentAt: Int64
     }
 
-    private struct Node {
+    /// What we've deduced about an untraced member so far.
+    private struct UntracedMember {
         var replica: Replica
-        var sequence: UInt64 = 0
-        var moment = Int64.min
-        var pending: [Pending] = []
-        /// The votes that it has counted as a candidate.
-        var votes = (yes: 0, no: 0)
+        /// The sequence number and time of the last event that we added for it.
+        var lastSequence: UInt64 = 0
+        var lastMoment = Int64.min
+        var pending: [PendingMessage] = []
+        /// The votes that it has counted in its latest campaign.
+        var votesGranted = 0
+        var votesRejected = 0
     }
 
     /// How many unanswered messages to a member are kept. It may be down for hours.
     private static let pendingLimit = 1000
+    /// How many events, counting the receive itself, we replay at most to see a message's effect on its receiver.
+    private static let lookaheadLimit = 8
+
+    /// The inferred events.
+    private(set) var records: [TraceRecord] = []
+    private let history: CausalHistory
+    /// The traced members' state after the events read so far.
+    private var traced: [MemberID: Replica] = [:]
+    private var untraced: [MemberID: UntracedMember] = [:]
+    /// The messages that can't leave until their sender's fsync completes, keyed by the event that reports it.
+    private var awaitingFsync: [Int: [PendingMessage]] = [:]
 
     init(_ members: Set<MemberID>, in history: CausalHistory) {
         self.history = history
-        for member in members { nodes[member] = Node(replica: Replica(member)) }
-        /// Messages that wait for a log write, by the event that reports it.
-        var held: [Int: [(TraceMessage, MessageName)]] = [:]
-        for shown in history.displayOrder() {
-            let record = history.record(at: shown.event)
-            replicas[record.member, default: Replica(record.member)].apply(record.event)
-            for (message, name) in held.removeValue(forKey: shown.event) ?? [] {
-                noteSending(message, name, shown.moment)
-            }
-            guard let name = record.message else { continue }
-            switch record.event {
-            case .raftMessageSent(let sent):
-                let departure = history.departure(of: shown.event)
-                if departure == shown.event {
-                    noteSending(sent.message, name, shown.moment)
-                } else if let departure {
-                    held[departure, default: []].append((sent.message, name))
-                }
-            case .raftMessageTransmitted(let transmitted):
-                let event = history.event(transmitted.sent, inLane: history.lane(of: shown.event))
-                if let sent = history.payload(RaftMessageSent.self, at: event) {
-                    noteSending(sent.message, name, shown.moment)
-                }
-            case .raftMessageReceived(let received):
-                guard var node = nodes.removeValue(forKey: received.message.from) else { continue }
-                infer(received.message, name, shown.event, shown.moment, &node)
-                nodes[received.message.from] = node
-            default: break
-            }
+        for member in members { untraced[member] = UntracedMember(replica: Replica(member)) }
+        for displayed in history.displayOrder() { read(displayed.event, at: displayed.moment) }
+    }
+
+    /// Processes one recorded event, queuing messages to untraced members and interpreting the messages from them.
+    private mutating func read(_ event: Int, at moment: Int64) {
+        let record = history.record(at: event)
+        traced[record.member, default: Replica(record.member)].apply(record.event)
+        for var released in awaitingFsync.removeValue(forKey: event) ?? [] {
+            released.sentAt = moment
+            enqueue(released)
         }
-    }
 
-    private mutating func noteSending(_ message: TraceMessage, _ name: MessageName, _ moment: Int64) {
-        nodes[message.to]?.pending.append(Pending(message: message, name: name, moment: moment))
-        if nodes[message.to]?.pending.count ?? 0 > Self.pendingLimit { nodes[message.to]?.pending.removeFirst() }
-    }
-
-    private mutating func add(_ event: Event, _ node: inout Node, _ moment: Int64, _ name: MessageName? = nil) {
-        node.sequence += 1
-        node.moment = max(node.moment, moment)
-        node.replica.apply(event)
-        let time = history.hasTimes ? TraceTime(monotonic: UInt64(bitPattern: node.moment), wall: node.moment) : nil
-        records.append(
-            TraceRecord(
-                member: node.replica.member, epoch: BootEpoch(rawValue: 0), sequence: .init(rawValue: node.sequence),
-                message: name, time: time, event: event))
-    }
-
-    /// Another member has received `message` from this one.
-    private mutating func infer(
-        _ message: TraceMessage, _ name: MessageName, _ event: Int, _ moment: Int64, _ node: inout Node
-    ) {
-        if node.sequence == 0 {
-            let configuration = replicas[message.to]?.configuration ?? TraceConfiguration()
-            add(.configurationChanged(.init(index: .zero, configuration: configuration)), &node, moment)
-        }
-        let commit = receive(before: message, moment, &node)
-        switch message.type {
-        case .preVote: change(.preCandidate, Term(rawValue: max(1, message.term.rawValue) - 1), &node, moment)
-        case .vote: change(.candidate, message.term, &node, moment)
-        case .app, .heartbeat, .snap, .timeoutNow:
-            change(.leader, message.term, &node, moment)
-            if message.type == .app, message.entries > 0 {
-                let last = LogIndex(rawValue: message.index.rawValue &+ UInt64(message.entries))
-                copy(upTo: last, from: replica(of: message.to, after: event), &node, moment)
+        guard let name = record.message else { return }
+        switch record.event {
+        case .raftMessageSent(let sent):
+            guard let departure = history.departure(of: event) else { return }
+            let pending = PendingMessage(message: sent.message, name: name, sentAt: moment)
+            if departure == event {
+                enqueue(pending)
+            } else {
+                awaitingFsync[departure, default: []].append(pending)
             }
-            advance(message.commit, &node, moment)
-        case .voteResp, .preVoteResp: decide(message, &node, moment)
-        case .appResp, .heartbeatResp, .prop, .readIndex:
-            follow(message.to, message.term == .zero ? node.replica.term : message.term, &node, moment)
-            guard message.type == .appResp, !message.reject, let leader = replicas[message.to] else { break }
-            copy(upTo: message.index, from: leader, &node, moment)
-            add(.writeDurable(.init(ticket: 0, index: min(message.index, node.replica.last))), &node, moment)
-            advance(min(commit, message.index), &node, moment)
+        case .raftMessageTransmitted(let transmitted):
+            let sendEvent = history.event(transmitted.sent, inLane: history.lane(of: event))
+            guard let sent = history.payload(RaftMessageSent.self, at: sendEvent) else { return }
+            enqueue(PendingMessage(message: sent.message, name: name, sentAt: moment))
+        case .raftMessageReceived(let received):
+            let message = received.message
+            guard var sender = untraced.removeValue(forKey: message.from) else { return }
+            inferEvents(leadingTo: message, receiveEvent: event, on: &sender, at: moment)
+            emit(.raftMessageSent(.init(message: message, afterTicket: 0)), on: &sender, at: moment, name: name)
+            untraced[message.from] = sender
         default: break
         }
-        add(.raftMessageSent(.init(message: message, afterTicket: 0)), &node, moment, name)
+    }
+
+    /// Remembers a message if it's addressed to an untraced member.
+    private mutating func enqueue(_ pending: PendingMessage) {
+        let receiver = pending.message.to
+        untraced[receiver]?.pending.append(pending)
+        if let count = untraced[receiver]?.pending.count, count > Self.pendingLimit {
+            untraced[receiver]?.pending.removeFirst()
+        }
+    }
+
+    /// Appends an event to a member's inferred trace and applies it. The member's timestamps never go backward.
+    private mutating func emit(
+        _ event: Event, on member: inout UntracedMember, at moment: Int64, name: MessageName? = nil
+    ) {
+        member.lastSequence += 1
+        member.lastMoment = max(member.lastMoment, moment)
+        member.replica.apply(event)
+
+        let time = TraceTime(monotonic: UInt64(bitPattern: member.lastMoment), wall: member.lastMoment)
+        let record = TraceRecord(
+            member: member.replica.member, epoch: BootEpoch(rawValue: 0),
+            sequence: .init(rawValue: member.lastSequence),
+            message: name, time: history.hasTimes ? time : nil, event: event)
+        records.append(record)
+    }
+
+    /// Adds the events that must have happened for `sender` to send `message`.
+    private mutating func inferEvents(
+        leadingTo message: TraceMessage, receiveEvent: Int, on sender: inout UntracedMember, at moment: Int64
+    ) {
+        // The first time we hear from a member, assume that it has the same view of the membership as the receiver.
+        if sender.lastSequence == 0 {
+            let configuration = traced[message.to]?.configuration ?? TraceConfiguration()
+            emit(.configurationChanged(.init(index: .zero, configuration: configuration)), on: &sender, at: moment)
+        }
+        let receivedCommit = deliverPrerequisites(of: message, to: &sender, at: moment)
+
+        switch message.type {
+        case .preVote:
+            // A pre-vote request carries the term that the sender would campaign in, which is one more than its own.
+            let term = Term(rawValue: max(1, message.term.rawValue) - 1)
+            changeRole(to: .preCandidate, in: term, on: &sender, at: moment)
+        case .vote: changeRole(to: .candidate, in: message.term, on: &sender, at: moment)
+        case .app, .heartbeat, .snap, .timeoutNow:
+            // Only a leader sends these. A traced append only counts its entries, so we get them from the receiver's
+            // log.
+            changeRole(to: .leader, in: message.term, on: &sender, at: moment)
+            if message.type == .app, message.entries > 0 {
+                let last = LogIndex(rawValue: message.index.rawValue &+ UInt64(message.entries))
+                copyLog(upTo: last, from: replica(of: message.to, afterHandling: receiveEvent), to: &sender, at: moment)
+            }
+            advanceCommit(to: message.commit, on: &sender, at: moment)
+        case .voteResp, .preVoteResp: castVote(message, on: &sender, at: moment)
+        case .appResp, .heartbeatResp, .prop, .readIndex:
+            // A follower sends these to its leader. Forwarded requests don't carry a term.
+            let term = message.term == .zero ? sender.replica.term : message.term
+            follow(message.to, in: term, on: &sender, at: moment)
+
+            guard message.type == .appResp, !message.reject, let leader = traced[message.to] else { return }
+            copyLog(upTo: message.index, from: leader, to: &sender, at: moment)
+            let durableIndex = min(message.index, sender.replica.last)
+            emit(.writeDurable(.init(ticket: 0, index: durableIndex)), on: &sender, at: moment)
+            advanceCommit(to: min(receivedCommit, message.index), on: &sender, at: moment)
+        default: break
+        }
     }
 
     // MARK: Receipts
 
-    /// Adds the receipts of all messages that this member must have received before it sent `next`. Returns the highest
-    /// commit index in them.
-    private mutating func receive(before next: TraceMessage, _ moment: Int64, _ node: inout Node) -> LogIndex {
-        var commit = LogIndex.zero
-        var rest: [Pending] = []
-        let pending = node.pending
-        for (position, one) in pending.enumerated() {
-            guard Self.depends(next, on: one.message) else {
-                rest.append(one)
+    /// Adds a receive event for each pending message that `outgoing` depends on. Returns their highest commit index.
+    private mutating func deliverPrerequisites(
+        of outgoing: TraceMessage, to member: inout UntracedMember, at moment: Int64
+    ) -> LogIndex {
+        var highestCommit = LogIndex.zero
+        var stillPending: [PendingMessage] = []
+        let queue = member.pending
+        for (position, pending) in queue.enumerated() {
+            let incoming = pending.message
+            guard Self.depends(outgoing, on: incoming) else {
+                stillPending.append(pending)
                 continue
             }
-            // If `next` can be the reply to several requests of the same type, we assume that it belongs to the newest
-            // one and that the others were lost. Appends are different: one acknowledgement can cover several.
-            let isOld =
-                one.message.type != .app
-                && pending[(position + 1)...].contains {
-                    $0.message.type == one.message.type && $0.message.from == one.message.from
-                        && Self.depends(next, on: $0.message)
+
+            // If `outgoing` could answer several requests of the same type, we assume that it answers the newest and
+            // that the others were lost. Appends are different, because one acknowledgment can cover several.
+            if incoming.type != .app {
+                let isSuperseded = queue[(position + 1)...].contains { later in
+                    later.message.type == incoming.type && later.message.from == incoming.from
+                        && Self.depends(outgoing, on: later.message)
                 }
-            if isOld { continue }
-            commit = max(commit, one.message.commit)
-            let middle = one.moment &+ (moment &- one.moment) / 2
-            add(.raftMessageReceived(.init(message: one.message)), &node, middle, one.name)
-            if one.message.type == .voteResp { count(one.message.from, !one.message.reject, &node, middle) }
+                if isSuperseded { continue }
+            }
+
+            // Estimate that the message arrived halfway through the round trip.
+            let receivedAt = pending.sentAt &+ (moment &- pending.sentAt) / 2
+            emit(.raftMessageReceived(.init(message: incoming)), on: &member, at: receivedAt, name: pending.name)
+            if incoming.type == .voteResp {
+                countVote(from: incoming.from, granted: !incoming.reject, on: &member, at: receivedAt)
+            }
+            highestCommit = max(highestCommit, incoming.commit)
         }
-        node.pending = rest
-        return commit
+        member.pending = stillPending
+        return highestCommit
     }
 
-    /// Whether a member sends `next` only after it has received `message`.
-    private static func depends(_ next: TraceMessage, on message: TraceMessage) -> Bool {
-        let isReply = next.to == message.from
-        let last = message.index.rawValue &+ UInt64(clamping: message.entries)
-        switch (message.type, next.type) {
+    /// Whether sending `outgoing` is evidence that the member received `incoming`.
+    private static func depends(_ outgoing: TraceMessage, on incoming: TraceMessage) -> Bool {
+        let isReply = outgoing.to == incoming.from
+        let isSameTerm = incoming.term == outgoing.term
+        switch (incoming.type, outgoing.type) {
         case (.vote, .voteResp), (.preVote, .preVoteResp), (.readIndex, .readIndexResp): return isReply
-        case (.heartbeat, .heartbeatResp): return isReply && message.term == next.term && message.round == next.round
+        case (.heartbeat, .heartbeatResp): return isReply && isSameTerm && incoming.round == outgoing.round
         case (.app, .appResp):
-            return isReply && message.term == next.term
-                && (next.reject ? message.index == next.index : last <= next.index.rawValue)
-        case (.snap, .appResp): return isReply && message.snapshotIndex <= next.index
-        case (.preVoteResp, .vote): return !message.reject && message.term == next.term
-        case (.voteResp, .app), (.voteResp, .heartbeat): return message.term == next.term
+            guard isReply, isSameTerm else { return false }
+            if outgoing.reject { return incoming.index == outgoing.index }
+            let lastAppended = incoming.index.rawValue &+ UInt64(clamping: incoming.entries)
+            return lastAppended <= outgoing.index.rawValue
+        case (.snap, .appResp): return isReply && incoming.snapshotIndex <= outgoing.index
+
+        // A campaign follows granted pre-votes or a leadership transfer.
+        case (.preVoteResp, .vote): return !incoming.reject && isSameTerm
+        case (.timeoutNow, .vote): return outgoing.isTransfer
+
+        // A leader needs votes to take over, acknowledgments to commit, and proposals for its entries.
+        case (.voteResp, .app), (.voteResp, .heartbeat): return isSameTerm
         case (.appResp, .app), (.appResp, .heartbeat):
-            return !message.reject && message.term == next.term && message.index <= next.commit
-        case (.timeoutNow, .vote): return next.isTransfer
-        case (.prop, .app): return next.entries > 0
+            return !incoming.reject && isSameTerm && incoming.index <= outgoing.commit
+        case (.prop, .app): return outgoing.entries > 0
         default: return false
         }
     }
 
     // MARK: Roles and votes
 
-    private mutating func change(_ role: TraceRole, _ term: Term, _ node: inout Node, _ moment: Int64) {
-        guard node.replica.role != role || node.replica.term != term else { return }
-        let own = node.replica.member
-        node.votes = role == .leader ? node.votes : (0, 0)
-        add(
-            .roleChanged(
-                .init(
-                    role: role, term: term, vote: role == .preCandidate ? node.replica.vote : own,
-                    leader: role == .leader ? own : .none, commit: node.replica.commit, last: node.replica.last)),
-            &node, moment)
-        if role == .candidate { count(own, true, &node, moment) }
+    /// Makes the member a pre-candidate, candidate or leader, unless it already has that role in `term`.
+    private mutating func changeRole(
+        to role: TraceRole, in term: Term, on member: inout UntracedMember, at moment: Int64
+    ) {
+        guard member.replica.role != role || member.replica.term != term else { return }
+        if role != .leader {
+            member.votesGranted = 0
+            member.votesRejected = 0
+        }
+
+        // A candidate votes for itself, but a pre-vote leaves the member's vote as it was.
+        let id = member.replica.member
+        let vote = role == .preCandidate ? member.replica.vote : id
+        let leader = role == .leader ? id : MemberID.none
+        let change = RoleChanged(
+            role: role, term: term, vote: vote, leader: leader, commit: member.replica.commit, last: member.replica.last
+        )
+        emit(.roleChanged(change), on: &member, at: moment)
+        if role == .candidate { countVote(from: id, granted: true, on: &member, at: moment) }
     }
 
-    private mutating func count(_ peer: MemberID, _ granted: Bool, _ node: inout Node, _ moment: Int64) {
-        if granted { node.votes.yes += 1 } else { node.votes.no += 1 }
-        add(
-            .voteCounted(
-                .init(
-                    peer: peer, granted: granted, yes: node.votes.yes, no: node.votes.no, term: node.replica.term,
-                    pre: false)), &node, moment)
+    private mutating func countVote(
+        from voter: MemberID, granted: Bool, on candidate: inout UntracedMember, at moment: Int64
+    ) {
+        if granted { candidate.votesGranted += 1 } else { candidate.votesRejected += 1 }
+        let counted = VoteCounted(
+            peer: voter, granted: granted, yes: candidate.votesGranted, no: candidate.votesRejected,
+            term: candidate.replica.term, pre: false)
+        emit(.voteCounted(counted), on: &candidate, at: moment)
     }
 
-    private mutating func follow(_ leader: MemberID, _ term: Term, _ node: inout Node, _ moment: Int64) {
-        let replica = node.replica
+    /// Makes the member a follower of `leader`, which is `.none` if it doesn't know of one.
+    private mutating func follow(_ leader: MemberID, in term: Term, on member: inout UntracedMember, at moment: Int64) {
+        let replica = member.replica
         if replica.role == .follower, replica.term == term {
-            if replica.leader != leader { add(.leaderKnown(.init(leader: leader, term: term)), &node, moment) }
+            if replica.leader != leader {
+                emit(.leaderKnown(.init(leader: leader, term: term)), on: &member, at: moment)
+            }
             return
         }
-        add(
-            .roleChanged(
-                .init(
-                    role: .follower, term: term, vote: replica.term == term ? replica.vote : .none, leader: leader,
-                    commit: replica.commit, last: replica.last)), &node, moment)
+
+        let vote = replica.term == term ? replica.vote : MemberID.none
+        let change = RoleChanged(
+            role: .follower, term: term, vote: vote, leader: leader, commit: replica.commit, last: replica.last)
+        emit(.roleChanged(change), on: &member, at: moment)
     }
 
-    private mutating func decide(_ reply: TraceMessage, _ node: inout Node, _ moment: Int64) {
-        let isPre = reply.type == .preVoteResp
-        if !isPre, reply.term > node.replica.term { follow(.none, reply.term, &node, moment) }
-        let candidate = replicas[reply.to]
-        var vote = VoteDecided()
-        vote.candidate = reply.to
-        vote.term = node.replica.term
-        vote.granted = !reply.reject
-        vote.pre = isPre
-        vote.vote = !isPre && !reply.reject ? reply.to : node.replica.vote
-        vote.lastIndex = candidate?.last ?? .zero
-        vote.lastTerm = candidate?.term(at: vote.lastIndex) ?? .zero
-        add(.voteDecided(vote), &node, moment)
+    /// Adds the decision behind a vote or pre-vote reply. Only a real vote can change the voter's term and vote.
+    private mutating func castVote(_ reply: TraceMessage, on voter: inout UntracedMember, at moment: Int64) {
+        let isPreVote = reply.type == .preVoteResp
+        if !isPreVote, reply.term > voter.replica.term { follow(.none, in: reply.term, on: &voter, at: moment) }
+
+        let candidate = traced[reply.to]
+        var decision = VoteDecided()
+        decision.candidate = reply.to
+        decision.term = voter.replica.term
+        decision.granted = !reply.reject
+        decision.pre = isPreVote
+        decision.vote = decision.granted && !isPreVote ? reply.to : voter.replica.vote
+        decision.lastIndex = candidate?.last ?? .zero
+        decision.lastTerm = candidate?.term(at: decision.lastIndex) ?? .zero
+        emit(.voteDecided(decision), on: &voter, at: moment)
     }
 
     // MARK: The log
 
-    /// The state of a member after it has handled the message that it received with `event`.
-    private func replica(of member: MemberID, after event: Int) -> Replica {
-        var replica = replicas[member] ?? Replica(member)
-        let end = min(event + 8, history.lanes[history.lane(of: event)].events.upperBound)
-        for next in event + 1..<max(end, event + 1) {
-            let record = history.record(at: next)
+    /// Looks ahead to a traced member's state once it has handled the message that arrived at `receiveEvent`.
+    private func replica(of member: MemberID, afterHandling receiveEvent: Int) -> Replica {
+        var replica = traced[member] ?? Replica(member)
+        let laneEnd = history.lanes[history.lane(of: receiveEvent)].events.upperBound
+        let end = min(receiveEvent + Self.lookaheadLimit, laneEnd)
+        for event in stride(from: receiveEvent + 1, to: end, by: 1) {
+            let record = history.record(at: event)
             if case .raftMessageReceived = record.event { break }
             replica.apply(record.event)
         }
         return replica
     }
 
-    /// Adds the entries that make this member's log equal to that of `other` up to `last`.
-    private mutating func copy(upTo last: LogIndex, from other: Replica, _ node: inout Node, _ moment: Int64) {
-        let last = min(last, other.last)
-        var first = max(other.first, node.replica.entries.isEmpty ? .zero : node.replica.last.after)
-        while first > other.first, node.replica.term(at: first.previous) != other.term(at: first.previous) {
+    /// Appends the entries that make the member's log match `source` up to `limit`.
+    private mutating func copyLog(
+        upTo limit: LogIndex, from source: Replica, to member: inout UntracedMember, at moment: Int64
+    ) {
+        // Start at the end of the member's log, and back up over any entries that conflict with the source's.
+        let nextIndex = member.replica.entries.isEmpty ? LogIndex.zero : member.replica.last.after
+        var first = max(source.first, nextIndex)
+        while first > source.first, member.replica.term(at: first.previous) != source.term(at: first.previous) {
             first = first.previous
         }
-        guard first <= last, last.rawValue - other.first.rawValue < UInt64(other.entries.count) else { return }
-        let offsets = Int(first.rawValue - other.first.rawValue)...Int(last.rawValue - other.first.rawValue)
-        add(.entriesAppended(.init(first: first, last: last, entries: Array(other.entries[offsets]))), &node, moment)
+
+        let last = min(limit, source.last)
+        guard first <= last else { return }
+        let firstOffset = first.rawValue - source.first.rawValue
+        let lastOffset = last.rawValue - source.first.rawValue
+        guard lastOffset < UInt64(source.entries.count) else { return }
+
+        let entries = Array(source.entries[Int(firstOffset)...Int(lastOffset)])
+        emit(.entriesAppended(.init(first: first, last: last, entries: entries)), on: &member, at: moment)
     }
 
-    private mutating func advance(_ commit: LogIndex, _ node: inout Node, _ moment: Int64) {
-        guard commit > node.replica.commit, commit <= node.replica.last else { return }
-        add(.commitAdvanced(.init(commit: commit, term: node.replica.term)), &node, moment)
+    private mutating func advanceCommit(to commit: LogIndex, on member: inout UntracedMember, at moment: Int64) {
+        guard commit > member.replica.commit, commit <= member.replica.last else { return }
+        emit(.commitAdvanced(.init(commit: commit, term: member.replica.term)), on: &member, at: moment)
     }
 }

@@ -43,10 +43,11 @@ package struct Fault: Hashable, Sendable {
     /// The event with which it ended, if the traces have one.
     package fileprivate(set) var end: Int?
 
-    /// Whether it keeps the messages of one member from reaching the other.
-    func separates(_ one: MemberID, from other: MemberID) -> Bool {
-        guard member == one || member == other else { return false }
-        return target == .process || target == .link(to: member == one ? other : one)
+    /// Whether this fault keeps two members from communicating, by halting one of them or cutting their link.
+    func separates(_ first: MemberID, from second: MemberID) -> Bool {
+        guard member == first || member == second else { return false }
+        let peer = member == first ? second : first
+        return target == .process || target == .link(to: peer)
     }
 }
 
@@ -58,7 +59,10 @@ extension CausalHistory {
 
     /// The faults of an event's own member just after it.
     package func ownFaults(after event: Int) -> [Fault] {
-        faults.filter { $0.member == member(at: event) && $0.begin <= event && event < $0.end ?? .max }
+        faults.filter { fault in
+            let end = fault.end ?? .max
+            return fault.member == member(at: event) && fault.begin <= event && event < end
+        }
     }
 
     /// Whether the traces show that a member crashed at some time.
@@ -68,40 +72,50 @@ extension CausalHistory {
 
     /// What happens during a pause is shown at its end (DisplayOrder.swift). This is when it was recorded.
     package func recordedMoment(of event: Int) -> Int64 {
-        realMoment(of: event, in: ownFaults(after: event).first(where: isPause))
+        recordedMoment(of: event, during: ownFaults(after: event).first(where: isPause))
     }
 
-    private func realMoment(of event: Int, in pause: Fault?) -> Int64 {
-        guard let pause, let time = elapsed(from: pause.begin, to: event) else { return moments[event] }
-        return min(moments[event], moments[pause.begin] &+ time)
+    private func recordedMoment(of event: Int, during pause: Fault?) -> Int64 {
+        guard let pause, let timeIntoPause = elapsed(from: pause.begin, to: event) else { return moments[event] }
+        return min(moments[event], moments[pause.begin] &+ timeIntoPause)
     }
 
     func isActive(_ fault: Fault, at moment: Int64) -> Bool {
-        fault.since <= moment && fault.end.map { moment < moments[$0] } ?? true
+        guard fault.since <= moment else { return false }
+        guard let end = fault.end else { return true }
+        return moment < moments[end]
     }
+
+    // MARK: - Pairing starts with ends
+
+    private static let faultKinds = EventKinds(FaultInjected.kind, MemberStopped.kind)
 
     /// All faults, oldest first.
     func findFaults() -> [Fault] {
         var faults: [Fault] = []
-        var active: [Int] = []
-        for (number, lane) in lanes.enumerated() {
-            if number > 0, lanes[number - 1].member != lane.member { active = [] }
-            for event in lane.events
-            where event == lane.events.lowerBound || isAny(of: Self.faultKinds, event)
-                || eventsAfterGaps.contains(event)
-            {
-                // No fault outlives its process, and after lost history we can't claim that one is still active.
-                let isReset = event == lane.events.lowerBound || isProcessExit(event) || eventsAfterGaps.contains(event)
-                let before = isReset ? [] : active.map { faults[$0].target }
-                let after = targets(after: event, before)
-                for slot in active
-                where !before.contains(faults[slot].target) || !after.contains(faults[slot].target) {
-                    faults[slot].end = event
+        var activeIndexes: [Int] = []
+        for (laneIndex, lane) in lanes.enumerated() {
+            // A lane is one boot of a member. Active faults carry over to its next boot, whose first event ends them.
+            if laneIndex > 0, lanes[laneIndex - 1].member != lane.member { activeIndexes = [] }
+
+            for event in lane.events {
+                let followsBootOrGap = event == lane.events.lowerBound || eventsAfterGaps.contains(event)
+                guard followsBootOrGap || isAny(of: Self.faultKinds, event) else { continue }
+
+                // A start or exit ends all faults. So does a gap in the trace, since they may have ended during it.
+                let endsAllFaults = followsBootOrGap || isProcessExit(event)
+                let carriedOver = endsAllFaults ? [] : activeIndexes.map { faults[$0].target }
+                let broken = brokenTargets(after: event, previously: carriedOver)
+                for index in activeIndexes where endsAllFaults || !broken.contains(faults[index].target) {
+                    faults[index].end = event
                 }
-                active.removeAll { faults[$0].end != nil }
-                let since = realMoment(of: event, in: active.map { faults[$0] }.first(where: isPause))
-                for target in after where !before.contains(target) {
-                    active.append(faults.count)
+                activeIndexes.removeAll { faults[$0].end != nil }
+
+                // Start a fault for everything that's newly broken.
+                let pause = activeIndexes.map { faults[$0] }.first(where: isPause)
+                let since = recordedMoment(of: event, during: pause)
+                for target in broken where !carriedOver.contains(target) {
+                    activeIndexes.append(faults.count)
                     faults.append(Fault(member: lane.member, target: target, begin: event, since: since))
                 }
             }
@@ -109,38 +123,8 @@ extension CausalHistory {
         return faults.sorted { ($0.since, $0.begin) < ($1.since, $1.begin) }
     }
 
-    /// A member that is down or cut off does not learn of its removal, so only the traces of the others show it.
-    func findRemovals() -> [MemberID: Int64] {
-        var removals: [MemberID: Int64] = [:]
-        var newest: (index: LogIndex, members: Set<MemberID>) = (.zero, [])
-        for lane in lanes {
-            var known: Set<MemberID> = []
-            for event in lane.events {
-                let change = payload(ConfigurationChanged.self, at: event)
-                guard let new = change?.configuration ?? payload(RaftStarted.self, at: event)?.configuration else {
-                    continue
-                }
-                let members = Set(new.voters + new.outgoing + new.learners)
-                for member in known.subtracting(members) {
-                    removals[member] = min(removals[member] ?? .max, moments[event])
-                }
-                known = members
-                if let change, change.index > newest.index { newest = (change.index, members) }
-            }
-        }
-        // The simulator can add a member again with the same ID.
-        return removals.filter { !newest.members.contains($0.key) }
-    }
-
-    /// Without a moment: at the end of the traces.
-    package func isRemoved(_ member: MemberID, at moment: Int64 = .max) -> Bool {
-        removals[member].map { $0 <= moment } ?? false
-    }
-
-    private static let faultKinds = EventKinds(FaultInjected.kind, MemberStopped.kind)
-
-    /// What is broken after an event.
-    private func targets(after event: Int, _ before: [Fault.Target]) -> [Fault.Target] {
+    /// What's broken on a member after an event. A disk or link event replaces all earlier faults of that kind.
+    private func brokenTargets(after event: Int, previously before: [Fault.Target]) -> [Fault.Target] {
         if isProcessExit(event) { return [.process] }
         guard let injected = payload(FaultInjected.self, at: event) else { return before }
         switch injected.fault {
@@ -150,8 +134,47 @@ extension CausalHistory {
         case .diskHangs: return before.filter { !$0.isDisk } + [.hangingDisk]
         case .diskNormal: return before.filter { !$0.isDisk }
         case .linksCut, .linksHealed:
-            return before.filter { $0 == .process || $0.isDisk } + injected.unreachable.map { .link(to: $0) }
+            let withoutLinks = before.filter { $0 == .process || $0.isDisk }
+            return withoutLinks + injected.unreachable.map { .link(to: $0) }
         default: return before
         }
+    }
+
+    // MARK: - Removed members
+
+    /// Finds the moment at which each removed member first dropped out of anyone's configuration. We search all the
+    /// traces, because a member that's down or partitioned doesn't learn of its own removal.
+    func findRemovals() -> [MemberID: Int64] {
+        var removals: [MemberID: Int64] = [:]
+        var newestChange = LogIndex.zero
+        var finalMembers: Set<MemberID> = []
+        for lane in lanes {
+            var previousMembers: Set<MemberID> = []
+            for event in lane.events {
+                let change = payload(ConfigurationChanged.self, at: event)
+                let configuration = change?.configuration ?? payload(RaftStarted.self, at: event)?.configuration
+                guard let configuration else { continue }
+
+                let members = Set(configuration.voters + configuration.outgoing + configuration.learners)
+                for member in previousMembers.subtracting(members) {
+                    removals[member] = min(removals[member] ?? .max, moments[event])
+                }
+                previousMembers = members
+
+                if let change, change.index > newestChange {
+                    newestChange = change.index
+                    finalMembers = members
+                }
+            }
+        }
+
+        // The simulator can add a removed member back under the same ID, in which case it doesn't count as removed.
+        return removals.filter { !finalMembers.contains($0.key) }
+    }
+
+    /// Whether a member had been removed from the cluster by `moment`, which defaults to the end of the traces.
+    package func isRemoved(_ member: MemberID, at moment: Int64 = .max) -> Bool {
+        guard let removedAt = removals[member] else { return false }
+        return removedAt <= moment
     }
 }

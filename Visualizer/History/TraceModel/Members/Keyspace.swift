@@ -80,8 +80,10 @@ package struct Keyspace: Hashable, Sendable {
         }
         revision = restored.revision
         compacted = max(.zero, restored.compacted)
-        let known = Set(records.lazy.filter { !$0.isRemoved }.map(\.written.key)).count
-        unknownKeys = max(0, max(0, restored.keys) - known)
+
+        let knownKeys = Set(records.lazy.filter { !$0.isRemoved }.map(\.written.key))
+        let keysInFile = max(0, restored.keys)
+        unknownKeys = max(0, keysInFile - knownKeys.count)
     }
 
     private mutating func write(_ written: RevisionWritten) {
@@ -129,9 +131,16 @@ package struct Keyspace: Hashable, Sendable {
 extension CausalHistory {
     /// The keys whose last recorded change is a put, sorted. Those of the `load` command are left out.
     package var storedKeys: [String] {
-        let writes = (0..<count).compactMap { payload(RevisionWritten.self, at: $0) }.sorted { $0.main < $1.main }
-        var exists: [String: Bool] = [:]
-        for write in writes { exists[write.key.slice.lossyText] = write.change == .put }
-        return exists.filter { $0.value && !$0.key.hasPrefix(LoadRequest.prefix) }.keys.sorted()
+        let writes = (0..<count).compactMap { payload(RevisionWritten.self, at: $0) }
+        var liveKeys: Set<String> = []
+        for write in writes.sorted(by: { $0.main < $1.main }) {
+            let key = write.key.slice.lossyText
+            if write.change == .put {
+                liveKeys.insert(key)
+            } else {
+                liveKeys.remove(key)
+            }
+        }
+        return liveKeys.filter { !$0.hasPrefix(LoadRequest.prefix) }.sorted()
     }
 }

@@ -72,6 +72,7 @@ package struct Replica: Hashable, Sendable {
     package func term(at index: LogIndex) -> Term? {
         let position = index.rawValue &- first.rawValue
         if position < UInt64(entries.count) { return entries[Int(position)].term }
+
         return position == UInt64.max ? baseTerm : nil
     }
 
@@ -85,16 +86,17 @@ package struct Replica: Hashable, Sendable {
     package mutating func apply(_ event: Event) {
         switch event {
         case .raftStarted(let started): start(started)
-        case .roleChanged(let changed): change(changed)
+        case .roleChanged(let changed): changeRole(changed)
         case .timeoutFired: hasTimedOut = true
         case .raftMessageReceived(let received) where hasTimedOut:
-            hasTimedOut = ![.app, .heartbeat, .snap].contains(received.message.type)
+            let isFromLeader = [.app, .heartbeat, .snap].contains(received.message.type)
+            if isFromLeader { hasTimedOut = false }
         case .leaderKnown(let known): leader = known.leader
-        case .voteDecided(let replied): vote = replied.pre ? vote : replied.vote
+        case .voteDecided(let decision) where !decision.pre: vote = decision.vote
         case .entriesAppended(let appended): append(appended)
         case .entriesTruncated(let truncated): truncate(from: truncated.first)
         case .commitAdvanced(let advanced): commit = advanced.commit
-        case .entriesApplied(let now): applied = max(applied, now.applied)
+        case .entriesApplied(let batch): applied = max(applied, batch.applied)
         case .writeDurable(let write): durable = write.index
         case .progressChanged(let changed): progress[changed.peer] = changed
         case .configurationChanged(let changed): adopt(changed.configuration, at: changed.index)
@@ -103,16 +105,25 @@ package struct Replica: Hashable, Sendable {
         case .memberStopped(let stopped):
             activity = .down
             isRemoved = stopped.isRemoval
-        case .faultInjected(let fault) where fault.fault.isCrash: activity = .down
-        case .faultInjected(let fault) where fault.fault == .pause: activity = .paused
-        case .faultInjected(let fault) where fault.fault == .resume: activity = .running
-        case .faultInjected(let fault) where [.messagesDisturbed, .messagesNormal].contains(fault.fault):
-            delay = fault.delay
+        case .faultInjected(let report): applyFault(report)
         default: break
         }
     }
 
-    mutating func skipMissingEntries() { if commit > last { truncate(from: commit.after) } }
+    /// Moves the end of the log up to the commit index, for a trace that lacks the events that appended those entries.
+    mutating func skipMissingEntries() {
+        if commit > last { truncate(from: commit.after) }
+    }
+
+    private mutating func applyFault(_ report: FaultInjected) {
+        switch report.fault {
+        case let fault where fault.isCrash: activity = .down
+        case .pause: activity = .paused
+        case .resume: activity = .running
+        case .messagesDisturbed, .messagesNormal: delay = report.delay
+        default: break
+        }
+    }
 
     private mutating func start(_ started: RaftStarted) {
         activity = .running
@@ -121,6 +132,8 @@ package struct Replica: Hashable, Sendable {
         delay = 0
         role = .follower
         leader = .none
+        progress = [:]
+
         term = started.term
         vote = started.vote
         commit = started.commit
@@ -130,20 +143,21 @@ package struct Replica: Hashable, Sendable {
         entries = started.entries
         durable = last
         configuration = started.configuration
-        progress = [:]
+
         if started.applied >= newestChange, !started.configuration.voters.isEmpty {
             newestConfiguration = started.configuration
             newestChange = started.applied
         }
     }
 
-    private mutating func change(_ changed: RoleChanged) {
+    private mutating func changeRole(_ changed: RoleChanged) {
         role = changed.role
         term = changed.term
         vote = changed.vote
         leader = changed.leader
         commit = changed.commit
         if changed.role != .leader { progress = [:] }
+
         // The log has grown during a gap in the trace.
         if changed.last > last { truncate(from: changed.last.after) }
     }
@@ -161,12 +175,13 @@ package struct Replica: Hashable, Sendable {
             isLogStartKnown = false
             baseTerm = .zero
         }
-        let keeps = index.rawValue &- first.rawValue
-        if index < first || keeps > UInt64(entries.count) {
+
+        let keptCount = index.rawValue &- first.rawValue
+        if index < first || keptCount > UInt64(entries.count) {
             entries = []
             first = index
         } else {
-            entries.removeSubrange(Int(keeps)...)
+            entries.removeSubrange(Int(keptCount)...)
         }
         durable = min(durable, last)
     }
@@ -183,10 +198,11 @@ package struct Replica: Hashable, Sendable {
     private mutating func compact(_ compacted: LogCompacted) {
         // The log still has entries from before those that the trace shows.
         if !isLogStartKnown, !entries.isEmpty, compacted.first < first { return }
+
         isLogStartKnown = true
-        let drops = compacted.first.rawValue &- first.rawValue
-        if compacted.first >= first, drops <= UInt64(entries.count) {
-            entries.removeFirst(Int(drops))
+        let droppedCount = compacted.first.rawValue &- first.rawValue
+        if compacted.first >= first, droppedCount <= UInt64(entries.count) {
+            entries.removeFirst(Int(droppedCount))
         } else {
             entries = []
         }
@@ -194,11 +210,11 @@ package struct Replica: Hashable, Sendable {
         baseTerm = compacted.baseTerm
     }
 
-    private mutating func adopt(_ new: TraceConfiguration, at index: LogIndex) {
-        configuration = new
+    private mutating func adopt(_ newConfiguration: TraceConfiguration, at index: LogIndex) {
+        configuration = newConfiguration
         applied = max(applied, index)
         if index >= newestChange {
-            newestConfiguration = new
+            newestConfiguration = newConfiguration
             newestChange = index
         }
     }
@@ -208,7 +224,8 @@ extension Collection where Element == Replica {
     /// The member that leads the cluster: the leader of the highest term whose process is not down. Until it learns of
     /// a later term, an older leader believes that it still leads.
     package var leader: Replica? {
-        filter { $0.role == .leader && $0.activity != .down }.max { ($0.term, $0.member) < ($1.term, $1.member) }
+        let leaders = filter { $0.role == .leader && $0.activity != .down }
+        return leaders.max { ($0.term, $0.member) < ($1.term, $1.member) }
     }
 
     /// The members according to the leader, unless another member has recorded a later change.

@@ -25,25 +25,31 @@ struct Symptom: Hashable, Sendable {
 extension CausalHistory {
     /// If a symptom returns within this many nanoseconds, we treat it as one. A very slow disk stalls on every fsync.
     private static let shortestRecovery: Int64 = 20_000_000
+    /// How long before a symptom's reported start we still accept a related event from another member, and vice versa.
+    private static let reportTolerance: Int64 = 20_000_000
     /// Peers close a connection that has been silent for a little longer than this.
     private static let connectionTimeout: Int64 = 3_000_000_000
     /// How far one running member's trace file may trail the others'.
     private static let traceLag: Int64 = 300_000_000
+    /// A leaderless member campaigns at least every two election timeouts, which fit in this many symptom thresholds.
+    private static let thresholdsPerCampaign: Int64 = 3
 
     /// The members whose traces can't show symptoms, because an earlier version or a bare Raft node wrote them.
     package var membersWithoutSymptoms: [MemberID] {
-        let old = lanes.filter { payload(MemberStarted.self, at: $0.events.first)?.symptomThreshold == 0 }
-        return Set(old.map(\.member)).sorted()
+        let unmonitored = lanes.filter { payload(MemberStarted.self, at: $0.events.first)?.symptomThreshold == 0 }
+        return Set(unmonitored.map(\.member)).sorted()
     }
 
     /// In nanoseconds. It's 0 if the process recorded no symptoms.
     func symptomThreshold(of lane: Lane) -> Int64 {
-        Self.nanoseconds(payload(MemberStarted.self, at: lane.events.first)?.symptomThreshold ?? 0)
+        let started = payload(MemberStarted.self, at: lane.events.first)
+        return Self.nanoseconds(milliseconds: started?.symptomThreshold ?? 0)
     }
 
-    /// Limited to about 35 years, so a corrupt trace can't cause an overflow.
-    private static func nanoseconds(_ milliseconds: Int) -> Int64 {
-        min(max(0, Int64(milliseconds)), 1 << 40) * 1_000_000
+    private static func nanoseconds(milliseconds: Int) -> Int64 {
+        // Clamp to about 35 years, so a corrupt trace can't cause an overflow.
+        let maxMilliseconds: Int64 = 1 << 40
+        return min(max(0, Int64(milliseconds)), maxMilliseconds) * 1_000_000
     }
 
     // MARK: Pairing the events
@@ -53,7 +59,7 @@ extension CausalHistory {
         guard hasTimes else { return [] }
 
         // An idle member only knows to within a tick when it stalled. For an injected pause, we have the exact time.
-        let pauses = longPauses
+        let pauses = stallsFromInjectedPauses
         let observed = lanes.indices.flatMap(findSymptoms).map { symptom in
             let pause = pauses.first { $0.value == symptom.value && symptom.contains($0.start) }
             return Interval(pause?.start ?? symptom.start, symptom.end, symptom.value)
@@ -61,135 +67,174 @@ extension CausalHistory {
         return (observed + pauses).sorted { $0.start < $1.start }
     }
 
-    private func findSymptoms(inLane number: Int) -> [Interval<Symptom>] {
-        let lane = lanes[number]
-        let isOld = symptomThreshold(of: lane) == 0
-        var found: [Interval<Symptom>] = []
-        var latest: [Symptom: Int] = [:]
-        func endAll(at moment: Int64) {
-            for index in latest.values { found[index].end = max(found[index].start, min(found[index].end, moment)) }
+    private func findSymptoms(inLane laneIndex: Int) -> [Interval<Symptom>] {
+        let lane = lanes[laneIndex]
+        let reportsSymptoms = symptomThreshold(of: lane) != 0
+        var intervals: [Interval<Symptom>] = []
+        var latestIndexes: [Symptom: Int] = [:]
+
+        func endActiveSymptoms(at moment: Int64) {
+            for index in latestIndexes.values {
+                intervals[index].end = max(intervals[index].start, min(intervals[index].end, moment))
+            }
         }
 
         for event in lane.events {
-            // A symptom may have ended among lost events. If it didn't, its next report will cover the gap.
-            if !latest.isEmpty, eventsAfterGaps.contains(event) { endAll(at: moments[event - 1]) }
-            guard let report = payload(SymptomObserved.self, at: event) ?? (isOld ? alarm(at: event) : nil) else {
-                continue
-            }
+            // A symptom may have ended during a gap in the trace. If it didn't, its next report will cover the gap.
+            if !latestIndexes.isEmpty, eventsAfterGaps.contains(event) { endActiveSymptoms(at: moments[event - 1]) }
+
+            var report = payload(SymptomObserved.self, at: event)
+            if report == nil, !reportsSymptoms { report = alarmAsSymptom(at: event) }
+            guard let report else { continue }
 
             let symptom = Symptom(observer: lane.member, kind: report.symptom, peer: report.peer)
-            let start = max(moments[lane.events.lowerBound], moments[event] - Self.nanoseconds(report.milliseconds))
-            let end = report.active ? .max : moments[symptom.kind == .processStalled ? awakening(before: event) : event]
-            if let index = latest[symptom], start - Self.shortestRecovery <= found[index].end {
-                found[index].end = max(found[index].start, end)
+            let duration = Self.nanoseconds(milliseconds: report.milliseconds)
+            let start = max(moments[lane.events.lowerBound], moments[event] - duration)
+            let end = symptomEnd(of: report, at: event)
+
+            // Update the symptom's latest interval if it's still open or has only just ended. Otherwise start a new
+            // one.
+            if let index = latestIndexes[symptom], start - Self.shortestRecovery <= intervals[index].end {
+                intervals[index].end = max(intervals[index].start, end)
             } else {
-                latest[symptom] = found.count
-                found.append(Interval(start, end, symptom))
+                latestIndexes[symptom] = intervals.count
+                intervals.append(Interval(start, end, symptom))
             }
         }
-        endAll(at: exitEvent(ofLane: number).map(moment) ?? nextStart(afterLane: number))
-        return found
+
+        let processEnd = exitEvent(ofLane: laneIndex).map(moment) ?? nextStart(afterLane: laneIndex)
+        endActiveSymptoms(at: processEnd)
+        return intervals
     }
 
-    /// A process handles the messages that have piled up before it notices its stall. This finds the first of them.
-    private func awakening(before report: Int) -> Int {
-        Array(events(before: report, limit: .max).prefix { moments[report] - moments[$0] < Self.traceLag }).last
-            ?? report
+    /// When a reported symptom ended, or `Int64.max` if it's still active.
+    private func symptomEnd(of report: SymptomObserved, at event: Int) -> Int64 {
+        if report.active { return .max }
+        guard report.symptom == .processStalled else { return moments[event] }
+
+        // A process handles the messages that piled up before it notices its stall, so the stall really ended with the
+        // first of those events.
+        var firstAfterStall = event
+        for earlierEvent in events(before: event, limit: .max) {
+            guard moments[event] - moments[earlierEvent] < Self.traceLag else { break }
+            firstAfterStall = earlierEvent
+        }
+        return moments[firstAfterStall]
     }
 
-    /// Even a trace without symptoms shows when an alarm was raised or cleared.
-    private func alarm(at event: Int) -> SymptomObserved? {
+    /// Converts an alarm event to a symptom report, for traces that have no such reports. Nil for any other event.
+    private func alarmAsSymptom(at event: Int) -> SymptomObserved? {
         guard let change = payload(AlarmChanged.self, at: event) else { return nil }
         let symptom: TraceSymptom = change.alarm == .corrupt ? .corruptAlarm : .nospaceAlarm
         return SymptomObserved(symptom: symptom, peer: .none, active: change.active, milliseconds: 0)
     }
 
-    /// A paused member can't report its stall until it resumes, which may be never. So we report it on its behalf.
-    private var longPauses: [Interval<Symptom>] {
-        let newest = span.upperBound
+    /// A stall for each injected pause that was long enough to report. The member can't report it until it resumes,
+    /// which may be never.
+    private var stallsFromInjectedPauses: [Interval<Symptom>] {
+        let traceEnd = span.upperBound
         return faults.filter(isPause).compactMap { pause in
-            let end = pause.end.map(moment)
-            guard (end ?? newest) - pause.since >= symptomThreshold(of: lanes[lane(of: pause.begin)]) else {
-                return nil
-            }
-            return Interval(pause.since, end ?? .max, Symptom(observer: pause.member, kind: .processStalled))
+            let resumedAt = pause.end.map(moment)
+            let duration = (resumedAt ?? traceEnd) - pause.since
+            guard duration >= symptomThreshold(of: lanes[lane(of: pause.begin)]) else { return nil }
+            return Interval(pause.since, resumedAt ?? .max, Symptom(observer: pause.member, kind: .processStalled))
         }
     }
+
+    // MARK: - Silent peers
 
     /// Whether a silence is only Raft at work: a member that still has a leader doesn't answer a vote request.
     func isIgnoredVoteRequest(_ silence: Interval<Symptom>) -> Bool {
         guard silence.value.kind == .peerSilent else { return false }
+        let observer = silence.value.observer
 
-        // It would answer a new leader, though.
-        let isLeading = { (moment: Int64) in roles(at: moment)[silence.value.observer]?.role == .leader }
-        if isLeading(silence.start + Self.traceLag) || isLeading(silence.end - Self.traceLag) { return false }
+        // The peer would have answered a leader, so the silence is real if the observer was one near its start or end.
+        func isLeading(at moment: Int64) -> Bool { roles(at: moment)[observer]?.role == .leader }
+        if isLeading(at: silence.start + Self.traceLag) || isLeading(at: silence.end - Self.traceLag) { return false }
 
-        return lanes.filter { $0.member == silence.value.peer }.contains { lane in
-            let later = lane.events[
-                lane.events.partitioningIndex { moments[$0] > silence.start - Self.shortestRecovery }...]
-            return later.prefix { moments[$0] < silence.start + Self.traceLag }.contains {
-                payload(VoteIgnored.self, at: $0)?.candidate == silence.value.observer
+        // Search the peer's trace for the ignored request, around the time that the silence began.
+        for lane in lanes where lane.member == silence.value.peer {
+            let first = lane.events.partitioningIndex { moments[$0] > silence.start - Self.reportTolerance }
+            let nearby = lane.events[first...].prefix { moments[$0] < silence.start + Self.traceLag }
+            if nearby.contains(where: { payload(VoteIgnored.self, at: $0)?.candidate == observer }) { return true }
+        }
+        return false
+    }
+
+    /// The peers that weren't hearing from `member`, or that it wasn't hearing from, shortly after `moment`. A peer is
+    /// listed once per report.
+    package func peersOutOfContact(with member: MemberID, since moment: Int64) -> [MemberID] {
+        var peers: [MemberID] = []
+        for symptom in symptoms where symptom.value.isSilence && symptom.contains(moment + Self.onsetTolerance) {
+            if symptom.value.peer == member {
+                peers.append(symptom.value.observer)
+            } else if symptom.value.observer == member {
+                peers.append(symptom.value.peer)
             }
         }
+        return peers
     }
 
-    /// The other ends of the silences that began to involve a member at about this moment.
-    package func peersOutOfContact(with member: MemberID, since moment: Int64) -> [MemberID] {
-        let silences = symptoms.filter { $0.value.isSilence && $0.contains(moment + Self.onsetTolerance) }.map(\.value)
-        return silences.compactMap { $0.peer == member ? $0.observer : $0.observer == member ? $0.peer : nil }
-    }
+    // MARK: - Traces that end without a process exit
 
-    // MARK: Traces that just end
+    /// Estimates how long after its last event a member crashed. Returns nil unless a peer saw its connections close
+    /// soon afterwards, which is our evidence that the process died.
+    func timeUntilCrash(after lastEvent: Int) -> Int64? {
+        let lastMoment = moments[lastEvent]
+        let reports = symptoms.filter { $0.value.peer == member(at: lastEvent) }
+        let window = (lastMoment - Self.reportTolerance)..<(lastMoment + Self.connectionTimeout)
+        let disconnect = reports.first { $0.value.kind == .connectionLost && window.contains($0.start) }
 
-    /// If a member's connections closed soon after its last event, its process died. Returns how many nanoseconds after
-    /// that event to put the crash, or nil if no peer saw them close.
-    func timeUntilCrash(after last: Int) -> Int64? {
-        let reports = symptoms.filter { $0.value.peer == member(at: last) }
-        let window = (moments[last] - Self.shortestRecovery)..<(moments[last] + Self.connectionTimeout)
-        guard let loss = reports.first(where: { $0.value.kind == .connectionLost && window.contains($0.start) }),
-            span.upperBound - loss.start > Self.traceLag
-        else { return nil }
+        // If that was at the very end of the history, the member may be alive and about to write more of its trace.
+        guard let closedAt = disconnect?.start, span.upperBound - closedAt > Self.traceLag else { return nil }
 
         // Peers also close connections themselves, once they've timed out. An injected cut never causes that.
-        let hasTimedOut = reports.contains { $0.start < loss.start - Self.connectionTimeout && $0.end >= loss.start }
-        if hasTimedOut, !ownFaults(after: last).contains(where: \.isLinkFault) { return nil }
+        let hasTimedOut = reports.contains { $0.start < closedAt - Self.connectionTimeout && $0.end >= closedAt }
+        if hasTimedOut, !ownFaults(after: lastEvent).contains(where: \.isLinkFault) { return nil }
 
         // The member died just before its connections closed, taking its last few events with it. A much later report
         // comes from a peer that was slow to notice, unless the member was frozen first and killed later.
-        let threshold = symptomThreshold(of: lanes[lane(of: last)])
-        let wasSilent = reports.contains { $0.contains(loss.start - threshold) }
-        let delay = max(0, loss.start - Self.nanoseconds(1) - moments[last])
+        let threshold = symptomThreshold(of: lanes[lane(of: lastEvent)])
+        let wasSilent = reports.contains { $0.contains(closedAt - threshold) }
+        let justBeforeClose = closedAt - Self.nanoseconds(milliseconds: 1)
+        let delay = max(0, justBeforeClose - lastMoment)
         return wasSilent || delay < Self.traceLag ? delay : 0
     }
 
-    /// Whether a peer found a member silent after its last event.
-    func isReportedSilent(after last: Int) -> Bool {
-        let restart = nextStart(afterLane: lane(of: last))
-        return symptoms.contains {
-            $0.value.isSilence && $0.value.peer == member(at: last) && $0.start < restart
-                && $0.end > moments[last] + Self.traceLag
+    /// Whether a peer found a member silent between its last event and its restart, if any.
+    func isReportedSilent(after lastEvent: Int) -> Bool {
+        let restart = nextStart(afterLane: lane(of: lastEvent))
+        return symptoms.contains { symptom in
+            guard symptom.value.isSilence, symptom.value.peer == member(at: lastEvent) else { return false }
+            return symptom.start < restart && symptom.end > moments[lastEvent] + Self.traceLag
         }
     }
 
-    /// Whether a peer was there to see the silence begin, and so would also have seen the connections close.
-    func isSilenceWitnessed(after last: Int) -> Bool {
-        let moment = moments[last] + symptomThreshold(of: lanes[lane(of: last)])
-        return symptoms.contains { $0.value.peer == member(at: last) && $0.contains(moment) }
+    /// Whether a peer noticed as soon as the member went silent, and so would also have seen its connections close.
+    func isSilenceWitnessed(after lastEvent: Int) -> Bool {
+        let earliestReport = moments[lastEvent] + symptomThreshold(of: lanes[lane(of: lastEvent)])
+        return symptoms.contains { $0.value.peer == member(at: lastEvent) && $0.contains(earliestReport) }
     }
 
-    /// Whether a silent member has also recorded nothing for longer than a running one could.
-    func didStaySilent(after last: Int) -> Bool {
-        // A member that loses contact reports that within the threshold. From then on it records only its campaigns,
-        // which are up to two election timeouts apart.
-        let member = member(at: last)
-        let threshold = symptomThreshold(of: lanes[lane(of: last)])
-        let hasLeader = roles(after: last)[member].map { $0.leader != .none } == true
-        let hasReported = symptoms.contains {
-            $0.value.observer == member && $0.value.kind == .leaderSilent && $0.contains(moments[last])
+    /// Whether a peer found a member silent, and the member also recorded nothing for longer than a running one could.
+    func didStaySilent(after lastEvent: Int) -> Bool {
+        let member = member(at: lastEvent)
+        let threshold = symptomThreshold(of: lanes[lane(of: lastEvent)])
+        let leader = roles(after: lastEvent)[member]?.leader ?? MemberID.none
+        let hasReportedSilentLeader = symptoms.contains {
+            $0.value.observer == member && $0.value.kind == .leaderSilent && $0.contains(moments[lastEvent])
         }
-        let longestRest =
-            hasLeader && !hasReported ? threshold + Self.traceLag : max(Self.connectionTimeout, 3 * threshold)
-        let end = min(span.upperBound, nextStart(afterLane: lane(of: last)))
-        return end - moments[last] > longestRest && isReportedSilent(after: last)
+    // MARK: Traces that just end
+
+        // A running member that loses contact reports that within the threshold. After that it only records campaigns.
+        let maxQuietTime: Int64
+        if leader != .none, !hasReportedSilentLeader {
+            maxQuietTime = threshold + Self.traceLag
+        } else {
+            maxQuietTime = max(Self.connectionTimeout, Self.thresholdsPerCampaign * threshold)
+        }
+
+        let quietUntil = min(span.upperBound, nextStart(afterLane: lane(of: lastEvent)))
+        return quietUntil - moments[lastEvent] > maxQuietTime && isReportedSilent(after: lastEvent)
     }
 }

@@ -29,6 +29,7 @@ package struct Watchers: Sendable {
             indexByCreation[event] = all.count
             all.append(Watcher(created: created, isSynced: created.synced))
         }
+
         guard let creation = history.watchers[event], let index = indexByCreation[creation] else { return nil }
         switch history.record(at: event).event {
         case .watchEventsSent(let sent):

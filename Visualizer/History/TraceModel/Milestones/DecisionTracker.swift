@@ -22,46 +22,58 @@ package struct Decision: Sendable {
 }
 
 package struct DecisionTracker: Sendable {
-    /// For each leader, the commit whose outcome is not known yet.
-    private var open: [MemberID: Decision] = [:]
+    /// For each leader, the commit decision whose outcome we haven't seen yet.
+    private var pendingCommits: [MemberID: Decision] = [:]
 
     package init() {}
 
-    /// Takes each occurrence of a chronicle in turn, and returns the decision whose outcome it shows.
-    package mutating func decision(at occurrence: AnnotatedEvent, in chronicle: HistoryCursor) -> Decision? {
-        let history = chronicle.history
-        let member = occurrence.record.member
-        guard let replica = chronicle.replicas[member], !history.isInferred(member) else { return nil }
-        switch occurrence.record.event {
+    /// Returns the decision whose outcome this event reveals, if any. Call it for each of the cursor's events in order.
+    package mutating func decision(at current: AnnotatedEvent, in cursor: HistoryCursor) -> Decision? {
+        let history = cursor.history
+        let member = current.record.member
+        guard let replica = cursor.replicas[member], !history.isInferred(member) else { return nil }
+
+        switch current.record.event {
         case .voteDecided(let vote) where vote.candidate != member:
-            return Self.vote(at: occurrence.event, isGranted: vote.granted, history)
-        case .voteIgnored: return Self.vote(at: occurrence.event, isGranted: false, history)
+            return Self.voteDecision(at: current.event, isGranted: vote.granted, in: history)
+        case .voteIgnored:
+            return Self.voteDecision(at: current.event, isGranted: false, in: history)
         case .commitAdvanced(let advanced):
-            guard case .commit(let index, _, _) = open[member]?.kind, advanced.commit >= index else { return nil }
-            open[member]?.isYes = true
-            return open.removeValue(forKey: member)
+            guard case .commit(let index, _, _) = pendingCommits[member]?.kind, advanced.commit >= index else {
+                return nil
+            }
+            pendingCommits[member]?.isYes = true
+            return pendingCommits.removeValue(forKey: member)
         case .raftMessageReceived(let received):
             let message = received.message
-            let isAcknowledgement = message.type == .appResp && !message.reject && message.term == replica.term
-            return input(occurrence.event, of: replica, isAcknowledgement ? message.index : .zero, on: message.from)
-        case .writeDurable(let write): return input(occurrence.event, of: replica, write.index, on: member)
-        case .memberStarted, .gap: open[member] = nil
-        default: break
+            let isAcknowledgment = message.type == .appResp && !message.reject && message.term == replica.term
+            let durableIndex = isAcknowledgment ? message.index : .zero
+            return recordInput(current.event, to: replica, durableIndex: durableIndex, holder: message.from)
+        case .writeDurable(let write):
+            return recordInput(current.event, to: replica, durableIndex: write.index, holder: member)
+        case .memberStarted, .gap:
+            // After a restart or missing events, we can no longer tell what the outcome was.
+            pendingCommits[member] = nil
+            return nil
+        default: return nil
         }
-        return nil
     }
 
-    private static func vote(at event: Int, isGranted: Bool, _ history: CausalHistory) -> Decision? {
+    private static func voteDecision(at event: Int, isGranted: Bool, in history: CausalHistory) -> Decision? {
         guard let input = history.cause(of: event)?.event, let request = history.content(input) else { return nil }
         return Decision(kind: .vote(request: request), input: input, isYes: isGranted)
     }
 
-    /// The next input of a leader shows that the previous one committed nothing.
-    private mutating func input(_ event: Int, of replica: Replica, _ index: LogIndex, on holder: MemberID) -> Decision?
+    /// Starts a commit decision if this input tells a leader that `holder` has an uncommitted entry on disk. Returns
+    /// the decision that was still pending, if any. Its answer is no, since the leader moved on without committing the
+    /// entry.
+    private mutating func recordInput(_ event: Int, to replica: Replica, durableIndex: LogIndex, holder: MemberID)
+        -> Decision?
     {
-        let previous = open.removeValue(forKey: replica.member)
-        if replica.role == .leader, index > replica.commit {
-            open[replica.member] = Decision(kind: .commit(index, replica.term, holder: holder), input: event)
+        let previous = pendingCommits.removeValue(forKey: replica.member)
+        if replica.role == .leader, durableIndex > replica.commit {
+            pendingCommits[replica.member] = Decision(
+                kind: .commit(durableIndex, replica.term, holder: holder), input: event)
         }
         return previous
     }
@@ -69,7 +81,16 @@ package struct DecisionTracker: Sendable {
 
 /// The rule of Raft by which a message has its effect.
 package enum AppliedRule: Sendable {
-    case majority(LogIndex), leaderCommit(LogIndex), upToDateLog, laterTerm(Term), conflict(LogIndex)
+    /// The leader commits an entry once a majority has it.
+    case majority(LogIndex)
+    /// A follower learns the commit index from the leader.
+    case leaderCommit(LogIndex)
+    /// A member only votes for a candidate whose log is at least as up to date as its own.
+    case upToDateLog
+    /// A member that sees a later term becomes a follower.
+    case laterTerm(Term)
+    /// A follower discards its entries from this index on, because they conflict with the leader's.
+    case conflict(LogIndex)
 }
 
 extension CausalHistory {
@@ -82,7 +103,7 @@ extension CausalHistory {
         case .voteDecided(let vote) where vote.granted: .upToDateLog
         case .roleChanged(let changed) where changed.role == .follower && changed.leader == .none:
             .laterTerm(message.term)
-        case .entriesTruncated(let cut): .conflict(cut.first)
+        case .entriesTruncated(let truncated): .conflict(truncated.first)
         default: nil
         }
     }

@@ -48,106 +48,128 @@ package struct HistoryCursor: Sendable {
     private var remaining: ArraySlice<CausalHistory.DisplayedEvent>
     /// For each member, the commit index with which its process has started.
     private var initialCommits: [MemberID: LogIndex] = [:]
-    private var timeouts: [MemberID: Int] = [:]
+    /// Each member's current election timeout, in ticks.
+    private var electionTimeouts: [MemberID: Int] = [:]
 
     /// Leaves out what a paused process recorded, if it never continued.
     package init(_ history: CausalHistory, only kinds: EventKinds? = nil) {
         self.history = history
-        remaining =
-            history.displayOrder { event in
-                kinds.map { history.isAny(of: $0, event) } != false && !history.isSuspended(event)
-            }[...]
+        let events = history.displayOrder { event in
+            if let kinds, !history.isAny(of: kinds, event) { return false }
+            return !history.isSuspended(event)
+        }
+        remaining = events[...]
     }
 
     /// Leaves out how requests were handled, and the stray messages of an outline. What remains is enough to draw the members.
     package init(ofMembers history: CausalHistory) {
         self.init(history)
         let messages = EventKinds(RaftMessageSent.kind, RaftMessageTransmitted.kind, RaftMessageReceived.kind)
-        let handling = EventKinds(
+        let requestHandling = EventKinds(
             RequestReceived.kind, RequestProposed.kind, RequestCompleted.kind, RangeEvaluated.kind,
-            ComparisonEvaluated.kind,
-            TxnDecided.kind, EntryApplied.kind, WriteIssued.kind, ApplyIssued.kind, ResponsesSent.kind)
-        remaining =
-            remaining.filter {
-                history.isAny(of: messages, $0.event)
-                    ? history.detailedRange.contains(history.moment(of: $0.event))
-                    : !history.isAny(of: handling, $0.event)
-            }[...]
+            ComparisonEvaluated.kind, TxnDecided.kind, EntryApplied.kind, WriteIssued.kind, ApplyIssued.kind,
+            ResponsesSent.kind)
+        remaining = remaining.filter { displayed in
+            if history.isAny(of: messages, displayed.event) {
+                return history.detailedRange.contains(history.moment(of: displayed.event))
+            }
+            return !history.isAny(of: requestHandling, displayed.event)
+        }
     }
 
     package var remainingEvents: [Int] { remaining.map(\.event) }
 
     package mutating func next() -> AnnotatedEvent? {
-        guard let shown = remaining.popFirst() else { return nil }
-        let record = history.record(at: shown.event)
-        let milestone = Milestone(record.event, earlierRole: replicas[record.member]?.role)
-        replicas[record.member, default: Replica(record.member)].apply(record.event)
-        if case .raftStarted(let started) = record.event { initialCommits[record.member] = started.commit }
-        if case .timeoutDrawn(let drawn) = record.event { timeouts[record.member] = drawn.ticks }
-        // The first timeout of the next process is usually not recorded.
-        if replicas[record.member]?.activity == .down { timeouts[record.member] = nil }
+        guard let displayed = remaining.popFirst() else { return nil }
+        let record = history.record(at: displayed.event)
+        let member = record.member
+
+        // Classify the event before applying it, because its meaning depends on the member's previous role.
+        let milestone = Milestone(record.event, earlierRole: replicas[member]?.role)
+        replicas[member, default: Replica(member)].apply(record.event)
+        if case .raftStarted(let started) = record.event { initialCommits[member] = started.commit }
+        if case .timeoutDrawn(let drawn) = record.event { electionTimeouts[member] = drawn.ticks }
+
+        // The first timeout after a restart usually isn't recorded. Forget the old one, so it isn't shown in its place.
+        if replicas[member]?.activity == .down { electionTimeouts[member] = nil }
+
+        let linkChange = links.apply(record)
         return AnnotatedEvent(
-            event: shown.event, position: shown.position, record: record, milestone: milestone,
-            linkChange: links.apply(record))
+            event: displayed.event, position: displayed.position, record: record, milestone: milestone,
+            linkChange: linkChange)
     }
 
     /// If a trace begins in the middle, a replica is a follower only because no event has reported its role yet.
     package func knowsRole(of member: MemberID) -> Bool {
-        initialCommits[member] != nil || replicas[member]?.term ?? .zero > .zero
+        initialCommits[member] != nil || currentTerm(of: member) > .zero
     }
 
     /// For an excerpt. A log contains what is committed, even if the events that appended it are missing.
     package mutating func skipMissingEntries(of member: MemberID) { replicas[member]?.skipMissingEntries() }
 
+    private func currentTerm(of member: MemberID) -> Term { replicas[member]?.term ?? .zero }
     // MARK: About the last occurrence
 
-    package func context(of occurrence: AnnotatedEvent) -> EventContext? {
-        let event = occurrence.event
-        let member = occurrence.record.member
-        switch occurrence.record.event {
+    // MARK: - Interpreting the current event
+
+    /// The context of the event that `next` just returned, or nil if there's nothing to add.
+    package func context(of current: AnnotatedEvent) -> EventContext? {
+        let event = current.event
+        let member = current.record.member
+        switch current.record.event {
         case .raftMessageSent:
             guard let message = history.message(sentAt: event) else { return nil }
-            return message.receiveEvent == nil && message.delivery != .merged ? .message(message) : .departure(message)
+            let isLastEvent = message.receiveEvent == nil && message.delivery != .merged
+            return isLastEvent ? .message(message) : .departure(message)
         case .raftMessageReceived(let received):
-            guard let message = history.partner(of: event).flatMap(history.message), !history.isDuplicateReceive(event)
+            let sendEvent = history.partner(of: event)
+            guard let sendEvent, let message = history.message(sentAt: sendEvent), !history.isDuplicateReceive(event)
             else {
-                return .unmatchedReceive(received.message, isDuplicate: history.partner(of: event) != nil)
+                return .unmatchedReceive(received.message, isDuplicate: sendEvent != nil)
             }
             return .message(message)
         case .raftMessageTransmitted: return .transmission
         case .configurationChanged(let change):
-            let isReplaced = replicas.values.contains { $0.newestChange > change.index }
-            return isReplaced || change.index <= initialCommits[member] ?? .zero ? .outdatedConfiguration(change) : nil
+            let isSuperseded = replicas.values.contains { $0.newestChange > change.index }
+            let predatesStart = change.index <= initialCommits[member, default: .zero]
+            return isSuperseded || predatesStart ? .outdatedConfiguration(change) : nil
         case .requestReceived, .requestCompleted:
-            let request = history.payload(RequestReceived.self, at: history.request(endingAt: event) ?? event)
+            let arrival = history.request(endingAt: event) ?? event
+            let request = history.payload(RequestReceived.self, at: arrival)
             return request?.method == .status ? .statusRequest : nil
-        case let other: return VoteRejection(other, by: replicas[member]).map { .refusal($0) }
+        default:
+            guard let rejection = VoteRejection(current.record.event, by: replicas[member]) else { return nil }
+            return .refusal(rejection)
         }
     }
 
-    /// The ticks of the member's election timer, if it has started again. No event reports that, because it would double the
-    /// cost of a heartbeat. It follows from the events that Elections.swift emits at the same places.
-    package func restartedTimer(at occurrence: AnnotatedEvent) -> Int? {
-        let member = occurrence.record.member
-        let restarts =
-            switch occurrence.record.event {
-            case .timeoutDrawn, .timeoutFired: true
-            // A member that steps down draws its timeout before it reports its role.
-            case .roleChanged(let changed): changed.role == .follower
-            case .voteDecided(let vote): vote.granted && !vote.pre
-            case .raftMessageReceived(let received):
-                [.app, .heartbeat, .snap].contains(received.message.type)
-                    && received.message.term >= replicas[member]?.term ?? .zero
-            default: false
-            }
-        return restarts ? timeouts[member] : nil
+    /// If the event restarted its member's election timer, returns the timeout in ticks, provided that it's known.
+    package func restartedTimer(at current: AnnotatedEvent) -> Int? {
+        // Timer restarts aren't traced, because that would double the cost of tracing a heartbeat. We deduce them from
+        // the events that Elections.swift emits at the same points.
+        let member = current.record.member
+        let didRestart: Bool
+        switch current.record.event {
+        case .timeoutDrawn, .timeoutFired: didRestart = true
+        case .roleChanged(let changed):
+            // A member that steps down draws its timeout before it reports its new role.
+            didRestart = changed.role == .follower
+        case .voteDecided(let vote): didRestart = vote.granted && !vote.pre
+        case .raftMessageReceived(let received):
+            let isFromLeader = [.app, .heartbeat, .snap].contains(received.message.type)
+            didRestart = isFromLeader && received.message.term >= currentTerm(of: member)
+        default: didRestart = false
+        }
+        return didRestart ? electionTimeouts[member] : nil
     }
 }
 
 extension CausalHistory {
-    /// Whether an event and one of another run have the same member, content and consequence for a message.
-    package func isEquivalent(_ event: Int, _ theirs: Int, of other: CausalHistory) -> Bool {
-        member(at: event) == other.member(at: theirs) && record(at: event).event == other.record(at: theirs).event
-            && message(sentAt: event)?.delivery == other.message(sentAt: theirs)?.delivery
+    /// Whether an event matches one in another history: the same member and content and, for a send event, the same
+    /// delivery status.
+    package func isEquivalent(_ event: Int, _ otherEvent: Int, of other: CausalHistory) -> Bool {
+        member(at: event) == other.member(at: otherEvent)
+            && record(at: event).event == other.record(at: otherEvent).event
+            && message(sentAt: event)?.delivery == other.message(sentAt: otherEvent)?.delivery
     }
 }

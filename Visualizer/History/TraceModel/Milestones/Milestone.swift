@@ -6,16 +6,52 @@ package import Identifiers
 package import Trace
 
 package enum Milestone: Sendable {
-    // What happens to a member. `recovery`: it has read its log. `links` and `fault` include the end of a fault.
-    case start, recovery, end, links, fault
-    // An election. `preCampaign` is for pre-votes, and `role` is any other report of a role.
-    case lostQuorum, overdueDisk, timeout, transfer
-    case preCampaign, campaign, elected, stepDown, role
-    case preVote, vote, ignoredVote, leaderKnown, members
-    // A log. A leader decides a `commit`, and the others learn of it.
-    case append, truncation, snapshot, compaction, commit, commitKnown
-    // A request. `confirmation`: a majority has confirmed the leader for a read.
-    case request, confirmation, reply, failedReply, rejection, rejectedProposal
+    /// A member's process starts.
+    case start
+    /// The member has recovered its Raft state from disk.
+    case recovery
+    /// The process stops or crashes.
+    case end
+    /// Network links are cut or healed.
+    case links
+    /// Any other injected fault begins or ends.
+    case fault
+
+    /// The leader no longer hears from a quorum.
+    case lostQuorum
+    /// A member's disk is taking too long to complete a write.
+    case overdueDisk
+    /// An election timeout expires.
+    case timeout
+    /// A leadership transfer begins.
+    case transfer
+    /// A member starts a pre-vote, a dry run to find out whether it could win an election.
+    case preCampaign
+    case campaign, elected, stepDown
+    /// Any other report of a member's role.
+    case role
+    /// A member grants or rejects a pre-vote or vote request, or ignores it.
+    case preVote, vote, ignoredVote
+    /// A follower learns who the leader is.
+    case leaderKnown
+    /// A member applies a membership change.
+    case members
+
+    /// A Raft log grows, loses conflicting entries, is replaced by a snapshot or drops its oldest entries.
+    case append, truncation, snapshot, compaction
+    /// The leader commits entries.
+    case commit
+    /// A follower learns that entries are committed.
+    case commitKnown
+
+    /// A client request arrives.
+    case request
+    /// A quorum confirms that the leader is still in charge, so a read can proceed.
+    case confirmation
+    case reply, failedReply
+    /// The server rejects a request, or Raft rejects a proposed entry.
+    case rejection, rejectedProposal
+
     /// Events were not recorded.
     case gap
 
@@ -84,19 +120,24 @@ package enum VoteRejection: Hashable, Sendable {
         switch event {
         case .voteIgnored where voter?.role == .leader: self = .leads
         case .voteIgnored: self = voter?.hasTimedOut == true ? .timerRestarted : .hearsLeader
-        case .voteDecided(let reply) where !reply.granted:
-            let own: (Term, LogIndex) = voter.map { ($0.term(at: $0.last) ?? .zero, $0.last) } ?? (.zero, .zero)
-            let isUpToDate = (reply.lastTerm, reply.lastIndex) >= own
-            if isUpToDate || !reply.pre, reply.vote != .none, reply.vote != reply.candidate {
-                self = .votedFor(reply.vote, reply.term)
-            } else if isUpToDate, let leader = voter?.leader, leader != .none {
-                self = .follows(leader, reply.term)
-            } else if isUpToDate, voter != nil {
-                self = .unexplained
-            } else {
-                self = .staleLog(reply.lastTerm, reply.lastIndex)
-            }
+        case .voteDecided(let reply) where !reply.granted: self = Self.reason(for: reply, by: voter)
         default: return nil
         }
+    }
+
+    private static func reason(for reply: VoteDecided, by voter: Replica?) -> VoteRejection {
+        // Repeat the voter's log comparison: the later last term wins, and then the longer log (paper, 5.4.1).
+        let voterLastIndex = voter?.last ?? .zero
+        let voterLastTerm = voter?.term(at: voterLastIndex) ?? .zero
+        let isCandidateUpToDate = (reply.lastTerm, reply.lastIndex) >= (voterLastTerm, voterLastIndex)
+
+        // An earlier vote always explains a rejection in a real election. A pre-vote is normally about a future term,
+        // so there we only blame the earlier vote if the log isn't the problem.
+        let hasVotedForAnother = reply.vote != .none && reply.vote != reply.candidate
+        if hasVotedForAnother, isCandidateUpToDate || !reply.pre { return .votedFor(reply.vote, reply.term) }
+
+        // If the voter's state is unknown, we assume that the log was the reason.
+        guard isCandidateUpToDate, let voter else { return .staleLog(reply.lastTerm, reply.lastIndex) }
+        return voter.leader == .none ? .unexplained : .follows(voter.leader, reply.term)
     }
 }

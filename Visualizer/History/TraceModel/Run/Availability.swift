@@ -22,7 +22,16 @@ import Trace
 
 /// The step at which writes got stuck.
 package enum Outage: CaseIterable, Sendable {
-    case noQuorum, transferStalled, commitsStalled, alarm, applyStalled
+    /// No running leader is in contact with a quorum.
+    case noQuorum
+    /// The leader rejects proposals because a leadership transfer isn't finishing.
+    case transferStalled
+    /// The leader's pending entries aren't being committed.
+    case commitsStalled
+    /// An out-of-space or corruption alarm blocks writes.
+    case alarm
+    /// None of the leader's supporters is applying the committed entries.
+    case applyStalled
 }
 
 /// The evidence about one moment.
@@ -35,28 +44,35 @@ struct Availability {
     /// The member that leads a quorum. If its state is unknown, all we know is that it might.
     var leader: MemberID? {
         // Believing you're the leader isn't enough: an isolated leader keeps its role for a while but can't commit.
-        let able = members.filter { member, state in
-            (state.leads || state.presence == .unknown) && !has(member, .processStalled) && hasQuorum(member)
+        let possibleLeaders = members.filter { member, state in
+            let mayLead = state.leads || state.presence == .unknown
+            return mayLead && !reports(member, .processStalled) && hasQuorum(member)
         }
-        return able.max { ($0.value.term, $0.key) < ($1.value.term, $1.key) }?.key
+        return possibleLeaders.max { ($0.value.term, $0.key) < ($1.value.term, $1.key) }?.key
     }
 
     func outage(under leader: MemberID) -> Outage? {
-        if has(leader, .transferStalled) { return .transferStalled }
-        if has(leader, .commitsStalled) { return .commitsStalled }
-        if alarms(under: leader)?.isEmpty == false { return .alarm }
-        return supporters(of: leader).allSatisfy { has($0, .applyStalled) } ? .applyStalled : nil
+        if reports(leader, .transferStalled) { return .transferStalled }
+        if reports(leader, .commitsStalled) { return .commitsStalled }
+        if let alarms = alarms(under: leader), !alarms.isEmpty { return .alarm }
+        if supporters(of: leader).allSatisfy({ reports($0, .applyStalled) }) { return .applyStalled }
+        return nil
     }
 
     /// The active alarms, or nil if no member in the quorum has a trace. We ask the leader if we can, because a follower
     /// may still be replaying old entries.
     func alarms(under leader: MemberID) -> [TraceAlarm]? {
-        let traced = ([leader] + supporters(of: leader)).first { members[$0]?.isTraced == true }
-        guard let traced else { return nil }
-        return (has(traced, .nospaceAlarm) ? [.nospace] : []) + (has(traced, .corruptAlarm) ? [.corrupt] : [])
+        // Prefer the leader's trace, because a follower may still be replaying old entries.
+        let quorum = [leader] + supporters(of: leader)
+        guard let source = quorum.first(where: { members[$0]?.isTraced == true }) else { return nil }
+
+        var alarms: [TraceAlarm] = []
+        if reports(source, .nospaceAlarm) { alarms.append(.nospace) }
+        if reports(source, .corruptAlarm) { alarms.append(.corrupt) }
+        return alarms
     }
 
-    private func has(_ member: MemberID, _ kind: TraceSymptom, about peer: MemberID = .none) -> Bool {
+    private func reports(_ member: MemberID, _ kind: TraceSymptom, about peer: MemberID = .none) -> Bool {
         symptoms.contains(Symptom(observer: member, kind: kind, peer: peer))
     }
 
@@ -73,8 +89,8 @@ struct Availability {
     /// Whether a voter is running, accepts this leader and is in contact with it.
     private func isSupporter(_ voter: MemberID, of leader: MemberID) -> Bool {
         guard let state = members[voter], let leaderState = members[leader] else { return false }
-        guard state.isUp || state.presence == .unknown, !has(voter, .processStalled) else { return false }
-        if has(leader, .peerSilent, about: voter) || has(voter, .leaderSilent, about: leader) { return false }
+        guard state.isUp || state.presence == .unknown, !reports(voter, .processStalled) else { return false }
+        if reports(leader, .peerSilent, about: voter) || reports(voter, .leaderSilent, about: leader) { return false }
 
         // Without the leader's trace, we go by whom the voter follows.
         if leaderState.presence == .unknown { return !state.isTraced || state.leader == leader }
@@ -85,22 +101,36 @@ struct Availability {
 }
 
 extension [Interval<Phase>] {
+    /// How many nanoseconds we allow for stopping all the members. A final outage that lasts longer is reported.
+    private static var longestShutdown: Int64 { 1_000_000_000 }
+
     /// The run's outages, each with the reason that lasted longest. Waiting for the very first leader doesn't count, and
     /// neither does shutting the whole cluster down at the end.
     package var outages: [Interval<Outage>] {
-        let led = indices.filter { self[$0].value.members.values.contains(where: \.leads) }
-        let established = led.first { self[$0].value.outage != .noQuorum && self[$0].value.outage != .commitsStalled }
-        let phases = Array(dropFirst(established ?? led.first ?? 0))
-        let parts = phases.joined { $0.outage }
-        let outages = phases.joined { $0.isOutage ? true : nil }.map { outage in
-            let own = parts.filter { outage.start <= $0.start && $0.end <= outage.end }
-            return Interval(outage.start, outage.end, own.max { $0.length < $1.length }?.value ?? .noQuorum)
+        // An outage can go through several reasons. We report it once, with the reason that lasted longest.
+        let phases = Array(dropFirst(startupPhaseCount))
+        let reasons = phases.joined { $0.outage }
+        let outages = phases.periods(where: \.isOutage).map { period in
+            let reasonsInPeriod = reasons.filter { period.start <= $0.start && $0.end <= period.end }
+            let longest = reasonsInPeriod.max { $0.length < $1.length }
+            return Interval(period.start, period.end, longest?.value ?? .noQuorum)
         }
 
         guard let last else { return outages }
-        let presences = last.value.members.values.map(\.presence)
-        let isShutdown = presences.contains(.stopped) && !presences.contains(.running)
-        let longestShutdown: Int64 = 1_000_000_000
-        return outages.filter { !isShutdown || last.end - $0.start >= longestShutdown }
+        let finalPresences = last.value.members.values.map(\.presence)
+        let endsInShutdown = finalPresences.contains(.stopped) && !finalPresences.contains(.running)
+        guard endsInShutdown else { return outages }
+        return outages.filter { last.end - $0.start >= Self.longestShutdown }
+    }
+
+    /// The number of phases before a leader could first commit or, failing that, before there was any leader. It's 0 if
+    /// there never was one, so that the whole run counts as an outage.
+    private var startupPhaseCount: Int {
+        let withLeader = indices.filter { self[$0].value.members.values.contains(where: \.leads) }
+        let firstWorking = withLeader.first { index in
+            let outage = self[index].value.outage
+            return outage != .noQuorum && outage != .commitsStalled
+        }
+        return firstWorking ?? withLeader.first ?? 0
     }
 }

@@ -35,8 +35,10 @@ package enum Impairment: Sendable {
 }
 
 struct ImpairmentFinder {
-    /// A shorter mark is just the edge of something else, such as a restarted member that hasn't reconnected yet.
-    fileprivate static let shortestMark: Int64 = 400_000_000
+    /// How many nanoseconds we allow the cluster to settle after a change. A shorter impairment is dropped as a side
+    /// effect, such as a restarted member that hasn't reconnected yet. We also look this far to either side of a change
+    /// to find a stable state.
+    fileprivate static let settlingTime: Int64 = 400_000_000
 
     private(set) var phases: [Interval<Phase>]
     private let symptoms: [Interval<Symptom>]
@@ -47,41 +49,53 @@ struct ImpairmentFinder {
         self.symptoms = symptoms
         guard !symptoms.isEmpty else { return }
 
-        // The first mark wins, so we go from the most specific to the least.
-        markOwnSymptoms(as: .stalled)
-        markOwnSymptoms(as: .waitingForDisk)
+        // A member keeps the first impairment that it gets in a phase, so we go from the most specific to the least.
+        markSelfReported(.stalled)
+        markSelfReported(.waitingForDisk)
         markSilentFollowers()
-        for stretch in phases.joined(by: { $0.leader == nil ? true : nil }) { markBrokenLinks(during: stretch) }
-        markOwnSymptoms(as: .notApplying)
+        for period in phases.periods(where: { $0.leader == nil }) { markBrokenLinks(during: period) }
+        markSelfReported(.notApplying)
+
         for member in Set(phases.flatMap { $0.value.members.keys }) {
-            tidyMarks(of: member)
+            smoothImpairments(of: member)
             markRecoveries(of: member)
         }
     }
 
-    private func indices<Value>(during interval: Interval<Value>) -> Range<Int> {
+    /// The indexes of the phases that start during an interval.
+    private func phaseIndexes<Value>(during interval: Interval<Value>) -> Range<Int> {
         let first = phases.partitioningIndex { $0.start >= interval.start }
-        let isOpen = interval.end >= phases[phases.count - 1].end
-        return first..<(isOpen ? phases.count : phases.partitioningIndex { $0.start >= interval.end })
+        let lastsToEnd = interval.end >= phases[phases.count - 1].end
+        let end = lastsToEnd ? phases.count : phases.partitioningIndex { $0.start >= interval.end }
+        return first..<end
     }
 
     private func phase(at moment: Int64) -> Phase? {
-        phases[..<phases.partitioningIndex { $0.start > moment }].last?.value
+        let firstLater = phases.partitioningIndex { $0.start > moment }
+        return phases[..<firstLater].last?.value
     }
 
-    private mutating func mark(_ member: MemberID, as impairment: Impairment, at index: Int) {
-        guard let state = phases[index].value.members[member], state.presence == .running else { return }
-        if state.impairment == nil || state.impairment == .unanswered && impairment == .silent {
-            phases[index].value.members[member]?.impairment = impairment
-        }
+    private func state(of member: MemberID, inPhase index: Int) -> MemberState? { phases[index].value.members[member] }
+
+    /// A member's impairments so far, merged across phases.
+    private func impairments(of member: MemberID) -> [Interval<Impairment>] {
+        phases.joined { $0.members[member]?.impairment }
     }
 
-    private mutating func markOwnSymptoms(as impairment: Impairment) {
+    /// Gives a running member an impairment unless it already has one. As an exception, `silent` replaces `unanswered`.
+    private mutating func mark(_ member: MemberID, as impairment: Impairment, inPhase index: Int) {
+        guard let state = state(of: member, inPhase: index), state.presence == .running else { return }
+        let isUpgrade = state.impairment == .unanswered && impairment == .silent
+        if state.impairment == nil || isUpgrade { phases[index].value.members[member]?.impairment = impairment }
+    }
+
+    /// Marks the members that observed this impairment in themselves.
+    private mutating func markSelfReported(_ impairment: Impairment) {
         for symptom in symptoms where symptom.value.supports(impairment, of: symptom.value.observer) {
             let member = symptom.value.observer
-            for index in indices(during: symptom) {
-                let isLabeled = impairment != .stalled && phases[index].value.members[member]?.disk != nil
-                if !isLabeled { mark(member, as: impairment, at: index) }
+            for index in phaseIndexes(during: symptom) {
+                let isDueToInjectedDiskFault = impairment != .stalled && state(of: member, inPhase: index)?.disk != nil
+                if !isDueToInjectedDiskFault { mark(member, as: impairment, inPhase: index) }
             }
         }
     }
@@ -90,59 +104,78 @@ struct ImpairmentFinder {
 
     private mutating func markSilentFollowers() {
         for silence in symptoms where silence.value.kind == .peerSilent {
-            for index in indices(during: silence) where phases[index].value.leader == silence.value.observer {
+            for index in phaseIndexes(during: silence) where phases[index].value.leader == silence.value.observer {
                 if !phases[index].value.hasNetworkFault(for: silence.value) {
-                    mark(silence.value.peer, as: .silent, at: index)
+                    mark(silence.value.peer, as: .silent, inPhase: index)
                 }
             }
         }
     }
 
-    /// Handles a stretch in which no leader is known to have a quorum.
-    private mutating func markBrokenLinks(during stretch: Interval<Bool>) {
-        let silences = unexplainedSilences(during: stretch)
-        let before = silentFollowers(at: stretch.start - Self.shortestMark)
-        let after = silentFollowers(at: stretch.end + Self.shortestMark)
+    /// Decides which end of each silent link to blame, during a period in which no leader is known to have a quorum.
+    private mutating func markBrokenLinks(during period: Interval<Bool>) {
+        let silences = unexplainedSilences(during: period)
+        let silentBefore = silentFollowers(at: period.start - Self.settlingTime)
+        let silentAfter = silentFollowers(at: period.end + Self.settlingTime)
 
         for silence in silences {
-            let ends = [silence.value.observer, silence.value.peer]
-            let members = phase(at: silence.start)?.members ?? [:]
-            let working = members.filter { $0.value.isWorking && !$0.value.isLearner && !before.contains($0.key) }.keys
-            let hasLostEveryone = { (member: MemberID) in
-                working.allSatisfy { other in other == member || silences.contains { $0.value.isBetween(member, other) }
-                }
-            }
-
-            // We suspect the end that was already silent, or else one that lost all its peers, or else the one that
-            // the next leader can't reach. With nothing to go on, we just report who didn't answer.
-            let clues = [ends.filter(before.contains), ends.filter(hasLostEveryone), ends.filter(after.contains)]
-            let unanswering = silence.value.kind == .peerSilent ? [silence.value.peer] : []
-            let suspects = clues.first { $0.count == 1 } ?? clues.first { !$0.isEmpty } ?? unanswering
-            for index in indices(during: silence) {
-                if suspects.contains(silence.value.peer) { mark(silence.value.peer, as: .silent, at: index) }
-                if suspects.contains(silence.value.observer), silence.value.kind == .peerSilent {
-                    mark(silence.value.observer, as: .unanswered, at: index)
+            let symptom = silence.value
+            let suspects = suspects(for: silence, among: silences, silentBefore: silentBefore, silentAfter: silentAfter)
+            for index in phaseIndexes(during: silence) {
+                if suspects.contains(symptom.peer) { mark(symptom.peer, as: .silent, inPhase: index) }
+                if suspects.contains(symptom.observer), symptom.kind == .peerSilent {
+                    mark(symptom.observer, as: .unanswered, inPhase: index)
                 }
             }
         }
     }
 
-    /// The silences between members that had no other reason not to talk, clipped to the stretch.
-    private func unexplainedSilences(during stretch: Interval<Bool>) -> [Interval<Symptom>] {
+    /// The ends of a silent link that are probably at fault. `silentBefore` and `silentAfter` are the members that the
+    /// previous and the next leader couldn't reach.
+    private func suspects(
+        for silence: Interval<Symptom>, among silences: [Interval<Symptom>], silentBefore: [MemberID],
+        silentAfter: [MemberID]
+    ) -> [MemberID] {
+        let members = phase(at: silence.start)?.members ?? [:]
+        let workingVoters = members.filter { member, state in
+            state.isWorking && !state.isLearner && !silentBefore.contains(member)
+        }
+
+        func hasLostAllPeers(_ member: MemberID) -> Bool {
+            workingVoters.keys.allSatisfy { peer in
+                peer == member || silences.contains { $0.value.isBetween(member, peer) }
+            }
+        }
+
+        // We suspect the end that was already silent, or else one that lost all its peers, or else the one that the
+        // next leader can't reach. A test that singles out one end beats any that matches both.
+        let ends = [silence.value.observer, silence.value.peer]
+        let matches = [
+            ends.filter(silentBefore.contains), ends.filter(hasLostAllPeers), ends.filter(silentAfter.contains),
+        ]
+        if let oneEnd = matches.first(where: { $0.count == 1 }) { return oneEnd }
+        if let bothEnds = matches.first(where: { !$0.isEmpty }) { return bothEnds }
+
+        // With nothing to go on, we just report who didn't answer.
+        return silence.value.kind == .peerSilent ? [silence.value.peer] : []
+    }
+
+    /// The silences between members that had no other reason not to talk, clipped to the period.
+    private func unexplainedSilences(during period: Interval<Bool>) -> [Interval<Symptom>] {
         symptoms.compactMap { silence in
-            guard silence.value.isSilence, silence.start < stretch.end, stretch.start < silence.end else { return nil }
+            guard silence.value.isSilence, silence.start < period.end, period.start < silence.end else { return nil }
 
             // A leader that has stepped down is supposed to stop sending heartbeats.
-            let peer = phase(at: silence.start + Self.shortestMark)?.members[silence.value.peer]
+            let peer = phase(at: silence.start + Self.settlingTime)?.members[silence.value.peer]
             if silence.value.kind == .leaderSilent, peer?.leads != true { return nil }
 
-            // Without a leader, members only talk when one campaigns. So a silence outlasts its cause, and once we've
-            // seen a cause we ignore the rest.
-            let clipped = Interval(max(silence.start, stretch.start), min(silence.end, stretch.end), silence.value)
-            let explained = indices(during: clipped).first { phases[$0].value.explains(silence.value) }
-            guard let explained else { return clipped }
-            let rest = Interval(clipped.start, phases[explained].start, silence.value)
-            return rest.length < Self.shortestMark ? nil : rest
+            // Without a leader, members only talk when one campaigns, so a silence can outlast its cause. We therefore
+            // only keep the part before the first phase that explains it.
+            let clipped = Interval(max(silence.start, period.start), min(silence.end, period.end), silence.value)
+            let firstExplained = phaseIndexes(during: clipped).first { phases[$0].value.explains(silence.value) }
+            guard let firstExplained else { return clipped }
+            let unexplained = Interval(clipped.start, phases[firstExplained].start, silence.value)
+            return unexplained.length < Self.settlingTime ? nil : unexplained
         }
     }
 
@@ -153,39 +186,55 @@ struct ImpairmentFinder {
         return reports.filter { $0.value.kind == .peerSilent }.map(\.value.peer)
     }
 
-    /// Keeps a mark from flickering as the members that report it change their roles.
-    private mutating func tidyMarks(of member: MemberID) {
-        for index in phases.indices.dropFirst() where phases[index].value.members[member]?.impairment == .unanswered {
-            if phases[index - 1].value.members[member]?.impairment == .silent { mark(member, as: .silent, at: index) }
-        }
+    // MARK: - Smoothing and recovery
 
-        // A member that hears nothing can't answer either, so a new leader will find it silent. If that took a while,
-        // the others were still hearing from it, and the first mark says more. Otherwise it was silent all along.
-        let runs = phases.joined { $0.members[member]?.impairment }
-        for (first, second) in zip(runs, runs.dropFirst())
-        where first.value == .unanswered && second.value == .silent && first.end == second.start {
-            let isBrief = first.length < Self.shortestMark
-            for index in indices(during: isBrief ? first : second) {
-                phases[index].value.members[member]?.impairment = isBrief ? .silent : .unanswered
+    /// Keeps an impairment from flickering as the members that report it change their roles.
+    private mutating func smoothImpairments(of member: MemberID) {
+        // A silent member that goes on to report missing replies is still silent.
+        for index in phases.indices.dropFirst() where state(of: member, inPhase: index)?.impairment == .unanswered {
+            if state(of: member, inPhase: index - 1)?.impairment == .silent {
+                mark(member, as: .silent, inPhase: index)
             }
         }
-        for run in phases.joined(by: { $0.members[member]?.impairment }) where run.length < Self.shortestMark {
-            for index in indices(during: run) { phases[index].value.members[member]?.impairment = nil }
+
+        // A member that hears nothing can't answer either, so a new leader will find it silent. If that happened
+        // quickly, it was silent all along. Otherwise the others could still hear it, and `unanswered` is the more
+        // precise label.
+        let periods = impairments(of: member)
+        for (earlier, later) in zip(periods, periods.dropFirst()) {
+            guard earlier.value == .unanswered, later.value == .silent, earlier.end == later.start else { continue }
+            if earlier.length < Self.settlingTime {
+                replace(earlier, of: member, with: .silent)
+            } else {
+                replace(later, of: member, with: .unanswered)
+            }
         }
+
+        for period in impairments(of: member) where period.length < Self.settlingTime {
+            replace(period, of: member, with: nil)
+        }
+    }
+
+    private mutating func replace(_ period: Interval<Impairment>, of member: MemberID, with impairment: Impairment?) {
+        for index in phaseIndexes(during: period) { phases[index].value.members[member]?.impairment = impairment }
     }
 
     /// A mark also ends when another fault hides it or its only witness crashes, and that's no recovery.
     private mutating func markRecoveries(of member: MemberID) {
-        for run in phases.joined(by: { $0.members[member]?.impairment }) {
-            let next = indices(during: run).upperBound
-            guard next < phases.count else { continue }
-            let related = symptoms.filter { $0.value.supports(run.value, of: member) }
-            let hasEnded = related.contains { symptom in
-                symptom.end == run.end && phases[next].value.members[symptom.value.observer]?.isUp == true
+        for period in impairments(of: member) {
+            let nextPhase = phaseIndexes(during: period).upperBound
+            guard nextPhase < phases.count else { continue }
+
+            // An impairment also ends when another fault hides it or its only observer crashes. For a recovery, one of
+            // its symptoms must end at the same time, with the observer still up.
+            let evidence = symptoms.filter { $0.value.supports(period.value, of: member) }
+            let wasSeenToEnd = evidence.contains { symptom in
+                symptom.end == period.end && state(of: symptom.value.observer, inPhase: nextPhase)?.isUp == true
             }
-            let later = phase(at: run.end + Self.shortestMark)?.members[member]?.impairment
-            let isStillSilent = run.value.isSilence && later?.isSilence == true
-            phases[next].value.members[member]?.hasRecovered = hasEnded && !isStillSilent
+
+            let nextImpairment = phase(at: period.end + Self.settlingTime)?.members[member]?.impairment
+            let isStillSilent = period.value.isSilence && nextImpairment?.isSilence == true
+            phases[nextPhase].value.members[member]?.hasRecovered = wasSeenToEnd && !isStillSilent
         }
     }
 }
@@ -200,25 +249,29 @@ extension Symptom {
         }
     }
 
-    fileprivate func isBetween(_ one: MemberID, _ other: MemberID) -> Bool {
-        observer == one && peer == other || observer == other && peer == one
+    fileprivate func isBetween(_ first: MemberID, _ second: MemberID) -> Bool {
+        (observer == first && peer == second) || (observer == second && peer == first)
     }
 }
 
 extension MemberState {
     /// Whether we know that it could answer a vote request. That takes a disk too, because a vote must be durable.
     fileprivate var isWorking: Bool {
-        presence == .running && !isInferred && disk != .hangingDisk && impairment != .stalled
-            && impairment != .waitingForDisk
+        let isRunning = presence == .running && impairment != .stalled
+        let isDiskWorking = disk != .hangingDisk && impairment != .waitingForDisk
+        return isRunning && isDiskWorking && !isInferred
     }
 }
 
 extension Phase {
     fileprivate func hasNetworkFault(for silence: Symptom) -> Bool {
+        if isCut(silence.observer, from: silence.peer) { return true }
+
+        // A long delay looks like silence until the first late reply arrives. It applies twice per round trip.
+        let settlingMilliseconds = ImpairmentFinder.settlingTime / 1_000_000
         // A long delay looks like silence until the first late reply arrives.
         let delays = [silence.observer, silence.peer].map { members[$0]?.delay ?? 0 }
-        return members[silence.observer]?.unreachable.contains(silence.peer) == true
-            || delays.contains { $0 >= ImpairmentFinder.shortestMark / 2_000_000 }
+        return delays.contains { $0 >= settlingMilliseconds / 2 }
     }
 
     fileprivate func explains(_ silence: Symptom) -> Bool {

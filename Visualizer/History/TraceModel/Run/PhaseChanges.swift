@@ -58,12 +58,16 @@ package struct PhaseChange {
     }
 
     /// Whether it's the start of a fault that we only know from its symptoms.
-    package var isObserved: Bool { if case .impaired = kind { true } else { false } }
+    package var isObserved: Bool {
+        guard case .impaired = kind else { return false }
+        return true
+    }
 
     /// Without a leader nobody talks to a follower, so its silence only shows when somebody campaigns. It may have begun
     /// much earlier.
     package var isLateDiscovery: Bool {
-        [.impaired(.silent), .impaired(.unanswered)].contains(kind) && before.leader == nil && !affectsLeader
+        guard case .impaired(let impairment) = kind, impairment.isSilence else { return false }
+        return before.leader == nil && !affectsLeader
     }
 
     package var affectsLeader: Bool { members.contains { $0 == before.newestLeader } }
@@ -76,11 +80,13 @@ package struct MemberLink: Hashable {
 }
 
 extension [Interval<Phase>] {
-    /// The members report one network change one after the other, within this many nanoseconds.
-    private static var reportingTime: Int64 { 200_000_000 }
+    /// Each member reports its part of a network change separately. We merge reports within this many nanoseconds.
+    private static var linkMergeWindow: Int64 { 200_000_000 }
 
     package func phase(at moment: Int64) -> Phase {
-        (self[..<partitioningIndex { $0.start > moment }].last ?? first)?.value ?? Phase()
+        let firstLater = partitioningIndex { $0.start > moment }
+        let nearest = self[..<firstLater].last ?? first
+        return nearest?.value ?? Phase()
     }
 
     /// All changes to these members and the links between them, oldest first.
@@ -89,42 +95,49 @@ extension [Interval<Phase>] {
     }
 
     private func memberChanges(of members: [MemberID]) -> [PhaseChange] {
-        var found: [PhaseChange] = []
-        var hasStarted = false
-        for (old, new) in zip([Phase()] + map(\.value), self) {
+        var changes: [PhaseChange] = []
+        var previous = Phase()
+        var isPastStartup = false
+        for current in self {
             for member in members {
-                let kinds = new.value.members[member]?.changes(from: old.members[member], hasStarted: hasStarted) ?? []
-                found += kinds.map { PhaseChange(kind: $0, member: member, moment: new.start, before: old, after: new) }
+                guard let state = current.value.members[member] else { continue }
+                for kind in state.changes(from: previous.members[member], isPastStartup: isPastStartup) {
+                    changes.append(
+                        PhaseChange(kind: kind, member: member, moment: current.start, before: previous, after: current)
+                    )
+                }
             }
-            hasStarted = hasStarted || new.value.members.values.contains(where: \.leads)
+            isPastStartup = isPastStartup || current.value.members.values.contains(where: \.leads)
+            previous = current.value
         }
-        return found
+        return changes
     }
 
     private func linkChanges(among members: [MemberID]) -> [PhaseChange] {
-        var found: [PhaseChange] = []
-        for (old, new) in zip(map(\.value), dropFirst()) {
-            for kind in new.value.linkChanges(from: old, among: members) {
-                // We keep revising the last change until every member has reported its part of it.
-                if let last = found.last, new.start - last.moment <= Self.reportingTime,
-                    let whole = last.kind.merged(with: kind)
+        var changes: [PhaseChange] = []
+        for (previous, current) in zip(map(\.value), dropFirst()) {
+            for kind in current.value.linkChanges(from: previous, among: members) {
+                // We keep extending the last change until every member has reported its part of it.
+                if let last = changes.last, current.start - last.moment <= Self.linkMergeWindow,
+                    let merged = last.kind.merged(with: kind)
                 {
-                    found[found.count - 1] = PhaseChange(
-                        kind: whole, member: .none, moment: last.moment, before: last.before, after: new)
+                    changes[changes.count - 1] = PhaseChange(
+                        kind: merged, member: .none, moment: last.moment, before: last.before, after: current)
                 } else {
-                    found.append(PhaseChange(kind: kind, member: .none, moment: new.start, before: old, after: new))
+                    changes.append(
+                        PhaseChange(kind: kind, member: .none, moment: current.start, before: previous, after: current))
                 }
             }
         }
-        return found
+        return changes
     }
 }
 
 extension PhaseChange.Kind {
     fileprivate func merged(with next: Self) -> Self? {
         switch (self, next) {
-        case (.cut(let some), .cut(let more)): .cut(some + more)
-        case (.restored(let some), .restored(let more)): .restored(some + more)
+        case (.cut(let links), .cut(let nextLinks)): .cut(links + nextLinks)
+        case (.restored(let links), .restored(let nextLinks)): .restored(links + nextLinks)
         default: nil
         }
     }
@@ -133,83 +146,111 @@ extension PhaseChange.Kind {
 extension Phase {
     /// Of the members that consider themselves leader, the one with the highest term. It may lack a quorum.
     package var newestLeader: MemberID? {
-        members.filter(\.value.leads).max { ($0.value.term, $0.key) < ($1.value.term, $1.key) }?.key
+        let leaders = members.filter(\.value.leads)
+        return leaders.max { ($0.value.term, $0.key) < ($1.value.term, $1.key) }?.key
     }
 
-    package func isCut(_ one: MemberID, from other: MemberID) -> Bool {
-        members[one]?.unreachable.contains(other) == true
+    /// Whether fault injection has cut the link between two members.
+    package func isCut(_ member: MemberID, from peer: MemberID) -> Bool {
+        members[member]?.unreachable.contains(peer) == true
     }
 
     package func cutLinks(among members: [MemberID]) -> [MemberLink] {
-        members.enumerated().flatMap { index, member in
-            members[index...].filter { isCut(member, from: $0) }.map { MemberLink(one: member, other: $0) }
+        var links: [MemberLink] = []
+        for (index, member) in members.enumerated() {
+            for peer in members[index...] where isCut(member, from: peer) {
+                links.append(MemberLink(one: member, other: peer))
+            }
         }
+        return links
     }
 
     /// The groups of members that can reach each other. Nil if they overlap, so it isn't a clean partition.
-    package func sides(among all: [MemberID]) -> [[MemberID]]? {
-        let present = all.filter { member in members[member].map { $0.isUp || !$0.unreachable.isEmpty } == true }
+    package func sides(among memberIDs: [MemberID]) -> [[MemberID]]? {
+        // Leave out members that are down and have no cut links, or they'd appear to be on every side.
+        let participants = memberIDs.filter { member in
+            guard let state = members[member] else { return false }
+            return state.isUp || !state.unreachable.isEmpty
+        }
+
         var sides: [[MemberID]] = []
-        for member in present {
-            let side = present.filter { !isCut(member, from: $0) }
+        for member in participants {
+            let side = participants.filter { !isCut(member, from: $0) }
             if !sides.contains(side) { sides.append(side) }
         }
-        return sides.joined().count == present.count ? sides : nil
+        let areDisjoint = sides.joined().count == participants.count
+        return areDisjoint ? sides : nil
     }
 
-    fileprivate func linkChanges(from old: Phase, among all: [MemberID]) -> [PhaseChange.Kind] {
-        // Links also vanish from the record when a member goes down or is removed, which heals nothing.
-        let steady = all.filter { member in
-            let presences = [old, self].map { $0.members[member]?.presence }
-            return presences[0] == presences[1]
-                || presences.allSatisfy { $0 == .running || $0 == .paused || $0 == .unknown }
+    fileprivate func linkChanges(from previous: Phase, among memberIDs: [MemberID]) -> [PhaseChange.Kind] {
+        // A member's cuts also vanish when it goes down or is removed, but that heals nothing. So we only compare the
+        // members that didn't come or go.
+        let possiblyUp: [MemberState.Presence?] = [.running, .paused, .unknown]
+        let stableMembers = memberIDs.filter { member in
+            let before = previous.members[member]?.presence
+            let after = members[member]?.presence
+            return before == after || (possiblyUp.contains(before) && possiblyUp.contains(after))
         }
-        let before = old.cutLinks(among: steady)
-        let after = cutLinks(among: steady)
-        let restored = before.filter { !after.contains($0) }
-        let cut = after.filter { !before.contains($0) }
-        return (restored.isEmpty ? [] : [.restored(restored)]) + (cut.isEmpty ? [] : [.cut(cut)])
+
+        let cutBefore = previous.cutLinks(among: stableMembers)
+        let cutNow = cutLinks(among: stableMembers)
+        let restored = cutBefore.filter { !cutNow.contains($0) }
+        let newlyCut = cutNow.filter { !cutBefore.contains($0) }
+
+        var changes: [PhaseChange.Kind] = []
+        if !restored.isEmpty { changes.append(.restored(restored)) }
+        if !newlyCut.isEmpty { changes.append(.cut(newlyCut)) }
+        return changes
     }
 }
 
 extension MemberState {
-    /// `hasStarted` is false until the cluster's first election, when it's no news that a member appears.
-    fileprivate func changes(from old: MemberState?, hasStarted: Bool) -> [PhaseChange.Kind] {
-        var found = presenceChange(from: old, hasStarted: hasStarted).map { [$0] } ?? []
-        guard isUp else { return found }
-        if impairment != old?.impairment {
-            if let ended = old?.impairment, hasRecovered { found.append(.recovered(ended)) }
-            if let impairment { found.append(.impaired(impairment)) }
+    /// How this state differs from `previous`, which is nil if the member wasn't in the previous phase. `isPastStartup`
+    /// is false until the cluster has had a leader. Members are expected to appear until then, so we don't report it.
+    fileprivate func changes(from previous: MemberState?, isPastStartup: Bool) -> [PhaseChange.Kind] {
+        var changes: [PhaseChange.Kind] = []
+        if let change = presenceChange(from: previous, isPastStartup: isPastStartup) { changes.append(change) }
+        guard isUp else { return changes }
+
+        // Compare a new member with a blank state, which has no leadership and no faults.
+        let previous = previous ?? MemberState(.notStarted)
+        if impairment != previous.impairment {
+            if let ended = previous.impairment, hasRecovered { changes.append(.recovered(ended)) }
+            if let impairment { changes.append(.impaired(impairment)) }
         }
-        if leads, old?.leads != true || old?.term != term {
-            found.append(old?.isUp == true ? .won(term) : .leads(term))
+
+        // We only know that a new leader has just won if we also saw it in the previous phase.
+        let isNewLeader = leads && (!previous.leads || previous.term != term)
+        if isNewLeader { changes.append(previous.isUp ? .won(term) : .leads(term)) }
+        if previous.leads, !leads { changes.append(.steppedDown) }
+        if previous.isLearner, !isLearner { changes.append(.promoted) }
+
+        if delay != previous.delay { changes.append(.delayed(milliseconds: delay)) }
+        if disk != previous.disk {
+            switch disk {
+            case .slowDisk(let milliseconds): changes.append(.diskSlowed(milliseconds: milliseconds))
+            case .hangingDisk: changes.append(.diskHung)
+            default: changes.append(.diskRecovered)
+            }
         }
-        if old?.leads == true, !leads { found.append(.steppedDown) }
-        if old?.isLearner == true, !isLearner { found.append(.promoted) }
-        if delay != old?.delay ?? 0 { found.append(.delayed(milliseconds: delay)) }
-        switch disk {
-        case old?.disk: break
-        case .slowDisk(let milliseconds): found.append(.diskSlowed(milliseconds: milliseconds))
-        case .hangingDisk: found.append(.diskHung)
-        default: found.append(.diskRecovered)
-        }
-        return found
+        return changes
     }
 
-    private func presenceChange(from old: MemberState?, hasStarted: Bool) -> PhaseChange.Kind? {
-        switch (old?.presence, presence) {
-        case (presence, _): nil
-        case (nil, .notStarted), (nil, .unknown): hasStarted ? .added(isLearner: isLearner) : nil
-        case (nil, .running), (.notStarted, .running),
-            (.unknown, .running) where term == .zero:
-            hasStarted ? .started : nil
-        case (.unknown, .running): hasStarted && !isInferred ? .becameKnown : nil
+    /// What happened to the member's process, or nil if there's nothing to report.
+    private func presenceChange(from previous: MemberState?, isPastStartup: Bool) -> PhaseChange.Kind? {
+        guard previous?.presence != presence else { return nil }
+        return switch (previous?.presence, presence) {
+        case (nil, .notStarted), (nil, .unknown): isPastStartup ? .added(isLearner: isLearner) : nil
+        case (nil, .running), (.notStarted, .running): isPastStartup ? .started : nil
+        // A member that has no term yet is new, rather than emerging from a gap in its trace.
+        case (.unknown, .running) where term == .zero: isPastStartup ? .started : nil
+        case (.unknown, .running): isPastStartup && !isInferred ? .becameKnown : nil
         case (.paused, .running): .resumed
         case (_, .running): .restarted
         case (_, .paused): .paused
         case (_, .crashed): .crashed
         case (_, .stopped): .stopped
-        case (_, .silent): old?.impairment == .silent ? nil : .impaired(.silent)
+        case (_, .silent): previous?.impairment == .silent ? nil : .impaired(.silent)
         case (_, .removed): .removed
         case (_, .unknown): .becameUnknown
         case (_, .notStarted): nil
@@ -225,6 +266,7 @@ extension CausalHistory {
             guard case .link(let peer) = fault.target, cut.members.contains(peer) else { return false }
             return (0..<Self.linkReportWindow).contains(fault.since - cut.moment)
         }
-        return Set(reports.map(\.member)).count == 1 ? reports[0].member : nil
+        let reporters = Set(reports.map(\.member))
+        return reporters.count == 1 ? reporters.first : nil
     }
 }

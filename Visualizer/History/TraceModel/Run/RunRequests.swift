@@ -23,12 +23,17 @@ package struct LoadRequest: Sendable {
 
 package struct RunRequest {
     package enum Outcome: Equatable {
-        case success, failure(String?)
+        case success
+        /// The client got an error, with this message if it's known.
+        case failure(String?)
         /// The client gave up, usually because it timed out.
         case cancelled
         /// The member's process ended before it replied.
         case memberEnded
-        case pending, notRecorded
+        /// The client is still waiting when the traces end.
+        case pending
+        /// The reply may be hidden by a gap in the trace.
+        case notRecorded
     }
 
     /// The event, the request and its episode are nil if a prompt knows the request but no member recorded it.
@@ -53,73 +58,107 @@ package struct RunRequests {
     /// More requests than this without such a pause, in nanoseconds, are a load.
     static let burst = (count: 30, pause: Int64(500_000_000))
 
+    private struct Arrival {
+        let event: Int
+        let moment: Int64
+        let request: RequestReceived
+    }
+
+    /// How and when a client's wait ended.
+    private struct Completion {
+        let outcome: RunRequest.Outcome
+        let moment: Int64
+    }
+
     /// The requests that are drawn one by one, oldest first.
     package private(set) var individual: [Interval<RunRequest>] = []
     package private(set) var load: [Interval<LoadRequest>]
     /// The stale reads, including those that are part of a load.
     package private(set) var stale: [Interval<RunRequest>] = []
+
     private let history: CausalHistory
     private let staleReads: StaleReadDetector
-    /// For each arrival, the request's last event and its proposal.
-    private var ends: [Int: Int] = [:]
+    /// Each request's last event and its Raft proposal, keyed by its arrival.
+    private var lastEvents: [Int: Int] = [:]
     private var proposals: [Int: RequestProposed] = [:]
 
-    init(_ history: CausalHistory, _ data: StoreActivity, end: Int64) {
+    /// Collects the history's requests. Those that are still pending last until `end`.
+    init(_ history: CausalHistory, _ store: StoreActivity, end: Int64) {
         self.history = history
         load = history.skippedLoad
         staleReads = StaleReadDetector(history)
+
         var bursts: [[Interval<RunRequest>]] = []
-        var matched: Set<PromptRequest> = []
-        let prefix = ByteSlice(utf8: LoadRequest.prefix)
-        for (arrival, received) in findArrivals() {
-            let request = follow(received, from: arrival, data, until: end)
-            if let typed = request.value.promptRequest { matched.insert(typed) }
+        var recordedPromptRequests: Set<PromptRequest> = []
+        let loadPrefix = ByteSlice(utf8: LoadRequest.prefix)
+        for arrival in indexRequests() {
+            let request = makeRequest(for: arrival, store: store, runEnd: end)
+            if let promptRequest = request.value.promptRequest { recordedPromptRequests.insert(promptRequest) }
             if request.value.missed != nil { stale.append(request) }
-            let key = received.key.slice
-            if key.view.starts(with: prefix.view) {
+
+            let key = arrival.request.key.slice
+            if key.view.starts(with: loadPrefix.view) {
                 addToLoad(request)
-            } else if isHealthCheck(request.value, data) {
+            } else if isRoutine(request, key: key, store: store) {
                 // Monitoring sends these all the time, and only a failure is news.
                 if request.value.outcome != .success { individual.append(request) }
-            } else if data.isPartOfLock(key, request.value.entry, at: request.start)
-                || received.method == .lease && !request.value.isProposed
-            {
-                // The lane of the lock or lease says it better, unless something went wrong.
-                if request.value.outcome != .success { individual.append(request) }
-            } else if let last = bursts.last?.last, request.start - last.start < Self.burst.pause {
+            } else if let previous = bursts.last?.last, request.start - previous.start < Self.burst.pause {
                 bursts[bursts.count - 1].append(request)
             } else {
                 bursts.append([request])
             }
         }
-        for burst in bursts {
-            for var request in burst {
-                request.value.isEpisode = burst.count <= Self.burst.count
-                if request.value.isEpisode || request.value.promptRequest != nil {
-                    individual.append(request)
-                } else {
-                    addToLoad(request)
-                }
-            }
-        }
-        // A request may have reached no member, or one that was killed before it wrote its trace.
-        for typed in history.promptRequests where !matched.contains(typed) && typed.reply != .missing {
-            var request = RunRequest(promptRequest: typed, outcome: .success)
-            if case .failure(let message) = typed.reply { request.outcome = .failure(message) }
-            individual.append(Interval(typed.time.lowerBound, typed.time.upperBound, request))
-        }
+
+        for burst in bursts { addBurst(burst) }
+        addPromptRequests(except: recordedPromptRequests)
         individual.sort { $0.start < $1.start }
         load.sort { $0.start < $1.start }
     }
 
-    /// Whether it's the read behind `/health`, or behind `etcdctl endpoint health`, which gets the key "health". That
-    /// could also be somebody's real key.
-    private func isHealthCheck(_ request: RunRequest, _ data: StoreActivity) -> Bool {
+    // MARK: - Grouping
+
+    /// Whether a request is only worth drawing if it fails. Monitoring sends health checks all the time, and locks and
+    /// leases have their own rows in the timeline.
+    private func isRoutine(_ request: Interval<RunRequest>, key: ByteSlice, store: StoreActivity) -> Bool {
+        if isHealthCheck(request.value, store: store) { return true }
+        if store.isPartOfLock(key, request.value.entry, at: request.start) { return true }
+        return request.value.received?.method == .lease && !request.value.isProposed
+    }
+
+    /// Whether it's the read behind `/health` (of a zero byte) or `etcdctl endpoint health` (of the key "health").
+    private func isHealthCheck(_ request: RunRequest, store: StoreActivity) -> Bool {
         guard let received = request.received, received.method == .range, received.rangeEnd.isEmpty else {
             return false
         }
         let key = received.key.slice
-        return (key == "health" || key == [0]) && request.promptRequest == nil && data.keys[key] == nil
+        guard key == "health" || key == [0] else { return false }
+
+        // It's an ordinary read if the user typed it, or if somebody has written that key.
+        return request.promptRequest == nil && store.keys[key] == nil
+    }
+
+    /// Adds a small burst as individual episodes and a large one as load. Prompt requests are drawn either way.
+    private mutating func addBurst(_ requests: [Interval<RunRequest>]) {
+        let isSmall = requests.count <= Self.burst.count
+        for var request in requests {
+            request.value.isEpisode = isSmall
+            if isSmall || request.value.promptRequest != nil {
+                individual.append(request)
+            } else {
+                addToLoad(request)
+            }
+        }
+    }
+
+    /// Adds the finished prompt requests that no trace contains. They reached no member, or one that was killed before
+    /// it flushed its trace.
+    private mutating func addPromptRequests(except recorded: Set<PromptRequest>) {
+        for promptRequest in history.promptRequests {
+            guard !recorded.contains(promptRequest), promptRequest.reply != .missing else { continue }
+            var request = RunRequest(promptRequest: promptRequest, outcome: .success)
+            if case .failure(let message) = promptRequest.reply { request.outcome = .failure(message) }
+            individual.append(Interval(promptRequest.time.lowerBound, promptRequest.time.upperBound, request))
+        }
     }
 
     private mutating func addToLoad(_ request: Interval<RunRequest>) {
@@ -129,83 +168,90 @@ package struct RunRequests {
         case .failure, .cancelled: sample.reply = .failure(nil)
         case .memberEnded, .pending, .notRecorded: break
         }
-        load.append(Interval(request.start, sample.reply == .missing ? request.start : request.end, sample))
+        let end = sample.reply == .missing ? request.start : request.end
+        load.append(Interval(request.start, end, sample))
     }
 
-    /// The reads and writes, oldest first. Lease renewals never enter the log, and appear in the lease's lane instead.
-    private mutating func findArrivals() -> [(Int, RequestReceived)] {
+    // MARK: - Reading requests from the history
+
+    /// Fills in `lastEvents` and `proposals`, and returns the arrivals of all reads and writes, oldest first.
+    private mutating func indexRequests() -> [Arrival] {
         let kinds = EventKinds(
             RequestReceived.kind, RequestProposed.kind, RequestCompleted.kind, RequestRejected.kind,
             RequestCancelled.kind)
-        var arrivals: [(moment: Int64, event: Int, request: RequestReceived)] = []
+        var arrivals: [Arrival] = []
         for event in 0..<history.count where history.isAny(of: kinds, event) {
-            let arrival = { [history] (number: EventSequence) in
-                history.event(number, inLane: history.lane(of: event)) ?? -1
-            }
             switch history.record(at: event).event {
             case .requestReceived(let request):
                 guard [.range, .put, .deleteRange, .txn, .compact, .lease].contains(request.method) else { continue }
-                arrivals.append((history.recordedMoment(of: event), event, request))
-            case .requestProposed(let proposal): proposals[arrival(proposal.request)] = proposal
-            case .requestCancelled(let cancelled): ends[arrival(cancelled.request)] = event
+                arrivals.append(Arrival(event: event, moment: history.recordedMoment(of: event), request: request))
+            case .requestProposed(let proposal):
+                guard let arrival = history.event(proposal.request, inLane: history.lane(of: event)) else { continue }
+                proposals[arrival] = proposal
+            case .requestCancelled(let cancelled):
+                guard let arrival = history.event(cancelled.request, inLane: history.lane(of: event)) else { continue }
+                lastEvents[arrival] = event
             default:
-                // A reply that a paused member prepares doesn't leave until it resumes.
-                guard let first = history.request(endingAt: event), !history.isSuspended(event) else { continue }
-                ends[first] = ends[first] ?? event
+                // This is a reply or a rejection. If the member was paused and never resumed, the client didn't get it.
+                guard let arrival = history.request(endingAt: event), !history.isSuspended(event) else { continue }
+                if lastEvents[arrival] == nil { lastEvents[arrival] = event }
             }
         }
-        return arrivals.filter {
-            $0.request.method != .lease || proposals[$0.event] != nil || history.promptRequest(at: $0.event) != nil
+
+        // Drop the lease requests that bypass the Raft log, such as renewals, unless the user typed them.
+        arrivals.removeAll {
+            $0.request.method == .lease && proposals[$0.event] == nil && history.promptRequest(at: $0.event) == nil
         }
-        .sorted { ($0.moment, $0.event) < ($1.moment, $1.event) }.map { ($0.event, $0.request) }
+        return arrivals.sorted { ($0.moment, $0.event) < ($1.moment, $1.event) }
     }
 
-    private func follow(_ received: RequestReceived, from arrival: Int, _ data: StoreActivity, until now: Int64)
-        -> Interval<RunRequest>
-    {
+    private func makeRequest(for arrival: Arrival, store: StoreActivity, runEnd: Int64) -> Interval<RunRequest> {
+        let completion = completion(of: arrival.event, runEnd: runEnd)
         var request = RunRequest(
-            arrival: arrival, received: received, promptRequest: history.promptRequest(at: arrival))
-        let end: Int64
-        (request.outcome, end) = outcome(of: arrival, until: now)
-        if let proposal = proposals[arrival] {
+            arrival: arrival.event, received: arrival.request, promptRequest: history.promptRequest(at: arrival.event),
+            outcome: completion.outcome)
+
+        // A write's effect is in its log entry. A read's result is in the event just before its reply.
+        if let proposal = proposals[arrival.event] {
             request.isProposed = true
-            request.entry = data.entry(of: proposal)
-            request.isDiscarded = request.outcome != .success && request.entry == nil && data.isDiscarded(proposal)
-        } else if let last = ends[arrival] {
-            request.range =
-                history.earlier(than: last, within: 1).compactMap { history.payload(RangeEvaluated.self, at: $0) }.first
+            request.entry = store.entry(of: proposal)
+            request.isDiscarded = request.outcome != .success && request.entry == nil && store.isDiscarded(proposal)
+        } else if let lastEvent = lastEvents[arrival.event] {
+            let previousEvent = Array(history.earlier(than: lastEvent, within: 1)).first
+            request.range = history.payload(RangeEvaluated.self, at: previousEvent)
         }
         if let range = request.range, request.outcome == .success {
-            request.missed = staleReads.missedWrite(of: arrival, range)
+            request.missed = staleReads.missedWrite(of: arrival.event, range)
         }
+
         let episode = Episode(
-            received.method == .range ? .read : .write, of: [history.member(at: arrival)], at: arrival,
-            until: request.entry?.moment ?? end, in: history)
+            arrival.request.method == .range ? .read : .write, of: [history.member(at: arrival.event)],
+            at: arrival.event,
+            until: request.entry?.moment ?? completion.moment, in: history)
         request.episode = episode
-        return Interval(episode.start, end, request)
+        return Interval(episode.start, completion.moment, request)
     }
 
-    /// How and when the wait ended for the client.
-    private func outcome(of arrival: Int, until now: Int64) -> (RunRequest.Outcome, Int64) {
-        let last = ends[arrival]
-        if let last, history.payload(RequestCancelled.self, at: last) != nil {
-            return (.cancelled, history.recordedMoment(of: last))
+    private func completion(of arrival: Int, runEnd: Int64) -> Completion {
+        let lastEvent = lastEvents[arrival]
+        if let lastEvent, history.payload(RequestCancelled.self, at: lastEvent) != nil {
+            return Completion(outcome: .cancelled, moment: history.recordedMoment(of: lastEvent))
         }
-        // A prompt knows the reply even if the member was killed before it recorded one.
-        let client = ClientRequest(arrival, endingWith: last, in: history)
-        let replied = client.end.moment
+
+        // `ClientRequest` also consults the prompt, which knows the reply even if the member died before recording it.
+        let client = ClientRequest(arrival, endingWith: lastEvent, in: history)
         switch client.reply {
-        case .success: return (.success, replied)
-        case .failure(let message): return (.failure(message), replied)
+        case .success: return Completion(outcome: .success, moment: client.end.moment)
+        case .failure(let message): return Completion(outcome: .failure(message), moment: client.end.moment)
         case .missing:
-            let rest = history.events(after: arrival, limit: .max)
-            if let loss = history.eventsAfterGaps.filter(rest.contains).min() {
-                return (.notRecorded, history.moment(of: loss - 1))
+            let laterEvents = history.events(after: arrival, limit: .max)
+            if let eventAfterGap = history.eventsAfterGaps.filter(laterEvents.contains).min() {
+                return Completion(outcome: .notRecorded, moment: history.moment(of: eventAfterGap - 1))
             }
-            if let final = history.exitEvent(ofLane: history.lane(of: arrival)) {
-                return (.memberEnded, history.moment(of: final))
+            if let exit = history.exitEvent(ofLane: history.lane(of: arrival)) {
+                return Completion(outcome: .memberEnded, moment: history.moment(of: exit))
             }
-            return (.pending, now)
+            return Completion(outcome: .pending, moment: runEnd)
         }
     }
 }

@@ -20,6 +20,12 @@ import Trace
 package struct Episode: Sendable {
     package enum Kind: String, Sendable { case election, replication, write, read }
 
+    /// Identifies an event by its process and sequence number. Unlike an index, it stays valid when more is loaded.
+    struct Anchor: Sendable {
+        let origin: TraceOrigin
+        let sequence: EventSequence
+    }
+
     package let kind: Kind
     /// Counted from 1. It's 0 for an episode that the timeline doesn't list, such as a catch-up that hasn't begun.
     package var number = 0
@@ -36,27 +42,33 @@ package struct Episode: Sendable {
     /// For replication: whether they are still unavailable when the traces end.
     package var isOngoing = false
     /// The event at `start`. It lets us find the episode again in a history that has more detail.
-    var anchor: (origin: TraceOrigin, sequence: EventSequence)?
+    var anchor: Anchor?
 }
 
 extension Episode {
+    /// If a member discards entries within this many nanoseconds of coming back, we treat that as part of its catch-up.
+    private static let catchUpWindow: Int64 = 3_000_000_000
+
     init(_ kind: Kind, of members: [MemberID], at event: Int, until end: Int64, in history: CausalHistory) {
         let record = history.record(at: event)
         let start = kind == .election ? history.moment(of: event) : history.recordedMoment(of: event)
         self.init(kind: kind, members: members, start: start, end: end)
-        anchor = (TraceOrigin(member: record.member, epoch: record.epoch), record.sequence)
+        anchor = Anchor(origin: TraceOrigin(member: record.member, epoch: record.epoch), sequence: record.sequence)
     }
 
     /// The end of a silence can be reported just after the first message has had its effect.
     fileprivate func isReturn(of member: MemberID, justBefore moment: Int64) -> Bool {
-        members == [member] && (-CausalHistory.noticeableTime..<3_000_000_000).contains(moment - start)
+        // The window opens slightly early, because a member can act on a message before the end of its silence is
+        // reported.
+        let window = -CausalHistory.noticeableTime..<Self.catchUpWindow
+        return members == [member] && window.contains(moment - start)
     }
 
     package func firstEvent(in history: CausalHistory) -> Int? {
-        guard let (origin, sequence) = anchor,
-            let lane = history.lanes.firstIndex(where: { $0.member == origin.member && $0.epoch == origin.epoch })
-        else { return nil }
-        return history.event(sequence, inLane: lane)
+        guard let anchor else { return nil }
+        let lane = history.lanes.firstIndex { $0.member == anchor.origin.member && $0.epoch == anchor.origin.epoch }
+        guard let lane else { return nil }
+        return history.event(anchor.sequence, inLane: lane)
     }
 }
 
@@ -67,38 +79,32 @@ package struct RunSummary {
     package let data: StoreActivity
     package let requests: RunRequests
     package private(set) var episodes: [Episode] = []
-    /// The members that are still unavailable at the end, and missing entries.
-    private var absences: [Episode] = []
-    /// The members that were unavailable while no client wrote. They can still have missed a new leader's first entry.
-    private var quietAbsences: [Episode] = []
-
-    /// Every occasion on which a log may have differed from the leader's. The one to draw by default comes last.
-    package var repairs: [Episode] {
-        // If a member discarded entries right after such an absence, that absence is what explains them.
-        let numbered = episodes.filter { $0.kind == .replication }.map { episode in
-            guard episode.unavailableSince == nil,
-                var absence = quietAbsences.last(where: {
-                    $0.isReturn(of: episode.members[0], justBefore: episode.start)
-                })
-            else { return episode }
-            absence.discards = true
-            return absence
-        }
-        return quietAbsences.sorted { $0.start < $1.start } + numbered + absences
-    }
+    /// Unnumbered episodes for members that have missed writes and are still unavailable at the end.
+    private var ongoingAbsences: [Episode] = []
+    /// Unnumbered episodes for members that were unavailable while no client wrote. They can still have missed a new
+    /// leader's first entry.
+    private var absencesWithoutWrites: [Episode] = []
 
     package init(_ history: CausalHistory) {
-        // A request that reached no member may be the last thing that happened.
-        let end = max(history.moments.max() ?? 0, history.promptRequests.last?.time.upperBound ?? .min)
+        // The run usually ends with its last event, but a prompt request that reached no member may be later still.
+        let lastEventMoment = history.moments.max() ?? 0
+        let lastPromptMoment = history.promptRequests.last?.time.upperBound ?? .min
+        let end = max(lastEventMoment, lastPromptMoment)
+
         self.history = history
         phases = history.phases(until: end)
         elections = history.elections
         data = StoreActivity(history, phases)
         requests = RunRequests(history, data, end: end)
-        var all = elections.map(\.episode) + findCatchUps()
-        all += requests.individual.filter(\.value.isEpisode).compactMap(\.value.episode)
-        episodes = all.enumerated().sorted { ($0.element.start, $0.offset) < ($1.element.start, $1.offset) }.map(
-            \.element)
+
+        var catchUps = classifyAbsences()
+        addTruncations(to: &catchUps)
+        let requestEpisodes = requests.individual.filter(\.value.isEpisode).compactMap(\.value.episode)
+
+        // Number the episodes by start time. Those that start together keep the order they have here.
+        let unsorted = elections.map(\.episode) + catchUps + requestEpisodes
+        let sorted = unsorted.enumerated().sorted { ($0.element.start, $0.offset) < ($1.element.start, $1.offset) }
+        episodes = sorted.map(\.element)
         for index in episodes.indices { episodes[index].number = index + 1 }
     }
 
@@ -107,69 +113,105 @@ package struct RunSummary {
         HistoryCursor(history, only: EventKinds(FaultInjected.kind)).remainingEvents.filter { event in
             switch history.payload(FaultInjected.self, at: event)?.fault {
             case .messagesDisturbed, .diskFails: true
-            case .messagesNormal: !isReplacedDelay(event)
+            case .messagesNormal: !isReplacedDelay(endingAt: event)
             default: false
             }
         }
     }
 
-    /// Whether a delay only ended because another took its place.
-    private func isReplacedDelay(_ end: Int) -> Bool {
-        guard let next = history.payload(FaultInjected.self, at: history.events(after: end, limit: 1).first) else {
-            return false
-        }
-        return next.fault == .messagesDisturbed && next.delay > 0
-            && next.delay == history.payload(FaultInjected.self, at: end)?.delay
+    /// Whether an injected delay only ended because another took its place.
+    private func isReplacedDelay(endingAt event: Int) -> Bool {
+        let nextEvent = history.events(after: event, limit: 1).first
+        guard let next = history.payload(FaultInjected.self, at: nextEvent) else { return false }
+        let startsDelay = next.fault == .messagesDisturbed && next.delay > 0
+        return startsDelay && next.delay == history.payload(FaultInjected.self, at: event)?.delay
     }
 
-    private mutating func findCatchUps() -> [Episode] {
-        let ofLoad = requests.load.filter { $0.value.isWrite && $0.value.reply == .success }.map(\.end)
-        var found: [Episode] = []
+    // MARK: - Replication episodes
+
+    /// Every occasion on which a log may have differed from the leader's. The one to draw by default comes last.
+    package var repairs: [Episode] {
+        let catchUps = episodes.filter { $0.kind == .replication }.map { episode in
+            guard episode.unavailableSince == nil else { return episode }
+
+            // The member discarded entries without having missed a write. If it had just been unavailable, we use that
+            // absence instead, since it explains the conflict.
+            let absence = absencesWithoutWrites.last { $0.isReturn(of: episode.members[0], justBefore: episode.start) }
+            guard var absence else { return episode }
+            absence.discards = true
+            return absence
+        }
+        return absencesWithoutWrites.sorted { $0.start < $1.start } + catchUps + ongoingAbsences
+    }
+
+    /// Returns an episode for each time that a member came back after missing writes. Other periods of unavailability
+    /// go into `ongoingAbsences` and `absencesWithoutWrites`.
+    private mutating func classifyAbsences() -> [Episode] {
+        let loadWriteTimes = requests.load.filter { $0.value.isWrite && $0.value.reply == .success }.map(\.end)
+        var catchUps: [Episode] = []
         for member in history.members {
-            // Being unavailable only matters if it missed a write in the meantime.
-            let growth = data.logGrowth.filter { $0.leader != member }.map(\.moment) + ofLoad
-            for interval in unavailableIntervals(of: member) {
-                let isBack = phases.first { $0.start == interval.end }?.value.members[member]?.presence == .running
-                guard isBack || interval.end == phases.last?.end else { continue }
+            // A member can't have missed an entry that it appended itself as the leader.
+            let writeTimes = data.logGrowth.filter { $0.leader != member }.map(\.moment) + loadWriteTimes
+
+            for absence in unavailableIntervals(of: member) {
+                // Skip an absence that only ends because the member is removed or its state becomes unknown.
+                let nextPhase = phases.first { $0.start == absence.end }
+                let hasReturned = nextPhase?.value.members[member]?.presence == .running
+                guard hasReturned || absence.end == phases.last?.end else { continue }
+
                 let episode = Episode(
-                    kind: .replication, members: [member], start: interval.end, end: interval.end,
-                    unavailableSince: interval.start, isOngoing: !isBack)
-                if !growth.contains(where: { interval.start <= $0 && $0 <= interval.end }) {
-                    quietAbsences.append(episode)
-                } else if isBack {
-                    found.append(episode)
+                    kind: .replication, members: [member], start: absence.end, end: absence.end,
+                    unavailableSince: absence.start, isOngoing: !hasReturned)
+                let hasMissedWrites = writeTimes.contains { absence.start <= $0 && $0 <= absence.end }
+                if !hasMissedWrites {
+                    absencesWithoutWrites.append(episode)
+                } else if hasReturned {
+                    catchUps.append(episode)
                 } else {
-                    absences.append(episode)
+                    ongoingAbsences.append(episode)
                 }
             }
         }
+        return catchUps
+    }
 
+    /// Records each time that a member discarded entries. That's usually part of a catch-up. Otherwise it gets its own
+    /// episode, as for a leader that lost its followers without ever being unavailable itself.
+    private func addTruncations(to catchUps: inout [Episode]) {
         // Entries are usually discarded right after a return, but a leader that lost its followers has no such return.
         for event in HistoryCursor(history, only: EventKinds(EntriesTruncated.kind)).remainingEvents {
             let member = history.member(at: event)
             let moment = history.moment(of: event)
-            let known = found.lastIndex { $0.isReturn(of: member, justBefore: moment) }
-            if known == nil { found.append(Episode(kind: .replication, members: [member], start: moment, end: moment)) }
-            found[known ?? found.count - 1].discards = true
-            found[known ?? found.count - 1].end = moment
+            if let index = catchUps.lastIndex(where: { $0.isReturn(of: member, justBefore: moment) }) {
+                catchUps[index].discards = true
+                catchUps[index].end = moment
+            } else {
+                catchUps.append(
+                    Episode(kind: .replication, members: [member], start: moment, end: moment, discards: true))
+            }
         }
-        return found
     }
 
     /// When a member couldn't receive or store the leader's entries.
     private func unavailableIntervals(of member: MemberID) -> [Interval<Bool>] {
-        var leader = MemberID.none
-        var isCut = false
-        let founders = phases.first { $0.value.leader != nil }?.value.members ?? [:]
-        return phases.joined { phase in
-            leader = phase.leader ?? leader
-            guard let state = phase.members[member], ![.unknown, .removed].contains(state.presence) else { return nil }
-            if state.presence == .notStarted { return founders[member] == nil ? true : nil }
-            // When the leader is isolated, its followers aren't unavailable, unless they had lost their link before.
-            isCut =
-                phase.isInMinority(member) || (isCut ? state.unreachable : phase.lostLinks(of: member)).contains(leader)
+        let initialMembers = phases.first { $0.value.leader != nil }?.value.members ?? [:]
+        var latestLeader = MemberID.none
+        var isCutOff = false
+        return phases.periods { phase in
+            if let leader = phase.leader { latestLeader = leader }
+            guard let state = phase.members[member], ![.unknown, .removed].contains(state.presence) else {
+                return false
+            }
+
+            // Not having started yet only counts for a member that joins an existing cluster.
+            if state.presence == .notStarted { return initialMembers[member] == nil }
+
+            // When the leader is isolated, its followers aren't unavailable, unless they were already cut off from it.
+            let lostPeers = isCutOff ? state.unreachable : phase.lostLinks(of: member)
+            isCutOff = phase.isInMinority(member) || lostPeers.contains(latestLeader)
+
             let isImpaired = state.impairment != nil && state.impairment != .notApplying
-            return state.presence != .running || state.disk == .hangingDisk || isCut || isImpaired ? true : nil
+            return state.presence != .running || state.disk == .hangingDisk || isCutOff || isImpaired
         }
     }
 }

@@ -36,13 +36,17 @@ struct StaleReadDetector {
 
     /// After a stall, a member needs a moment to read the requests that were waiting in its sockets.
     private static let backlogTime: Int64 = 100_000_000
-    /// How many replies in a row can be slow before we give up looking for a faster one with a later revision.
-    private static let mostLateReplies = 100
+    /// The search for a missed write stops after this many consecutive writes that were acknowledged too late to count.
+    /// That keeps each read from scanning the rest of the run, at the risk of overlooking a reply that's far out of
+    /// order.
+    private static let maxLateReplies = 100
 
     init(_ history: CausalHistory) {
         self.history = history
         stalls = history.symptoms.filter { $0.value.kind == .processStalled }
-        guard history.kinds.contains(RangeEvaluated.kind.number) else { return }
+        let hasReads = history.kinds.contains(RangeEvaluated.kind.number)
+        guard hasReads else { return }
+
         for lane in history.lanes { addWrites(acknowledgedIn: lane) }
         writes.sort { ($0.change.main, $0.change.sub) < ($1.change.main, $1.change.sub) }
         writesByKey = Dictionary(grouping: writes) { $0.change.key }
@@ -51,21 +55,25 @@ struct StaleReadDetector {
     /// A member applies a write before acknowledging it, so its own trace has everything we need.
     private mutating func addWrites(acknowledgedIn lane: Lane) {
         let kinds = EventKinds(RequestProposed.kind, RevisionWritten.kind, EntryApplied.kind, RequestCompleted.kind)
-        var requests: [UInt64: EventSequence] = [:]
-        var changes: [RevisionWritten] = []
-        var applied: [EventSequence: [RevisionWritten]] = [:]
+        var requestsByProposalID: [UInt64: EventSequence] = [:]
+        var currentEntryChanges: [RevisionWritten] = []
+        var changesByRequest: [EventSequence: [RevisionWritten]] = [:]
+
         for event in lane.events where history.isAny(of: kinds, event) {
             switch history.record(at: event).event {
-            case .requestProposed(let proposal): requests[proposal.id] = proposal.request
-            case .revisionWritten(let change): changes.append(change)
+            case .requestProposed(let proposal): requestsByProposalID[proposal.id] = proposal.request
+            case .revisionWritten(let change): currentEntryChanges.append(change)
             case .entryApplied(let entry):
-                if let request = requests.removeValue(forKey: entry.id) {
-                    applied[request] = changes.filter { $0.main == entry.revision }
+                if let request = requestsByProposalID.removeValue(forKey: entry.id) {
+                    changesByRequest[request] = currentEntryChanges.filter { $0.main == entry.revision }
                 }
-                changes = []
-            case .requestCompleted(let reply) where reply.code == 0 && !history.isSuspended(event):
-                let own = applied.removeValue(forKey: reply.request) ?? []
-                writes += own.map { MissedWrite(change: $0, member: lane.member, reply: event) }
+                currentEntryChanges = []
+            case .requestCompleted(let reply):
+                let isAcknowledgment = reply.code == 0 && !history.isSuspended(event)
+                guard isAcknowledgment, let changes = changesByRequest.removeValue(forKey: reply.request) else {
+                    continue
+                }
+                writes += changes.map { MissedWrite(change: $0, member: lane.member, reply: event) }
             default: break
             }
         }
@@ -77,35 +85,41 @@ struct StaleReadDetector {
         guard let request = history.request(at: arrival), request.method == .range, request.revision <= .zero else {
             return nil
         }
+
         let keys = KeyRange(range.key, range.rangeEnd)
-        let candidates = range.rangeEnd.isEmpty ? writesByKey[range.key] ?? [] : writes
-        let newer = candidates[candidates.partitioningIndex { $0.change.main > range.revision }...]
+        let isSingleKey = range.rangeEnd.isEmpty
+        let candidates = isSingleKey ? writesByKey[range.key, default: []] : writes
+        let firstUnseen = candidates.partitioningIndex { $0.change.main > range.revision }
 
         // Replies are in nearly the same order as revisions, so we can stop once they're all too late.
         var lateCount = 0
-        for write in newer {
+        for write in candidates[firstUnseen...] {
             let isLate = history.moment(of: write.reply) > history.moment(of: arrival)
             lateCount = isLate ? lateCount + 1 : 0
-            if lateCount > Self.mostLateReplies { break }
+            if lateCount > Self.maxLateReplies { break }
             if !isLate, keys.contains(write.change.key.slice), isAcknowledged(write, before: arrival) { return write }
         }
         return nil
     }
 
     private func isAcknowledged(_ write: MissedWrite, before arrival: Int) -> Bool {
-        guard let time = history.minimumElapsed(from: write.reply, to: arrival) else { return false }
+        guard let elapsed = history.minimumElapsed(from: write.reply, to: arrival) else { return false }
 
         // A member that stalls or is paused may hold on to a finished reply until it runs again.
-        let ready = history.recordedMoment(of: write.reply)
-        let sent = stalls.last { $0.value.observer == write.member && $0.contains(ready) }?.end
-        let replyDelay = min(sent ?? history.moment(of: write.reply), history.moment(of: arrival)) - ready
+        let replyReadyAt = history.recordedMoment(of: write.reply)
+        let writerStall = stalls.last { $0.value.observer == write.member && $0.contains(replyReadyAt) }
+        let replySentAt = writerStall?.end ?? history.moment(of: write.reply)
+        let replyDelay = min(replySentAt, history.moment(of: arrival)) - replyReadyAt
 
         // Likewise, a read that turns up right after a stall may have been sent at any time during it.
-        let arrived = history.recordedMoment(of: arrival)
-        let stall = stalls.first {
-            $0.value.observer == history.member(at: arrival) && $0.start <= arrived
-                && arrived - Self.backlogTime < $0.end
+        let readArrivedAt = history.recordedMoment(of: arrival)
+        let readerStall = stalls.first { stall in
+            guard stall.value.observer == history.member(at: arrival) else { return false }
+            return stall.start <= readArrivedAt && readArrivedAt - Self.backlogTime < stall.end
         }
-        return time > replyDelay &+ (arrived - (stall?.start ?? arrived))
+        let readSentAt = readerStall?.start ?? readArrivedAt
+        let readDelay = readArrivedAt - readSentAt
+
+        return elapsed > replyDelay &+ readDelay
     }
 }

@@ -27,8 +27,12 @@ package struct StoreActivity {
     }
 
     package struct Lease {
-        /// `ended` means the traces don't show who proposed the revocation.
-        package enum End: String { case expired, revoked, ended }
+        package enum End: String {
+            case expired, revoked
+            /// The traces don't show whether it expired or a client revoked it.
+            case ended
+        }
+
         package let granted: LeaseGranted
         package var renewals: [Int64] = []
         package var end: End?
@@ -46,9 +50,28 @@ package struct StoreActivity {
     }
 
     package struct Watch {
+        /// One batch of changes sent to the client.
+        package struct Delivery {
+            package let moment: Int64
+            package let sent: WatchEventsSent
+        }
+
         package let created: WatcherCreated
         package let member: MemberID
-        package var deliveries: [(moment: Int64, sent: WatchEventsSent)] = []
+        package var deliveries: [Delivery] = []
+    }
+
+    /// A moment at which a write was proposed or first applied, or the membership changed.
+    struct LogGrowth {
+        let moment: Int64
+        /// For a proposal, the leader that appended it. Otherwise `.none`.
+        var leader = MemberID.none
+    }
+
+    /// A write that a leader appended to its log, and that may still be overwritten.
+    private struct AppendedWrite {
+        let proposal: RequestProposed
+        let growth: LogGrowth
     }
 
     /// For each key, its puts and deletes. Each lasts until the next one.
@@ -56,95 +79,139 @@ package struct StoreActivity {
     package private(set) var leases: [Interval<Lease>] = []
     package private(set) var contenders: [Interval<LockContender>] = []
     package private(set) var watches: [Interval<Watch>] = []
-    /// The moments at which a write was proposed or first applied, or the membership changed. A proposal names its leader.
-    private(set) var logGrowth: [(moment: Int64, leader: MemberID)] = []
+    /// The moments at which an unavailable member would have fallen behind.
+    private(set) var logGrowth: [LogGrowth] = []
 
     private var entries: [Entry] = []
-    /// Indexes into `entries` by request ID, into `leases` by lease, and into `watches` by the event that created each.
-    private var entryIndexes: [UInt64: Int] = [:]
-    private var leaseIndexes: [LeaseID: Int] = [:]
-    private var watchIndexes: [Int: Int] = [:]
-    /// The current contenders' indexes by key, and every key that a contender ever had.
-    private var queued: [ByteSlice: Int] = [:]
+    private var entryIndexByRequestID: [UInt64: Int] = [:]
+    private var leaseIndexByID: [LeaseID: Int] = [:]
+    private var watchIndexByCreationEvent: [Int: Int] = [:]
+    /// Only has the contenders whose keys still exist.
+    private var contenderIndexByKey: [ByteSlice: Int] = [:]
     private var lockKeys: Set<ByteSlice> = []
-    private var liveKeys: Set<ByteSlice> = []
     private var lockLeases: Set<LeaseID> = []
-    /// For each request ID, whether a client asked for the entry. If none did, a revocation is an expiry.
-    private var isRequested: [UInt64: Bool] = [:]
-    /// The moments at which the record of the whole cluster breaks off or ends.
-    private let horizons: [Int64]
+    private var liveKeys: Set<ByteSlice> = []
+    /// For each request ID, whether the proposal came from a client rather than from the server itself.
+    private var isFromClient: [UInt64: Bool] = [:]
+    /// The moments after which we could miss a change, because no running member is traced or the run is over.
+    private let traceCutoffs: [Int64]
 
-    private static let kinds = EventKinds(
+    /// A read of a lock's prefix within this many nanoseconds of a change to its queue is attributed to a contender. A
+    /// longer window would hide more reads that have nothing to do with locking.
+    private static let lockReadWindow: Int64 = 200_000_000
+
+    private static let relevantKinds = EventKinds(
         RequestProposed.kind, EntryApplied.kind, RevisionWritten.kind, TxnDecided.kind, LeaseGranted.kind,
-        LeaseRenewed.kind,
-        LeaseRevoked.kind, WatcherCreated.kind, WatchEventsSent.kind, WatcherCancelled.kind, ConfigurationChanged.kind)
+        LeaseRenewed.kind, LeaseRevoked.kind, WatcherCreated.kind, WatchEventsSent.kind, WatcherCancelled.kind,
+        ConfigurationChanged.kind)
 
     init(_ history: CausalHistory, _ phases: [Interval<Phase>]) {
-        let blind = phases.filter {
-            $0.value.hasUnknown && !$0.value.members.values.contains { $0.presence == .running && !$0.isInferred }
+        let unobservedPhases = phases.filter { phase in
+            let hasTracedMember = phase.value.members.values.contains { $0.presence == .running && !$0.isInferred }
+            return phase.value.hasUnknown && !hasTracedMember
         }
-        horizons = blind.map(\.start) + phases.suffix(1).map(\.end)
+        traceCutoffs = unobservedPhases.map(\.start) + phases.suffix(1).map(\.end)
+        replay(history)
 
+        // Hide the watches and leases that only implement a lock. An expired lease stays, since it explains a lost
+        // lock.
+        watches = watches.filter { !lockKeys.contains($0.value.created.key.slice) }
+        leases = leases.filter { !lockLeases.contains($0.value.granted.lease) || $0.value.end == .expired }
+    }
+
+    // MARK: - Replaying the events
+
+    private var lastAppliedIndex: LogIndex { entries.last?.applied.index ?? .zero }
+
+    private mutating func replay(_ history: CausalHistory) {
         // A member reports an entry's effects first and `entry-applied` last, so we collect them per process.
         var pending = [Entry](repeating: Entry(), count: history.lanes.count)
-        var proposals: [(moment: Int64, leader: MemberID, content: RequestProposed)] = []
-        for event in HistoryCursor(history, only: Self.kinds).remainingEvents {
+        var appendedWrites: [AppendedWrite] = []
+        for event in HistoryCursor(history, only: Self.relevantKinds).remainingEvents {
             let lane = history.lane(of: event)
             let moment = history.moment(of: event)
             switch history.record(at: event).event {
             case .revisionWritten(let written): pending[lane].writes.append(written)
-            case .txnDecided(let decided): pending[lane].decision = pending[lane].decision ?? decided
+            case .txnDecided(let decided):
+                if pending[lane].decision == nil { pending[lane].decision = decided }
             case .leaseGranted(let granted): pending[lane].granted = granted
             case .leaseRevoked(let revoked): pending[lane].revoked = revoked.lease
             case .entryApplied(let applied):
                 pending[lane].applied = applied
                 pending[lane].moment = moment
-                if applied.index > entries.last?.applied.index ?? .zero { add(pending[lane]) }
+                if applied.index > lastAppliedIndex { addEntry(pending[lane]) }
                 pending[lane] = Entry()
             case .requestProposed(let proposal):
-                isRequested[proposal.id] = proposal.request != .none
-                let method = history.event(proposal.request, inLane: lane).flatMap(history.request(at:))?.method
-                if proposal.index != .zero, method?.changesData == true {
-                    proposals.append((moment, history.member(at: event), proposal))
+                isFromClient[proposal.id] = proposal.request != .none
+
+                // A proposal only has an index if this member was the leader and appended it.
+                guard proposal.index != .zero, let arrival = history.event(proposal.request, inLane: lane) else {
+                    continue
                 }
+                guard let request = history.request(at: arrival), request.method.changesData else { continue }
+                let growth = LogGrowth(moment: moment, leader: history.member(at: event))
+                appendedWrites.append(AppendedWrite(proposal: proposal, growth: growth))
             case .leaseRenewed(let renewed):
-                if let index = leaseIndexes[renewed.lease] { leases[index].value.renewals.append(moment) }
+                if let index = leaseIndexByID[renewed.lease] { leases[index].value.renewals.append(moment) }
             case .configurationChanged(let change):
-                if change.index > entries.last?.applied.index ?? .zero { logGrowth.append((moment, .none)) }
-            default: addWatchEvent(event, history)
+                if change.index > lastAppliedIndex { logGrowth.append(LogGrowth(moment: moment)) }
+            case .watcherCreated(let created): addWatch(created, at: event, in: history)
+            case .watchEventsSent(let sent):
+                guard let index = watchIndex(for: event, in: history) else { continue }
+                watches[index].value.deliveries.append(Watch.Delivery(moment: moment, sent: sent))
+            case .watcherCancelled:
+                if let index = watchIndex(for: event, in: history) { watches[index].end = moment }
+            default: break
             }
         }
-        logGrowth += proposals.filter { !isDiscarded($0.content) }.map { ($0.moment, $0.leader) }
-        watches = watches.filter { !lockKeys.contains($0.value.created.key.slice) }
-        leases = leases.filter { !lockLeases.contains($0.value.granted.lease) || $0.value.end == .expired }
+
+        // Only now do we know which proposals were overwritten by a later leader.
+        logGrowth += appendedWrites.filter { !isDiscarded($0.proposal) }.map(\.growth)
     }
 
-    /// Until we see something end, it lasts as long as we would have noticed its end.
-    private func open<Value>(_ value: Value, at moment: Int64) -> Interval<Value> {
-        Interval(moment, horizons.first { $0 >= moment } ?? moment, value)
+    /// Starts an interval whose end isn't known yet. It runs to the next trace cutoff, after which it could end unseen.
+    private func openInterval<Value>(_ value: Value, at moment: Int64) -> Interval<Value> {
+        let nextCutoff = traceCutoffs.first { $0 >= moment }
+        return Interval(moment, nextCutoff ?? moment, value)
     }
 
-    private mutating func add(_ entry: Entry) {
-        let moment = entry.moment
-        entryIndexes[entry.applied.id] = entries.count
+    /// Records an entry that has just been applied for the first time, and its effects on leases, locks and keys.
+    private mutating func addEntry(_ entry: Entry) {
+        entryIndexByRequestID[entry.applied.id] = entries.count
         entries.append(entry)
-        if entry.applied.method.changesData { logGrowth.append((moment, .none)) }
-        if let granted = entry.granted {
-            leaseIndexes[granted.lease] = leases.count
-            leases.append(open(Lease(granted: granted), at: moment))
-        }
-        if let index = entry.revoked.flatMap({ leaseIndexes.removeValue(forKey: $0) }) {
-            leases[index].end = moment
-            leases[index].value.end = isRequested[entry.applied.id].map { $0 ? .revoked : .expired } ?? .ended
-            leases[index].value.deleted = entry.writes
-        }
+        if entry.applied.method.changesData { logGrowth.append(LogGrowth(moment: entry.moment)) }
+
+        updateLeases(after: entry)
         for written in entry.writes {
-            updateLocks(after: written, at: moment)
-            if lockKeys.contains(written.key.slice) { continue }
-            var versions = keys.removeValue(forKey: written.key.slice) ?? []
-            if let last = versions.last { versions[versions.count - 1].end = min(last.end, moment) }
-            versions.append(open(written, at: moment))
-            keys[written.key.slice] = versions
+            updateLocks(after: written, at: entry.moment)
+            if !lockKeys.contains(written.key.slice) { addVersion(written, at: entry.moment) }
+        }
+    }
+
+    /// Ends a key's current version and starts the next.
+    private mutating func addVersion(_ written: RevisionWritten, at moment: Int64) {
+        // Take the array out of the dictionary, so that changing it doesn't make a copy.
+        var versions = keys.removeValue(forKey: written.key.slice) ?? []
+        if let last = versions.last { versions[versions.count - 1].end = min(last.end, moment) }
+        versions.append(openInterval(written, at: moment))
+        keys[written.key.slice] = versions
+    }
+
+    private mutating func updateLeases(after entry: Entry) {
+        if let granted = entry.granted {
+            leaseIndexByID[granted.lease] = leases.count
+            leases.append(openInterval(Lease(granted: granted), at: entry.moment))
+        }
+
+        guard let revoked = entry.revoked, let index = leaseIndexByID.removeValue(forKey: revoked) else { return }
+        leases[index].end = entry.moment
+        leases[index].value.deleted = entry.writes
+
+        // In the log, an expiry is just a revocation that the server proposed by itself.
+        if let wasRequested = isFromClient[entry.applied.id] {
+            leases[index].value.end = wasRequested ? .revoked : .expired
+        } else {
+            leases[index].value.end = .ended
         }
     }
 
@@ -152,43 +219,51 @@ package struct StoreActivity {
         let key = written.key.slice
         if written.change == .delete {
             liveKeys.remove(key)
-            if let index = queued.removeValue(forKey: key) {
+            if let index = contenderIndexByKey.removeValue(forKey: key) {
                 contenders[index].end = moment
                 contenders[index].value.hasLeft = true
             }
-            for index in queued.values { contenders[index].value.blockers.remove(key) }
+            for index in contenderIndexByKey.values { contenders[index].value.blockers.remove(key) }
         } else if liveKeys.insert(key).inserted, written.lease != .none {
-            let name = String(written.lease.rawValue, radix: 16)
-            guard key.lossyText.hasSuffix("/" + name) else { return }
-            let prefix = key[0..<(key.count - name.count)]
-            let blockers = liveKeys.filter { $0 != key && $0.view.starts(with: prefix.view) }
-            queued[key] = contenders.count
-            contenders.append(
-                open(
-                    LockContender(lock: prefix[0..<(prefix.count - 1)], lease: written.lease, blockers: blockers),
-                    at: moment))
+            guard let contender = makeContender(key: key, lease: written.lease) else { return }
+            contenderIndexByKey[key] = contenders.count
+            contenders.append(openInterval(contender, at: moment))
             lockKeys.insert(key)
             lockLeases.insert(written.lease)
         }
-        for index in queued.values where contenders[index].value.blockers.isEmpty {
-            contenders[index].value.acquired = contenders[index].value.acquired ?? moment
+
+        // A contender gets the lock as soon as no older key is left.
+        for index in contenderIndexByKey.values where contenders[index].value.blockers.isEmpty {
+            if contenders[index].value.acquired == nil { contenders[index].value.acquired = moment }
         }
     }
 
-    private mutating func addWatchEvent(_ event: Int, _ history: CausalHistory) {
-        let moment = history.moment(of: event)
-        if let created = history.payload(WatcherCreated.self, at: event) {
-            var watch = open(Watch(created: created, member: history.member(at: event)), at: moment)
-            // A watcher lives in one process. If the client reconnects elsewhere, that's a new watcher.
-            if let last = history.exitEvent(ofLane: history.lane(of: event)) {
-                watch.end = min(watch.end, history.moment(of: last))
-            }
-            watchIndexes[event] = watches.count
-            return watches.append(watch)
+    /// The contender that a new key stands for, or nil if the key doesn't end in a slash and its own lease ID.
+    private func makeContender(key: ByteSlice, lease: LeaseID) -> LockContender? {
+        let leaseHex = String(lease.rawValue, radix: 16)
+        guard key.lossyText.hasSuffix("/" + leaseHex) else { return nil }
+
+        let prefix = key[0..<(key.count - leaseHex.count)]
+        let lockName = prefix[0..<(prefix.count - 1)]
+        let blockers = liveKeys.filter { $0 != key && $0.view.starts(with: prefix.view) }
+        return LockContender(lock: lockName, lease: lease, blockers: blockers)
+    }
+
+    private mutating func addWatch(_ created: WatcherCreated, at event: Int, in history: CausalHistory) {
+        var watch = openInterval(
+            Watch(created: created, member: history.member(at: event)), at: history.moment(of: event))
+
+        // A watcher ends with its process. If the client reconnects elsewhere, that's a new watcher.
+        if let exit = history.exitEvent(ofLane: history.lane(of: event)) {
+            watch.end = min(watch.end, history.moment(of: exit))
         }
-        guard let index = history.watchers[event].flatMap({ watchIndexes[$0] }) else { return }
-        guard let sent = history.payload(WatchEventsSent.self, at: event) else { return watches[index].end = moment }
-        watches[index].value.deliveries.append((moment, sent))
+        watchIndexByCreationEvent[event] = watches.count
+        watches.append(watch)
+    }
+
+    private func watchIndex(for event: Int, in history: CausalHistory) -> Int? {
+        guard let creationEvent = history.watchers[event] else { return nil }
+        return watchIndexByCreationEvent[creationEvent]
     }
 
     // MARK: Lookups for requests
@@ -196,32 +271,38 @@ package struct StoreActivity {
     /// A lock's client grants a lease, writes its key, and reads the prefix whenever the queue has just changed.
     func isPartOfLock(_ key: ByteSlice, _ entry: Entry?, at moment: Int64) -> Bool {
         if let lease = entry?.granted?.lease ?? entry?.revoked { return lockLeases.contains(lease) }
-        guard entry == nil, !key.isEmpty, key[key.count - 1] == UInt8(ascii: "/") else { return lockKeys.contains(key) }
-        return contenders.contains { stay in
-            stay.value.lock == key[0..<(key.count - 1)]
-                && [stay.start, stay.value.acquired ?? stay.start, stay.end].contains {
-                    (0..<200_000_000).contains(moment - $0)
-                }
+        let isPrefixRead = entry == nil && !key.isEmpty && key[key.count - 1] == UInt8(ascii: "/")
+        guard isPrefixRead else { return lockKeys.contains(key) }
+
+        // It also reads the lock's prefix whenever the queue has just changed.
+        let lockName = key[0..<(key.count - 1)]
+        return contenders.contains { contender in
+            guard contender.value.lock == lockName else { return false }
+            let queueChanges = [contender.start, contender.value.acquired ?? contender.start, contender.end]
+            return queueChanges.contains { (0..<Self.lockReadWindow).contains(moment - $0) }
         }
     }
 
     func entry(of proposal: RequestProposed) -> Entry? {
-        proposal.id == 0 ? nil : entryIndexes[proposal.id].map { entries[$0] }
+        guard proposal.id != 0, let index = entryIndexByRequestID[proposal.id] else { return nil }
+        return entries[index]
     }
 
     /// Terms never decrease along the log, so an applied entry with a later term at or before this index rules the proposal out.
     func isDiscarded(_ proposal: RequestProposed) -> Bool {
-        let before = entries[..<entries.partitioningIndex { $0.applied.index > proposal.index }].last
-        return before.map { $0.applied.term > proposal.term } ?? false
+        let firstLater = entries.partitioningIndex { $0.applied.index > proposal.index }
+        guard let closestEntry = entries[..<firstLater].last else { return false }
+        return closestEntry.applied.term > proposal.term
     }
 
     /// A read's trace has no value, so we look up the write it saw. Nil if history may be missing in between.
     package func value(of range: RangeEvaluated, at moment: Int64) -> RevisionWritten? {
-        guard range.rangeEnd.isEmpty, range.returned == 1, !range.keysOnly,
-            let version = keys[range.key.slice]?.last(where: { $0.value.main <= range.revision }),
-            version.value.change == .put
-        else { return nil }
-        return horizons.contains { version.start <= $0 && $0 < moment } ? nil : version.value
+        guard range.rangeEnd.isEmpty, range.returned == 1, !range.keysOnly else { return nil }
+        let version = keys[range.key.slice]?.last { $0.value.main <= range.revision }
+        guard let version, version.value.change == .put else { return nil }
+
+        let mayHaveMissedWrite = traceCutoffs.contains { version.start <= $0 && $0 < moment }
+        return mayHaveMissedWrite ? nil : version.value
     }
 }
 

@@ -1,0 +1,178 @@
+// TraceGaps.swift: finds the periods in which a member's state is unknown.
+//
+// The timeline must not show a member as the leader just because the event in which it stepped down is missing. So we
+// look for three kinds of gaps, and show the member as unknown during each:
+//
+//     missing events     Sequence or boot numbers skip, or a `Gap` event says that events were dropped.
+//     untraced member    We only know it from its messages (InferredMembers.swift), and it isn't sending any.
+//     missing files      Its trace ends, but its peers keep hearing from it.
+//
+// Coverage.swift answers a stricter question, whether any single event could be missing. Here we only need the state.
+// A lane is one boot of one member, and all times are in nanoseconds.
+//
+// READ NEXT  Symptoms.swift
+
+import Identifiers
+import Trace
+
+/// A period in which a member's state is unknown. It's empty unless `start` is before `end`.
+private struct UnknownPeriod {
+    let member: MemberID
+    let start: Int64
+    let end: Int64
+}
+
+extension CausalHistory {
+    /// How long we trust an untraced member's last known role when it sends nothing that confirms it.
+    private static let inferredRoleLifetime: Int64 = 2_000_000_000
+    /// Messages that arrive within this time of a lane's last event may have been sent just before a crash.
+    private static let lateMessageAllowance: Int64 = 2_000_000_000
+    /// Messages that all arrive within this time are taken for a backlog rather than a sign that their sender is alive.
+    private static let messageBacklogDuration: Int64 = 100_000_000
+    /// How many of a lane's final events we search for its exit. A few can follow a stop, while the connections close.
+    private static let exitSearchLimit = 50
+
+    /// Finds the events that directly follow missing ones.
+    func findEventsAfterGaps() -> Set<Int> {
+        var events: Set<Int> = []
+        for (laneIndex, lane) in lanes.enumerated() where !lane.isInferred {
+            let hasEarlierLane = laneIndex > 0 && lanes[laneIndex - 1].member == lane.member
+            let previousEpoch = hasEarlierLane ? lanes[laneIndex - 1].epoch.rawValue : 0
+            if lane.epoch.rawValue != previousEpoch &+ 1 { events.insert(lane.events.lowerBound) }
+
+            var expectedSequence: UInt64 = 1
+            for event in lane.events {
+                if followsMissingEvents(event, expectedSequence: expectedSequence) { events.insert(event) }
+                expectedSequence = sequences[event] &+ 1
+            }
+        }
+        return events
+    }
+
+    private func followsMissingEvents(_ event: Int, expectedSequence: UInt64) -> Bool {
+        if kinds[event] == Gap.kind.number { return true }
+
+        // Skipped numbers are expected if we only read an excerpt, or where an idle member removed its heartbeats.
+        guard !isExcerpt, sequences[event] != expectedSequence else { return false }
+        let firstRemoved = payload(IdleRemoved.self, at: event)?.first.rawValue ?? .max
+        return firstRemoved > expectedSequence
+    }
+
+    /// Finds the periods in which each member's state is unknown.
+    func findGaps() -> [MemberID: [Range<Int64>]] {
+        var periods = eventsAfterGaps.sorted().map { unknownPeriod(aroundGapBefore: $0) }
+        for lane in lanes where lane.isInferred { periods += unknownPeriods(inInferredLane: lane) }
+        for (laneIndex, lane) in lanes.enumerated() where !lane.isInferred {
+            guard let heardAt = firstHeard(afterLane: laneIndex) else { continue }
+
+            // Trace files are missing. If the lane ends in an exit, the member counts as down until it's heard from
+            // again.
+            let start = exitEvent(ofLane: laneIndex) == nil ? moments[lane.events.upperBound - 1] : heardAt
+            periods.append(UnknownPeriod(member: lane.member, start: start, end: nextStart(afterLane: laneIndex)))
+        }
+
+        var gaps: [MemberID: [Range<Int64>]] = [:]
+        for period in periods where period.start < period.end {
+            gaps[period.member, default: []].append(period.start..<period.end)
+        }
+        return gaps
+    }
+
+    /// The period from the last event before a gap until we know the member's state again.
+    private func unknownPeriod(aroundGapBefore event: Int) -> UnknownPeriod {
+        // A `Gap` event names the first dropped event. We allow for one other event between the gap and its report.
+        let member = member(at: event)
+        let firstDropped = payload(Gap.self, at: event)?.first.rawValue ?? .max
+        let lastBeforeGap = events(before: event, limit: 2).first { sequences[$0] < firstDropped } ?? event - 1
+        let hasEarlierEvent = lastBeforeGap >= 0 && self.member(at: lastBeforeGap) == member
+        let start = hasEarlierEvent ? moments[lastBeforeGap] : .min
+
+        if roleAfterGap(endingAt: event) != nil {
+            return UnknownPeriod(member: member, start: start, end: moments[event])
+        }
+
+        // No message reveals the role, so it stays unknown until the member reports one or exits.
+        let roleReports = EventKinds(RoleChanged.kind, RaftStarted.kind)
+        let laterEvents = (event..<count).lazy.prefix { self.member(at: $0) == member }
+        let nextReport = laterEvents.first { isAny(of: roleReports, $0) || isProcessExit($0) }
+        return UnknownPeriod(member: member, start: start, end: nextReport.map(moment) ?? .max)
+    }
+
+    /// The periods in which an untraced member sent no messages that reveal its role.
+    private func unknownPeriods(inInferredLane lane: Lane) -> [UnknownPeriod] {
+        let revealingTypes: [TraceMessageType] = [.app, .appResp, .heartbeat, .heartbeatResp, .preVote, .vote]
+        var sendTimes: [Int64] = []
+        for event in lane.events {
+            guard let sent = payload(RaftMessageSent.self, at: event) else { continue }
+            if revealingTypes.contains(sent.message.type) { sendTimes.append(moments[event]) }
+        }
+
+        var periods = [UnknownPeriod(member: lane.member, start: .min, end: sendTimes.first ?? .max)]
+        let nextTimes = sendTimes.dropFirst() + [span.upperBound]
+        for (sentAt, nextAt) in zip(sendTimes, nextTimes) where nextAt - sentAt > Self.inferredRoleLifetime {
+            let isFinalMessage = sentAt == sendTimes.last
+            periods.append(UnknownPeriod(member: lane.member, start: sentAt, end: isFinalMessage ? .max : nextAt))
+        }
+        return periods
+    }
+
+    /// Deduces a member's role after a gap from its next messages, such as heartbeats. Nil if they don't reveal it.
+    func roleAfterGap(endingAt event: Int) -> RoleChanged? {
+        let laneEnd = lanes[lane(of: event)].events.upperBound
+        return firstRole(of: member(at: event), in: event..<laneEnd)
+    }
+
+    /// The periods whose messages are missing on purpose: we didn't read them, or an idle member removed its
+    /// heartbeats.
+    package var omissions: [ClosedRange<Int64>] {
+        var periods: [ClosedRange<Int64>] = []
+        func addPeriod(from start: Int64, to end: Int64) {
+            if start < end { periods.append(start...end) }
+        }
+
+        addPeriod(from: span.lowerBound, to: detailedRange.lowerBound)
+        addPeriod(from: detailedRange.upperBound, to: span.upperBound)
+        for event in (0..<count).dropFirst() where kinds[event] == IdleRemoved.kind.number {
+            addPeriod(from: moments[event - 1], to: moments[event])
+        }
+        return periods
+    }
+
+    // MARK: - The end of a lane
+
+    /// The crash or stop that ended a lane's process, or nil if the lane has none.
+    func exitEvent(ofLane lane: Int) -> Int? {
+        lanes[lane].events.suffix(Self.exitSearchLimit).last(where: isProcessExit)
+    }
+
+    /// When the same member's next lane starts, or `Int64.max` if there isn't one.
+    func nextStart(afterLane lane: Int) -> Int64 {
+        let next = lane + 1
+        guard next < lanes.count, lanes[next].member == lanes[lane].member else { return .max }
+        return moments[lanes[next].events.lowerBound]
+    }
+
+    /// If peers kept hearing from a member well after its lane ended, returns when they first did. A trace that just
+    /// ends looks like a crash, but such messages show that trace files are missing instead.
+    func firstHeard(afterLane lane: Int) -> Int64? {
+        let sender = lanes[lane].member
+        let start = moments[lanes[lane].events.upperBound - 1] + Self.lateMessageAllowance
+        let end = nextStart(afterLane: lane)
+
+        // Collect the messages from this member that have no send event in any trace.
+        var receiveTimes: [Int64] = []
+        for receiver in lanes {
+            let firstEvent = receiver.events.partitioningIndex { moments[$0] > start }
+            let eventsInWindow = receiver.events[firstEvent...].prefix { moments[$0] < end }
+            for event in eventsInWindow where partner(of: event) == nil {
+                if payload(RaftMessageReceived.self, at: event)?.message.from == sender {
+                    receiveTimes.append(moments[event])
+                }
+            }
+        }
+
+        // A peer that resumes from a pause also receives old messages, but all at once.
+        guard let first = receiveTimes.min(), let last = receiveTimes.max() else { return nil }
+        return last - first > Self.messageBacklogDuration ? first : nil
+    }
+}
