@@ -1,38 +1,36 @@
-// Coverage.swift: the times for which a member's trace is missing.
+// Coverage.swift: tracks when a member's trace is complete and when it has gaps.
 //
-// A diagram may conclude something from the absence of an event: a message that is not in the receiver's trace was
-// lost. This is wrong if the event was merely not recorded:
+// Some conclusions rest on the absence of an event. If a message isn't in the receiver's trace, for example, we say it
+// was lost. That's only valid if the trace was complete when the message would have arrived, and often it isn't:
 //
 //     n1   |<- deleted ->|--------------------|<- file missing ->|------------|<- not written yet
 //     n2   |-----------------------------------x <- its last events are lost   |-----------------
 //                                              killed                          started again
 //
-// A member writes its events to its file every 20 ms, and a busy one later. What it had not written when it was killed
-// is lost.
+// A member buffers its events and flushes them every 20 ms, or less often when it's busy. Killing it loses the buffer.
 //
-// A PAUSED process receives at its end what arrived meanwhile, so the time of a message that waits for it begins then.
-//
-// WITHOUT TIMES, only members without a trace are unknown, because then the length of a gap means nothing.
+// A trace without timestamps is treated as having no gaps, since there's no way to tell which period a gap covers.
 //
 // READ NEXT  ConsistentCuts.swift
 
 import Identifiers
 import Trace
 
-/// For which times the trace of one member is complete.
+/// The gaps in one member's trace. Moments (clock-corrected timestamps) and durations are in nanoseconds.
 struct Coverage: Sendable {
     /// The longest that we expect one turn of a member's event loop to take. Messages leave at the end of a turn.
     static let maxTurnDuration: Int64 = 200_000_000
 
-    /// How long a message to this member can take, in nanoseconds. Longer delays end with a broken connection.
+    /// The longest that we expect a message to this member to take. Longer delays end in a broken connection.
     let maxMessageDelay: Int64
-    /// How much the times of two members can differ for the same moment.
+    /// How far apart two members' timestamps for the same instant can be.
     let clockError: Int64
     /// How long events can stay buffered before they reach the trace file.
     private let flushDelay: Int64
 
-    /// Moments without a record, as `CausalHistory.moments` measures them.
+    /// The periods in which events may be missing.
     private var gaps: [ClosedRange<Int64>] = []
+    /// The injected pauses from which the member resumed.
     private var pauses: [ClosedRange<Int64>] = []
 
     /// Finds the gaps in a member's lanes (one per boot, oldest first). `newest` is the moment of the history's last
@@ -121,7 +119,7 @@ struct Coverage: Sendable {
         addGap(from: lastRecorded, to: end)
     }
 
-    /// Whether the trace shows what the member did at a moment.
+    /// Whether the trace shows what the member did at a moment, allowing for clock error.
     func covers(_ moment: Int64) -> Bool { covers(moment, for: clockError) }
 
     /// Whether the trace shows everything that the member did for `duration`, starting at `moment`.

@@ -1,14 +1,18 @@
-// CutLinks.swift: which links an experiment has cut, from the reports of their ends.
+// CutLinks.swift: tracks which network links are cut by fault injection.
 //
-// Each member reports the members that it cannot reach, and a link is cut as long as one of its ends says so. A member
-// that is down reports nothing. The reports of a paused one appear only when it continues, so until then the other end
-// decides.
+// No single event describes a partition. Instead, each member reports the peers that it can't reach whenever that list
+// changes, and we consider a link cut as long as either end lists the other. From those reports, this file derives
+// changes that make sense to a reader, such as "n3 is cut off from n1 and n2".
+//
+// A member's report is dropped when its process exits. A paused member's new reports only appear once it resumes, so
+// until then we go by the other end of the link.
 //
 // READ NEXT  Causes.swift
 
 package import Identifiers
 package import Trace
 
+/// The cut links, as of the last event passed to `apply`.
 package struct CutLinks: Sendable {
     /// How one member's report changed the set of cut links.
     package enum Change: Sendable {
@@ -19,19 +23,19 @@ package struct CutLinks: Sendable {
         case allHealed
     }
 
-    /// The last report of each process.
+    /// The peers that each member last reported as unreachable.
     private var unreachable: [MemberID: Set<MemberID>] = [:]
     private var paused: Set<MemberID> = []
     private var removed: Set<MemberID> = []
 
-    /// The members from which this one is cut off. A member that has left the cluster has no links.
+    /// The peers that a member is cut off from. A member that was removed from the cluster has no links to cut.
     package func peers(of member: MemberID) -> Set<MemberID> {
         if removed.contains(member) { return [] }
         let reporters = unreachable.filter { $0.value.contains(member) }.keys
         return unreachable[member, default: []].union(reporters).subtracting(removed)
     }
 
-    /// Applies the next event of any member.
+    /// Applies the history's next event. Returns nil unless it's a report that cuts or heals a link.
     mutating func apply(_ record: TraceRecord) -> Change? {
         let member = record.member
         switch record.event {
@@ -39,6 +43,7 @@ package struct CutLinks: Sendable {
             let cutBefore = peers(of: member)
             unreachable[member] = Set(report.unreachable)
 
+            // A paused peer can't report that its end has healed, so update its list for it.
             for peer in paused where !report.unreachable.contains(peer) { unreachable[peer]?.remove(member) }
             return describeChange(at: member, cutBefore: cutBefore)
         case .faultInjected(let report) where report.fault == .pause: paused.insert(member)
@@ -78,6 +83,6 @@ package struct CutLinks: Sendable {
 }
 
 extension FaultInjected {
-    /// Whether it lists all members that its member cannot reach.
+    /// Whether this event cuts or heals links. If so, `unreachable` lists every peer that its member now can't reach.
     package var isAboutLinks: Bool { fault == .linksCut || fault == .linksHealed }
 }

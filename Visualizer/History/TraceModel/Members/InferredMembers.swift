@@ -1,26 +1,23 @@
-// InferredMembers.swift: members that recorded no trace.
+// InferredMembers.swift: reconstructs the events of members that recorded no trace.
 //
-// A cluster can contain members that run etcd, which records nothing. But the other members report every message that
-// they sent to such a member or received from it. These messages show most of what Raft did there:
+// A cluster can include members that run upstream etcd, which doesn't write traces. The others still record every
+// message that they exchange with such a member, and those messages reveal most of its Raft state:
 //
-//     received from m3            what it says about m3                       events that are added for m3
-//     vote request, term 4        it is a candidate in term 4                 role-changed, raft-message-sent
-//     append or heartbeat         it leads the term, and has these entries    role-changed, entries-appended, ...
-//     vote                        it votes for the receiver                   vote-decided
-//     acknowledgement up to 7     its log is the leader's up to entry 7       entries-appended, write-durable
+//     received from m3            what it says about m3                        events that we add for m3
+//     vote request, term 4        it's a candidate in term 4                   role-changed, raft-message-sent
+//     append or heartbeat         it leads the term and has these entries      role-changed, entries-appended, ...
+//     vote                        it voted for the receiver                    vote-decided
+//     acknowledgment up to 7      its log matches the leader's up to entry 7   entries-appended, write-durable
 //
-// The last row follows from two rules of Raft. If two logs have an entry with the same index and term, they are equal
-// up to that entry (Log Matching, Raft paper, section 5.3). And an entry is acknowledged only when it is durable.
+// The last row follows from two Raft rules: logs that share an entry's index and term are identical up to that entry
+// (paper, 5.3), and a member only acknowledges entries that are on its disk.
 //
-// The member has received a message at the latest when it sends something that depends on it, such as the reply.
-// If it sent nothing of this kind, the traces do not show whether the message arrived, and no receipt is added.
+// We only know that a message reached m3 once m3 sends something that depends on it, such as a reply. That's when we
+// add its receive event. We read causes before effects (DisplayOrder.swift) and only add receives for sends that we've
+// already read, so the new events can't create a cycle in the causal order.
 //
-// The added events form a lane of their own, whose epoch is 0. Pictures draw it as inferred. Its times are only
-// estimates, and it shows nothing about requests, keys and disks.
-//
-// The added events must not contradict the causal order: no event may be its own cause. To ensure that, we read the
-// recorded events in an order in which causes come before effects (DisplayOrder.swift), and add a receipt only for a
-// message whose sending we have already read.
+// The new events form a lane (normally one boot of a member) with epoch 0, which diagrams mark as inferred. Its times
+// are estimates, and it has no details about requests, keys or disks.
 //
 // SHOWN BY   InferredMemberTests, Tests/Processes/Visualizer/test_cluster_pictures.py
 // READ NEXT  TraceSources.swift
@@ -29,7 +26,7 @@ package import Identifiers
 import Trace
 
 extension Lane {
-    /// Whether the member recorded no trace, and its events follow from those of other members.
+    /// Whether this lane's events were deduced from other members' traces. Real boots are numbered from 1.
     package var isInferred: Bool { epoch.rawValue == 0 }
 }
 
@@ -37,7 +34,7 @@ extension CausalHistory {
     package func isInferred(_ member: MemberID) -> Bool { lanes.contains { $0.member == member && $0.isInferred } }
 }
 
-/// Derives the events of members without a trace.
+/// Derives trace records for the members that have none.
 struct InferredMembers {
     /// A message to an untraced member, which may or may not have arrived.
     private struct PendingMessage {
@@ -58,7 +55,7 @@ struct InferredMembers {
         var votesRejected = 0
     }
 
-    /// How many unanswered messages to a member are kept. It may be down for hours.
+    /// How many unanswered messages we keep per member. It may be down for hours, so the list has to be bounded.
     private static let pendingLimit = 1000
     /// How many events, counting the receive itself, we replay at most to see a message's effect on its receiver.
     private static let lookaheadLimit = 8
@@ -72,6 +69,7 @@ struct InferredMembers {
     /// The messages that can't leave until their sender's fsync completes, keyed by the event that reports it.
     private var awaitingFsync: [Int: [PendingMessage]] = [:]
 
+    /// Reads the whole history and fills `records` with events for `members`.
     init(_ members: Set<MemberID>, in history: CausalHistory) {
         self.history = history
         for member in members { untraced[member] = UntracedMember(replica: Replica(member)) }
@@ -177,7 +175,7 @@ struct InferredMembers {
         }
     }
 
-    // MARK: Receipts
+    // MARK: - Receive events
 
     /// Adds a receive event for each pending message that `outgoing` depends on. Returns their highest commit index.
     private mutating func deliverPrerequisites(
@@ -220,6 +218,7 @@ struct InferredMembers {
         let isReply = outgoing.to == incoming.from
         let isSameTerm = incoming.term == outgoing.term
         switch (incoming.type, outgoing.type) {
+        // A reply depends on its request.
         case (.vote, .voteResp), (.preVote, .preVoteResp), (.readIndex, .readIndexResp): return isReply
         case (.heartbeat, .heartbeatResp): return isReply && isSameTerm && incoming.round == outgoing.round
         case (.app, .appResp):
@@ -242,7 +241,7 @@ struct InferredMembers {
         }
     }
 
-    // MARK: Roles and votes
+    // MARK: - Roles and votes
 
     /// Makes the member a pre-candidate, candidate or leader, unless it already has that role in `term`.
     private mutating func changeRole(
@@ -308,7 +307,7 @@ struct InferredMembers {
         emit(.voteDecided(decision), on: &voter, at: moment)
     }
 
-    // MARK: The log
+    // MARK: - The Raft log
 
     /// Looks ahead to a traced member's state once it has handled the message that arrived at `receiveEvent`.
     private func replica(of member: MemberID, afterHandling receiveEvent: Int) -> Replica {

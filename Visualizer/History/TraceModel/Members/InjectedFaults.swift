@@ -1,29 +1,32 @@
-// InjectedFaults.swift: what an experiment did to the members, and for how long.
+// InjectedFaults.swift: finds each injected fault and process exit, and how long it lasted.
 //
-// A trace has one event for the beginning of a fault and another for its end. This file pairs them, so that a symptom
-// can be traced to the fault that was active at its time:
+// A trace has one event for the start of a fault and another for its end. This file pairs them up, so that we can
+// explain what a member observed by the faults that were active at the time:
 //
 //     n1   ---- pause ================== resume ----
 //     n2   -- last heartbeat ...... election timeout        n1 was paused for the whole silence
 //
-// A fault of a link or a disk ends with the process of its member at the latest. A crash ends with the next start.
-// This file also finds when members were removed, because their faults no longer matter then.
+// Pauses, cut links and disk faults all end if their process exits. A crash or stop lasts until the member restarts.
+// This file also finds when members were removed from the cluster, since their faults stop mattering at that point.
+//
+// An event is an index into the history, and a moment is a clock-corrected timestamp in nanoseconds.
 //
 // READ NEXT  CutLinks.swift
 
 package import Identifiers
 import Trace
 
-/// One fault of one member.
+/// A period in which one member's process, disk or link to a peer was broken.
 package struct Fault: Hashable, Sendable {
+    /// What was broken.
     package enum Target: Hashable, Sendable {
         /// The process is paused, has crashed, or was stopped.
         case process
         /// Messages to this member are lost.
         case link(to: MemberID)
-        /// Each sync takes this many milliseconds longer.
+        /// Each fsync takes this many milliseconds longer.
         case slowDisk(Int)
-        /// No sync ends.
+        /// No fsync completes.
         case hangingDisk
 
         package var isDisk: Bool {
@@ -36,11 +39,11 @@ package struct Fault: Hashable, Sendable {
 
     package let member: MemberID
     package let target: Target
-    /// The event with which it began.
+    /// The event that started the fault.
     package let begin: Int
-    /// When it began. If the member was paused then, its event is shown later.
+    /// The moment it started. If the member was paused, this is earlier than the moment at which `begin` is displayed.
     package let since: Int64
-    /// The event with which it ended, if the traces have one.
+    /// The event that ended the fault, or nil if it lasts to the end of the traces.
     package fileprivate(set) var end: Int?
 
     /// Whether this fault keeps two members from communicating, by halting one of them or cutting their link.
@@ -52,12 +55,12 @@ package struct Fault: Hashable, Sendable {
 }
 
 extension CausalHistory {
-    /// The faults that had begun and not ended when an event happened, oldest first.
+    /// The faults that were active when an event happened, oldest first.
     package func faults(at event: Int) -> [Fault] {
         faults.filter { isActive($0, at: moments[event]) && isDisplayed($0.begin, before: event) }
     }
 
-    /// The faults of an event's own member just after it.
+    /// The faults that were active on an event's own member just after the event.
     package func ownFaults(after event: Int) -> [Fault] {
         faults.filter { fault in
             let end = fault.end ?? .max
@@ -65,12 +68,13 @@ extension CausalHistory {
         }
     }
 
-    /// Whether the traces show that a member crashed at some time.
+    /// Whether the traces show that a member ever crashed.
     package func hasCrashed(_ member: MemberID) -> Bool {
         faults.contains { $0.member == member && payload(FaultInjected.self, at: $0.begin)?.fault.isCrash == true }
     }
 
-    /// What happens during a pause is shown at its end (DisplayOrder.swift). This is when it was recorded.
+    /// When an event was really recorded. This only differs from its usual moment during an injected pause, whose
+    /// events are all displayed at the end of the pause (DisplayOrder.swift).
     package func recordedMoment(of event: Int) -> Int64 {
         recordedMoment(of: event, during: ownFaults(after: event).first(where: isPause))
     }
@@ -90,7 +94,7 @@ extension CausalHistory {
 
     private static let faultKinds = EventKinds(FaultInjected.kind, MemberStopped.kind)
 
-    /// All faults, oldest first.
+    /// Finds all faults, oldest first, by comparing what's broken before and after each event that could change it.
     func findFaults() -> [Fault] {
         var faults: [Fault] = []
         var activeIndexes: [Int] = []

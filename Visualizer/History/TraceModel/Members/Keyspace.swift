@@ -1,17 +1,19 @@
-// Keyspace.swift: the keys of one member in all their revisions, replayed from its events.
+// Keyspace.swift: reconstructs one member's keys, in all their revisions, from its trace events.
 //
-//     revision           2      3      4      5      6
-//     key x              put    .      put    .      .          revision-written adds a record
-//     key y              .      put    .      delete put        a delete ends a generation, the next put starts another
-//     compaction at 4    gone   kept   kept                     compaction-step removes records that no read needs
+// etcd never overwrites a value. Each put or delete adds a record under a new revision, and a compaction later removes
+// the records that no read can reach anymore:
 //
-// This code does not know etcd's rules for what a compaction keeps. A record counts as removed only when an event
-// reports its removal. Tests can therefore compare these events with the rules.
+//     revision           2        3      4      5        6
+//     key x              put      .      put    .        .
+//     key y              .        put    .      delete   put
+//     compaction at 4    removed  kept   kept
 //
-// AFTER A RESTART, the store has only the revisions that were in its file. `store-restored` reports the last of them.
-// Later revisions existed only in memory: they are dropped here too, and are written again when the log is replayed.
-// If a trace begins in the middle of a member's history, the number of existing keys is known but not their names.
-// `unknownKeys` counts them.
+// We don't reimplement the compaction rules. A record only counts as removed once an event says so, which lets tests
+// check the events against the rules.
+//
+// A restarted store only has the revisions that had reached its database file. We drop the later ones too, and they
+// reappear as the member reapplies its Raft log. If a trace starts partway through a member's life, we know how many
+// keys already existed but not their names (`unknownKeys`).
 //
 // RULES    TraceModel-H2: no sequence of events can make this code trap.
 // READ NEXT  LeaseChange.swift
@@ -20,40 +22,43 @@ package import Bytes
 package import Identifiers
 package import Trace
 
-/// All revisions of all keys of one member.
+/// One member's key-value store, including old revisions.
 package struct Keyspace: Hashable, Sendable {
+    /// One put or delete of one key.
     package struct Record: Hashable, Sendable {
         /// The event that reported the write.
         package let written: RevisionWritten
         /// Whether a compaction has removed the record from the file.
         package internal(set) var isRemoved = false
 
-        /// The revision under which the record is stored in the bucket `key`.
+        /// The record's position in the store: `main` numbers the transaction, and `sub` the change within it.
         package var revision: TraceRevision { TraceRevision(main: written.main, sub: written.sub) }
         package var key: ByteSlice { written.key.slice }
     }
 
+    /// An event's effect on the records.
     package enum Change {
         case added(RevisionWritten)
-        /// The store was read from a file, and has no later revisions.
+        /// The store was loaded from a database file that ends at this revision.
         case rewound(to: Revision)
+        /// A compaction removed these records. The list is empty if it has only just been scheduled.
         case compacted(removing: [TraceRevision])
     }
 
     /// Sorted by revision. Includes removed records.
     package private(set) var records: [Record] = []
-    /// The latest revision of the store.
+    /// The store's current revision.
     package private(set) var revision = Revision.zero
     /// The revision of the last compaction, or 0. Older history can no longer be read.
     package private(set) var compacted = Revision.zero
-    /// The number of keys that the store found in its file and that no event in this trace describes.
+    /// How many keys in the loaded database file have no record in this trace.
     package private(set) var unknownKeys = 0
-    /// Revisions that no event describes, because they came with a snapshot or were written in a run without a trace.
+    /// The revisions that have no events, because they arrived in a snapshot or were written while tracing was off.
     package private(set) var untraced: [ClosedRange<Revision>] = []
 
     package init() {}
 
-    /// Applies the next event of the member, and returns its effect on the records.
+    /// Applies the member's next event. Returns its effect, or nil if it doesn't concern the records.
     @discardableResult
     package mutating func apply(_ event: Event) -> Change? {
         switch event {
@@ -74,6 +79,7 @@ package struct Keyspace: Hashable, Sendable {
     }
 
     private mutating func restore(_ restored: StoreRestored) {
+        // The file can be behind what we've seen, as after a crash, or ahead of it, as after a snapshot.
         records.removeAll { $0.written.main > restored.revision }
         if revision > .zero, restored.revision > revision {
             untraced.append(Revision(rawValue: revision.rawValue + 1)...restored.revision)
@@ -86,6 +92,7 @@ package struct Keyspace: Hashable, Sendable {
         unknownKeys = max(0, keysInFile - knownKeys.count)
     }
 
+    /// Inserts a record in revision order, replacing any that has the same revision.
     private mutating func write(_ written: RevisionWritten) {
         let record = Record(written: written)
         let position = position(of: record.revision)
@@ -104,8 +111,9 @@ package struct Keyspace: Hashable, Sendable {
         }
     }
 
-    /// The position of a revision, or where it would be inserted. New revisions are usually appended.
+    /// The index of a revision in `records`, or the index at which it would be inserted.
     private func position(of revision: TraceRevision) -> Int {
+        // New revisions usually go at the end, so check that before doing a binary search.
         if let last = records.last?.revision, (last.main, last.sub) < (revision.main, revision.sub) {
             return records.count
         }
@@ -117,7 +125,7 @@ package struct Keyspace: Hashable, Sendable {
     /// All keys with at least one record, sorted.
     package var keys: [ByteSlice] { Set(records.map(\.key)).sorted { $0.view < $1.view } }
 
-    /// Oldest first.
+    /// A key's records, oldest first.
     package func records(of key: ByteSlice) -> [Record] { records.filter { $0.key == key } }
 
     /// What a read at `revision` finds: the newest record of the key up to that revision. Nil if there is no such
@@ -129,7 +137,7 @@ package struct Keyspace: Hashable, Sendable {
 }
 
 extension CausalHistory {
-    /// The keys whose last recorded change is a put, sorted. Those of the `load` command are left out.
+    /// The keys that exist at the end of the history, sorted, except for those that the `load` command generated.
     package var storedKeys: [String] {
         let writes = (0..<count).compactMap { payload(RevisionWritten.self, at: $0) }
         var liveKeys: Set<String> = []

@@ -1,16 +1,18 @@
-// Replica.swift: the Raft state of one member, replayed from its events.
+// Replica.swift: reconstructs one member's Raft state from its trace events.
 //
-// Each event carries the values after the change, so replaying only copies them. Nothing is decided or computed here,
-// and a diagram shows only what was recorded.
+// To draw a member at some point in a run, we replay its events up to that point. Each event carries the new values, so
+// replaying mostly copies them. No Raft logic runs here, which means that a diagram only shows what was recorded.
 //
 //     raft-started            everything that the member recovered from disk
 //     role-changed, ...       role, term, vote, leader, commit
 //     entries-appended, ...   the log
-//     configuration-changed   the members of the cluster
+//     configuration-changed   the cluster's membership
 //
-// AFTER A RESTART, `configuration` can be older than before: the state machine reads it from its snapshot, and
-// then applies the committed membership changes again. `newestConfiguration` does not go back. It always belongs to the
-// highest membership change that was ever applied, which is what the TLA+ specification expects (TLAExport.swift).
+// A restart can move `configuration` backward, because the state machine loads it from a snapshot and then reapplies
+// the later membership changes. `newestConfiguration` never moves backward, as the TLA+ spec expects (TLAExport.swift).
+//
+// A trace can have gaps or be corrupt, so we can't assume that its indexes are consistent. That's why the index
+// arithmetic wraps instead of trapping.
 //
 // RULES    TraceModel-H2: no sequence of events can make this code trap.
 // READ NEXT  Keyspace.swift
@@ -18,7 +20,7 @@
 package import Identifiers
 package import Trace
 
-/// Whether the process of a member works.
+/// The state of a member's process.
 package enum Activity: String, Hashable, Sendable {
     case running, paused, down
 }
@@ -27,7 +29,7 @@ package enum Activity: String, Hashable, Sendable {
 package struct Replica: Hashable, Sendable {
     package let member: MemberID
     package private(set) var activity = Activity.running
-    /// Whether it has stopped because it is no longer a member.
+    /// Whether it stopped because it was removed from the cluster.
     package private(set) var isRemoved = false
     package private(set) var role = TraceRole.follower
     package private(set) var term = Term.zero
@@ -41,12 +43,11 @@ package struct Replica: Hashable, Sendable {
     package private(set) var commit = LogIndex.zero
     /// The last index that the state machine has applied.
     package private(set) var applied = LogIndex.zero
-    /// The last index that is durable, as reported by the writer of the log.
+    /// The last index that has been fsynced to the write-ahead log (WAL).
     package private(set) var durable = LogIndex.zero
     /// The index of the first entry in the log. If the log is empty, the index that the next entry will have.
     package private(set) var first = LogIndex(rawValue: 1)
-    /// Whether `first` is where the log begins. If older events are missing from the trace, earlier entries are
-    /// unknown.
+    /// Whether the real log also starts at `first`. If not, it may have earlier entries that the trace doesn't show.
     package private(set) var isLogStartKnown = false
     /// The term of the entry before `first`.
     package private(set) var baseTerm = Term.zero
@@ -60,7 +61,7 @@ package struct Replica: Hashable, Sendable {
     package private(set) var newestChange = LogIndex.zero
     /// While this member leads: how far it has replicated the log to each follower.
     package private(set) var progress: [MemberID: ProgressChanged] = [:]
-    /// The milliseconds that an injected fault adds to each of its messages.
+    /// The injected network latency for this member's messages, in milliseconds.
     package private(set) var delay = 0
 
     package init(_ member: MemberID) { self.member = member }
@@ -73,16 +74,17 @@ package struct Replica: Hashable, Sendable {
         let position = index.rawValue &- first.rawValue
         if position < UInt64(entries.count) { return entries[Int(position)].term }
 
+        // For the entry just before `first`, the subtraction wraps around to the maximum.
         return position == UInt64.max ? baseTerm : nil
     }
 
-    /// The first entry of a term. Nil if the log does not contain it.
+    /// The index of a term's first entry, or nil if that entry isn't in the log.
     package func first(of term: Term) -> LogIndex? {
         guard baseTerm < term, let position = entries.firstIndex(where: { $0.term == term }) else { return nil }
         return LogIndex(rawValue: first.rawValue &+ UInt64(position))
     }
 
-    /// Applies the next event of this member.
+    /// Applies the member's next event.
     package mutating func apply(_ event: Event) {
         switch event {
         case .raftStarted(let started): start(started)
@@ -125,6 +127,7 @@ package struct Replica: Hashable, Sendable {
         }
     }
 
+    /// Resets the state to what a starting member recovered from its disk.
     private mutating func start(_ started: RaftStarted) {
         activity = .running
         isLogStartKnown = true
@@ -158,7 +161,7 @@ package struct Replica: Hashable, Sendable {
         commit = changed.commit
         if changed.role != .leader { progress = [:] }
 
-        // The log has grown during a gap in the trace.
+        // If the member's log is longer than our copy, it grew during a gap in the trace. Skip ahead to its end.
         if changed.last > last { truncate(from: changed.last.after) }
     }
 
@@ -168,9 +171,9 @@ package struct Replica: Hashable, Sendable {
         entries += appended.entries
     }
 
-    /// Removes the entries from `index` on. An index before `first` removes all of them.
+    /// Makes the log end just before `index`. If that's outside the entries we have, we start over with none.
     private mutating func truncate(from index: LogIndex) {
-        // The entries in between are not in the trace, which does not mean that the log lacks them.
+        // Skipping ahead means that the real log has entries that we never saw.
         if index > last.after {
             isLogStartKnown = false
             baseTerm = .zero
@@ -186,6 +189,7 @@ package struct Replica: Hashable, Sendable {
         durable = min(durable, last)
     }
 
+    /// Replaces the whole log with a snapshot from the leader.
     private mutating func restore(_ snapshot: SnapshotRestored) {
         isLogStartKnown = true
         first = snapshot.index.after
@@ -195,8 +199,9 @@ package struct Replica: Hashable, Sendable {
         adopt(snapshot.configuration, at: snapshot.index)
     }
 
+    /// Drops the entries before the log's new first index.
     private mutating func compact(_ compacted: LogCompacted) {
-        // The log still has entries from before those that the trace shows.
+        // Nothing changes for us if the real log still starts before the first entry that we know about.
         if !isLogStartKnown, !entries.isEmpty, compacted.first < first { return }
 
         isLogStartKnown = true
@@ -221,14 +226,14 @@ package struct Replica: Hashable, Sendable {
 }
 
 extension Collection where Element == Replica {
-    /// The member that leads the cluster: the leader of the highest term whose process is not down. Until it learns of
-    /// a later term, an older leader believes that it still leads.
+    /// The leader with the highest term, among the members that aren't down. There can be several to choose from,
+    /// because a stale leader keeps its role until it learns of a later term.
     package var leader: Replica? {
         let leaders = filter { $0.role == .leader && $0.activity != .down }
         return leaders.max { ($0.term, $0.member) < ($1.term, $1.member) }
     }
 
-    /// The members according to the leader, unless another member has recorded a later change.
+    /// The cluster's membership according to the leader, unless another member has applied a later change.
     package var configuration: TraceConfiguration {
         guard let newest = self.max(by: { ($0.newestChange, $0.member) < ($1.newestChange, $1.member) }) else {
             return TraceConfiguration()
@@ -239,6 +244,6 @@ extension Collection where Element == Replica {
 }
 
 extension LogIndex {
-    /// The next index. The largest one stays as it is, because a damaged trace must not stop the program.
+    /// The next index. It saturates at the maximum, so that a corrupt trace can't cause an overflow.
     package var after: LogIndex { LogIndex(rawValue: max(rawValue, rawValue &+ 1)) }
 }

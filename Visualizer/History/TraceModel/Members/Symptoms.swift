@@ -1,4 +1,7 @@
-// Symptoms.swift: the trouble that members observed, as intervals.
+// Symptoms.swift: turns the members' symptom reports into intervals.
+//
+// A symptom is a problem that a member observed, such as a stalled disk or a peer that has gone silent. Outside of
+// fault injection, symptoms are our evidence for what went wrong. All times here are in nanoseconds unless noted.
 //
 // A member records a symptom once it has lasted a while, and again when it ends (SymptomMonitor.swift). Each of those
 // events says how long ago the symptom began, so either one is enough to find its start:
@@ -14,22 +17,25 @@
 package import Identifiers
 import Trace
 
+/// A problem that one member observed.
 struct Symptom: Hashable, Sendable {
     let observer: MemberID
     let kind: TraceSymptom
+    /// The other member involved, or `.none` if the problem is the observer's own.
     var peer = MemberID.none
 
+    /// Whether the observer stopped hearing from `peer`.
     var isSilence: Bool { kind == .peerSilent || kind == .leaderSilent }
 }
 
 extension CausalHistory {
-    /// If a symptom returns within this many nanoseconds, we treat it as one. A very slow disk stalls on every fsync.
+    /// If a symptom returns within this time, we treat it as continuous. A very slow disk stalls on every fsync.
     private static let shortestRecovery: Int64 = 20_000_000
     /// How long before a symptom's reported start we still accept a related event from another member, and vice versa.
     private static let reportTolerance: Int64 = 20_000_000
     /// Peers close a connection that has been silent for a little longer than this.
     private static let connectionTimeout: Int64 = 3_000_000_000
-    /// How far one running member's trace file may trail the others'.
+    /// How far one running member's trace file may trail the others'. It's also our margin for "shortly after".
     private static let traceLag: Int64 = 300_000_000
     /// A leaderless member campaigns at least every two election timeouts, which fit in this many symptom thresholds.
     private static let thresholdsPerCampaign: Int64 = 3
@@ -40,7 +46,8 @@ extension CausalHistory {
         return Set(unmonitored.map(\.member)).sorted()
     }
 
-    /// In nanoseconds. It's 0 if the process recorded no symptoms.
+    /// How long a symptom had to last to be reported in a lane (one boot of one member). 0 if it doesn't report
+    /// symptoms.
     func symptomThreshold(of lane: Lane) -> Int64 {
         let started = payload(MemberStarted.self, at: lane.events.first)
         return Self.nanoseconds(milliseconds: started?.symptomThreshold ?? 0)
@@ -52,7 +59,7 @@ extension CausalHistory {
         return min(max(0, Int64(milliseconds)), maxMilliseconds) * 1_000_000
     }
 
-    // MARK: Pairing the events
+    // MARK: - Building the intervals
 
     /// All symptoms, oldest first. One that is still active when the traces end lasts until `Int64.max`.
     func findSymptoms() -> [Interval<Symptom>] {
@@ -143,7 +150,7 @@ extension CausalHistory {
 
     // MARK: - Silent peers
 
-    /// Whether a silence is only Raft at work: a member that still has a leader doesn't answer a vote request.
+    /// Whether a peer only seemed silent because it ignored a vote request, as a member that still has a leader should.
     func isIgnoredVoteRequest(_ silence: Interval<Symptom>) -> Bool {
         guard silence.value.kind == .peerSilent else { return false }
         let observer = silence.value.observer
@@ -224,7 +231,6 @@ extension CausalHistory {
         let hasReportedSilentLeader = symptoms.contains {
             $0.value.observer == member && $0.value.kind == .leaderSilent && $0.contains(moments[lastEvent])
         }
-    // MARK: Traces that just end
 
         // A running member that loses contact reports that within the threshold. After that it only records campaigns.
         let maxQuietTime: Int64

@@ -1,26 +1,36 @@
-// DecisionTracker.swift: the input on which a member decided something, and the rule that it followed.
+// DecisionTracker.swift: finds the yes-or-no decisions that members made, and the Raft rules behind them.
 //
-//     a request for a vote arrives                         does the member grant it?
-//     the leader learns that a disk has a new entry        is the entry committed now?
+// The replay page can stop when a member receives an input and ask the viewer to predict what it will do:
 //
-// The outcome is what the member did next, so a trace that ends before then has no decision.
+//     input                                                  question
+//     a vote request arrives                                 Does the member grant its vote?
+//     the leader learns that a member has fsynced an entry   Is the entry committed now?
+//
+// We read the answer from the member's later events instead of reimplementing Raft. If the trace ends before the answer
+// is clear, no decision is reported.
 //
 // READ NEXT  Episodes.swift
 
 package import Identifiers
 package import Trace
 
+/// A member's yes-or-no response to one input.
 package struct Decision: Sendable {
     package enum DecisionKind: Sendable {
+        /// Whether to grant a vote request.
         case vote(request: TraceMessage)
+        /// Whether the leader of this term can commit an index, now that `holder` has it on disk.
         case commit(LogIndex, Term, holder: MemberID)
     }
 
     package let kind: DecisionKind
+    /// The event that delivered the input.
     package let input: Int
+    /// Whether the vote was granted or the entry committed.
     package fileprivate(set) var isYes = false
 }
 
+/// Follows a `HistoryCursor` and reports each decision once its outcome is known.
 package struct DecisionTracker: Sendable {
     /// For each leader, the commit decision whose outcome we haven't seen yet.
     private var pendingCommits: [MemberID: Decision] = [:]
@@ -79,7 +89,7 @@ package struct DecisionTracker: Sendable {
     }
 }
 
-/// The rule of Raft by which a message has its effect.
+/// The Raft rule that explains a member's reaction to a message.
 package enum AppliedRule: Sendable {
     /// The leader commits an entry once a majority has it.
     case majority(LogIndex)
@@ -94,7 +104,8 @@ package enum AppliedRule: Sendable {
 }
 
 extension CausalHistory {
-    /// Nil unless `cause` is the receipt of a message, and `event` a decision about it.
+    /// The rule by which the message received at `cause` led to `event`. Nil if `cause` isn't a receive event or none
+    /// of the rules applies.
     package func rule(behind event: Int, after cause: Int) -> AppliedRule? {
         guard let message = payload(RaftMessageReceived.self, at: cause)?.message else { return nil }
         return switch record(at: event).event {

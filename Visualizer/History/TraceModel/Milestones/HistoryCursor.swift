@@ -1,57 +1,64 @@
-// HistoryCursor.swift: a history one event at a time, with the state of the members and what each event means.
+// HistoryCursor.swift: walks through a history one event at a time, tracking each member's state.
 //
-// An event alone often says too little. "n1 is a follower" is the end of a leadership only if n1 has led until then, and a
-// vote is refused for a reason that only the voter's log shows. These conclusions are drawn here, once:
+// An event often can't be interpreted by itself. "n1 is a follower" means that n1 stepped down only if it was the
+// leader until then, and it takes the voter's log to explain a rejected vote. The cursor replays the events in time
+// order and annotates each one with such conclusions, so the event list and the replay page don't have to work them
+// out:
 //
-//     events --Chronicle--> milestones --> the event list and the replay, which show them one after the other
+//     CausalHistory --> HistoryCursor --> AnnotatedEvent, EventContext --> event list, replay page
 //
 // READ NEXT  Milestone.swift
 
 package import Identifiers
 package import Trace
 
-/// One event at its position in the order of time.
+/// A decoded event, with what the cursor concluded about it.
 package struct AnnotatedEvent: Sendable {
+    /// The event's index in the history.
     package let event: Int
     /// Its position in `CausalHistory.order`.
     package let position: Int
     package let record: TraceRecord
     /// Nil for messages and bookkeeping.
     package let milestone: Milestone?
+    /// The network links that the event cut or healed, if any.
     package let linkChange: CutLinks.Change?
 
+    /// How many Raft log entries the event appended.
     package var appendedCount: Int { EntriesAppended.payload(of: record.event)?.entries.count ?? 0 }
 }
 
-/// What the description of an event depends on, besides the event itself.
+/// Facts from elsewhere in the history that are needed to describe an event.
 package enum EventContext: Sendable {
-    /// The last event of a message: its receipt, or its sending if no receipt was recorded.
+    /// A message's last event: its receive event, or its send event if no receive was recorded.
     case message(SentMessage)
-    /// The sending of a message that is received later, or that was merged with an equal one.
+    /// The send event of a message that's received later, or that was merged with an identical one.
     case departure(SentMessage)
     /// A server writes a message to its connection.
     case transmission
-    /// A second receipt, or one whose sending is in no trace.
+    /// A message arrives for a second time, or no trace has its send event.
     case unmatchedReceive(TraceMessage, isDuplicate: Bool)
+    /// A member rejects or ignores a vote request.
     case refusal(VoteRejection)
-    /// A member that is new, has restarted or lags applies changes that do not describe the cluster any more.
+    /// A new, restarted or lagging member applies an old membership change while catching up.
     case outdatedConfiguration(ConfigurationChanged)
-    /// Tools request the status of each member several times per second.
+    /// A status request or its reply. Tools poll each member's status several times per second.
     case statusRequest
 }
 
+/// An iterator over a history that also knows the cluster's state after the event it last returned.
 package struct HistoryCursor: Sendable {
-    /// The members and their links after the last occurrence.
     package private(set) var replicas: [MemberID: Replica] = [:]
     package private(set) var links = CutLinks()
     let history: CausalHistory
     private var remaining: ArraySlice<CausalHistory.DisplayedEvent>
-    /// For each member, the commit index with which its process has started.
+    /// Each member's commit index when its process started.
     private var initialCommits: [MemberID: LogIndex] = [:]
     /// Each member's current election timeout, in ticks.
     private var electionTimeouts: [MemberID: Int] = [:]
 
-    /// Leaves out what a paused process recorded, if it never continued.
+    /// Visits the events of the given kinds, or of all kinds if nil. Skips what a process recorded during a pause that
+    /// never ended, since no other member could have noticed it.
     package init(_ history: CausalHistory, only kinds: EventKinds? = nil) {
         self.history = history
         let events = history.displayOrder { event in
@@ -61,7 +68,8 @@ package struct HistoryCursor: Sendable {
         remaining = events[...]
     }
 
-    /// Leaves out how requests were handled, and the stray messages of an outline. What remains is enough to draw the members.
+    /// Visits only what's needed to draw the members. Skips request handling, and messages from the parts of a long
+    /// trace that weren't read in full.
     package init(ofMembers history: CausalHistory) {
         self.init(history)
         let messages = EventKinds(RaftMessageSent.kind, RaftMessageTransmitted.kind, RaftMessageReceived.kind)
@@ -79,6 +87,7 @@ package struct HistoryCursor: Sendable {
 
     package var remainingEvents: [Int] { remaining.map(\.event) }
 
+    /// Applies the next event to the cluster's state and returns it. Returns nil at the end of the history.
     package mutating func next() -> AnnotatedEvent? {
         guard let displayed = remaining.popFirst() else { return nil }
         let record = history.record(at: displayed.event)
@@ -99,16 +108,16 @@ package struct HistoryCursor: Sendable {
             linkChange: linkChange)
     }
 
-    /// If a trace begins in the middle, a replica is a follower only because no event has reported its role yet.
+    /// Whether any event so far has revealed the member's role. Until then, its replica defaults to being a follower.
     package func knowsRole(of member: MemberID) -> Bool {
         initialCommits[member] != nil || currentTerm(of: member) > .zero
     }
 
-    /// For an excerpt. A log contains what is committed, even if the events that appended it are missing.
+    /// Moves the end of the member's log up to its commit index. A partly read trace may lack the append events, but a
+    /// member can only have committed entries that reached its log.
     package mutating func skipMissingEntries(of member: MemberID) { replicas[member]?.skipMissingEntries() }
 
     private func currentTerm(of member: MemberID) -> Term { replicas[member]?.term ?? .zero }
-    // MARK: About the last occurrence
 
     // MARK: - Interpreting the current event
 

@@ -1,10 +1,18 @@
-// Milestone.swift: the part that an event plays in an election, a repair, a write or a read.
+// Milestone.swift: classifies events by the part they play in an election, a log repair or a request.
+//
+// Most of a trace is messages and bookkeeping. A milestone is an event that someone following the cluster would care
+// about. Event kinds alone are too coarse for that: the same role-changed event can report a campaign, an election win
+// or a leader stepping down. `HistoryCursor` attaches a milestone to each such event, so that all views classify it
+// alike.
+//
+// `VoteRejection` adds the reason why a candidate didn't get a vote, which we reconstruct from the voter's state.
 //
 // READ NEXT  DecisionTracker.swift
 
 package import Identifiers
 package import Trace
 
+/// What a significant event means.
 package enum Milestone: Sendable {
     /// A member's process starts.
     case start
@@ -52,9 +60,10 @@ package enum Milestone: Sendable {
     /// The server rejects a request, or Raft rejects a proposed entry.
     case rejection, rejectedProposal
 
-    /// Events were not recorded.
+    /// Some events weren't recorded.
     case gap
 
+    /// Classifies an event, given its member's role just before it. Returns nil if the event isn't a milestone.
     init?(_ event: Event, earlierRole: TraceRole?) {
         switch event {
         case .memberStarted: self = .start
@@ -95,27 +104,35 @@ package enum Milestone: Sendable {
         }
     }
 
+    /// The milestones that report a member's role.
     package static let roles: [Milestone] = [.preCampaign, .campaign, .elected, .stepDown, .role]
+    /// The milestones for starts, stops and injected faults.
     package static let disturbances: [Milestone] = [.start, .end, .links, .fault]
+    /// The milestones that show something going wrong.
     package static let failures: [Milestone] = [
         .lostQuorum, .overdueDisk, .truncation, .failedReply, .rejection, .rejectedProposal, .gap,
     ]
 }
 
-/// Why a member rejects or ignores a request for its vote.
+/// Why a member rejected or ignored a vote request.
 package enum VoteRejection: Hashable, Sendable {
+    /// The voter has already voted for another candidate in this term.
     case votedFor(MemberID, Term)
+    /// The voter already has a leader in this term.
     case follows(MemberID, Term)
-    /// With the last entry of the candidate.
+    /// The candidate's log, which ends with this term and index, is behind the voter's.
     case staleLog(Term, LogIndex)
+    /// The voter is the leader itself.
     case leads
+    /// The voter has heard from its leader recently.
     case hearsLeader
-    /// A member that cannot campaign, because its disk hangs, restarts its timer.
+    /// The voter timed out too, but a hung disk kept it from campaigning. Its election timer restarted anyway, so it
+    /// ignores candidates as if it had just heard from the leader.
     case timerRestarted
-    /// The trace lacks the voter's log, or no rule of Raft explains it.
+    /// The trace lacks the voter's log, or no Raft rule explains the rejection.
     case unexplained
 
-    /// Nil if the event is not a refusal. Without a voter, a rejection that no vote explains is attributed to the log.
+    /// Returns nil unless the event rejects or ignores a vote request. `voter` is the member's state, if known.
     package init?(_ event: Event, by voter: Replica?) {
         switch event {
         case .voteIgnored where voter?.role == .leader: self = .leads

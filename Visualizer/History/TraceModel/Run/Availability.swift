@@ -34,14 +34,14 @@ package enum Outage: CaseIterable, Sendable {
     case applyStalled
 }
 
-/// The evidence about one moment.
+/// Decides whether writes could succeed, given the members' states and the symptoms they observed at one moment.
 struct Availability {
     let members: [MemberID: MemberState]
-    /// A write needs a majority of each list. There are two during a joint configuration.
+    /// A write needs a majority of each nonempty list. There are two during a joint configuration.
     let voterLists: [[MemberID]]
     let symptoms: Set<Symptom>
 
-    /// The member that leads a quorum. If its state is unknown, all we know is that it might.
+    /// The member that leads a quorum, if any. A member whose state is unknown counts if it could be doing so.
     var leader: MemberID? {
         // Believing you're the leader isn't enough: an isolated leader keeps its role for a while but can't commit.
         let possibleLeaders = members.filter { member, state in
@@ -51,6 +51,7 @@ struct Availability {
         return possibleLeaders.max { ($0.value.term, $0.key) < ($1.value.term, $1.key) }?.key
     }
 
+    /// Checks steps 2 to 4 for a leader that has a quorum. Returns nil if nothing is known to block writes.
     func outage(under leader: MemberID) -> Outage? {
         if reports(leader, .transferStalled) { return .transferStalled }
         if reports(leader, .commitsStalled) { return .commitsStalled }
@@ -59,8 +60,7 @@ struct Availability {
         return nil
     }
 
-    /// The active alarms, or nil if no member in the quorum has a trace. We ask the leader if we can, because a follower
-    /// may still be replaying old entries.
+    /// The active alarms, or nil if no member in the quorum has a trace.
     func alarms(under leader: MemberID) -> [TraceAlarm]? {
         // Prefer the leader's trace, because a follower may still be replaying old entries.
         let quorum = [leader] + supporters(of: leader)
@@ -104,8 +104,8 @@ extension [Interval<Phase>] {
     /// How many nanoseconds we allow for stopping all the members. A final outage that lasts longer is reported.
     private static var longestShutdown: Int64 { 1_000_000_000 }
 
-    /// The run's outages, each with the reason that lasted longest. Waiting for the very first leader doesn't count, and
-    /// neither does shutting the whole cluster down at the end.
+    /// The run's outages. Waiting for the very first leader doesn't count, and neither does shutting the whole cluster
+    /// down at the end.
     package var outages: [Interval<Outage>] {
         // An outage can go through several reasons. We report it once, with the reason that lasted longest.
         let phases = Array(dropFirst(startupPhaseCount))

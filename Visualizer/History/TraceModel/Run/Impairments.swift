@@ -1,5 +1,8 @@
 // Impairments.swift: decides which member a symptom points to.
 //
+// A symptom is what a member observed (Symptoms.swift), and an impairment is what we conclude about a member from it.
+// We mark impairments in the run's phases, the intervals in which no member's state changes.
+//
 // A stalled process or disk is easy, because the member reports it about itself. Silence is harder, since it has two
 // ends. When a leader's network fails, the leader finds its healthy followers silent, and they say the same of it:
 //
@@ -10,8 +13,8 @@
 // While a leader has a quorum we take its word, because it talks to everybody. Otherwise we look for the simplest
 // explanation of all the broken links, which here is n1. If the evidence is symmetric, we mark both ends.
 //
-// A mark only repeats what was observed. "Silent" could mean a firewall, a cable or an overloaded switch. If a crash or
-// an injected fault already explains a symptom, the lane shows that instead.
+// An impairment doesn't name a root cause. "Silent" could mean a firewall, a cable or an overloaded switch. If a crash
+// or an injected fault already explains a symptom, the timeline shows that instead.
 //
 // SHOWN BY   SymptomTests, test_real_faults.py
 // READ NEXT  PhaseChanges.swift
@@ -34,6 +37,7 @@ package enum Impairment: Sendable {
     package var isSilence: Bool { self == .silent || self == .unanswered }
 }
 
+/// Fills in each member's `impairment` and `hasRecovered` in a run's phases.
 struct ImpairmentFinder {
     /// How many nanoseconds we allow the cluster to settle after a change. A shorter impairment is dropped as a side
     /// effect, such as a restarted member that hasn't reconnected yet. We also look this far to either side of a change
@@ -70,6 +74,7 @@ struct ImpairmentFinder {
         return first..<end
     }
 
+    /// The phase at a moment, or nil before the first one.
     private func phase(at moment: Int64) -> Phase? {
         let firstLater = phases.partitioningIndex { $0.start > moment }
         return phases[..<firstLater].last?.value
@@ -100,8 +105,9 @@ struct ImpairmentFinder {
         }
     }
 
-    // MARK: Silence
+    // MARK: - Silence
 
+    /// Marks the followers that a leader with a quorum isn't hearing from.
     private mutating func markSilentFollowers() {
         for silence in symptoms where silence.value.kind == .peerSilent {
             for index in phaseIndexes(during: silence) where phases[index].value.leader == silence.value.observer {
@@ -219,7 +225,7 @@ struct ImpairmentFinder {
         for index in phaseIndexes(during: period) { phases[index].value.members[member]?.impairment = impairment }
     }
 
-    /// A mark also ends when another fault hides it or its only witness crashes, and that's no recovery.
+    /// Sets `hasRecovered` in the phase after each impairment, if the problem really went away.
     private mutating func markRecoveries(of member: MemberID) {
         for period in impairments(of: member) {
             let nextPhase = phaseIndexes(during: period).upperBound
@@ -240,6 +246,7 @@ struct ImpairmentFinder {
 }
 
 extension Symptom {
+    /// Whether this symptom is evidence that `member` has the impairment.
     fileprivate func supports(_ impairment: Impairment, of member: MemberID) -> Bool {
         switch impairment {
         case .stalled: observer == member && kind == .processStalled
@@ -264,16 +271,17 @@ extension MemberState {
 }
 
 extension Phase {
+    /// Whether an injected cut or delay accounts for a silence.
     fileprivate func hasNetworkFault(for silence: Symptom) -> Bool {
         if isCut(silence.observer, from: silence.peer) { return true }
 
         // A long delay looks like silence until the first late reply arrives. It applies twice per round trip.
         let settlingMilliseconds = ImpairmentFinder.settlingTime / 1_000_000
-        // A long delay looks like silence until the first late reply arrives.
         let delays = [silence.observer, silence.peer].map { members[$0]?.delay ?? 0 }
         return delays.contains { $0 >= settlingMilliseconds / 2 }
     }
 
+    /// Whether a silence is accounted for by an injected network fault, or by an end that isn't known to be working.
     fileprivate func explains(_ silence: Symptom) -> Bool {
         hasNetworkFault(for: silence) || [silence.observer, silence.peer].contains { members[$0]?.isWorking != true }
     }

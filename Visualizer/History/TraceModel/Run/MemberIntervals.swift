@@ -1,26 +1,27 @@
-// MemberIntervals.swift: the state of each member at any moment.
+// MemberIntervals.swift: works out the state of each member at any moment.
 //
-// A member doesn't have one status. It can be paused when a read arrives and a follower by the time it answers. So we keep its
-// state as intervals, and both the timeline and the episode diagrams look up the moment they're drawing:
+// A member can be paused when a read arrives and a follower by the time it answers. So we keep its state as intervals,
+// and both the timeline and the episode diagrams look up the moment (a clock-corrected timestamp) they're drawing:
 //
-//     roles    |---- leader, term 2 ----------|---- follower, term 3 ----|         `roles`, in this file
-//     faults               |---- paused ------|      |-- slow disk --|             InjectedFaults.swift
-//     symptoms             |---- stalled -----|        |- fsync -|               Symptoms.swift
-//     gaps                                                               |-- ? --| `gaps`, in this file
+//     roles    |---- leader, term 2 ----------|---- follower, term 3 ----|          `findRoles`
+//     faults               |---- paused ------|      |-- slow disk --|              InjectedFaults.swift
+//     symptoms             |---- stalled -----|      |---- fsync ----|              Symptoms.swift
+//     gaps                                                               |-- ? --|  TraceGaps.swift
 //     phases   |           |                  |      |               |   |       |
 //
-// A phase is a stretch in which nothing changes for any member. That makes it the right unit for questions about the whole
-// cluster, such as whether a leader had a quorum.
+// Splitting the run at all of those boundaries gives its phases, in which nothing changes for any member (Phase.swift).
 //
-// READ NEXT  Symptoms.swift
+// READ NEXT  Interval.swift
 
 import Identifiers
 import Trace
 
-/// The role, term and configuration of every member from one event until the next change. The replicas' logs aren't kept current.
+/// Every member's role, term and configuration, from one event until the next that could change them.
 struct RoleInterval: Sendable {
+    /// The event that starts the interval.
     let event: Int
     let milestone: Milestone?
+    /// The members after that event. Their logs aren't kept up to date.
     let replicas: [MemberID: Replica]
 }
 
@@ -62,14 +63,17 @@ extension CausalHistory {
         return current?.replicas ?? [:]
     }
 
+    /// The members' roles after all events up to and including `moment`.
     func roles(at moment: Int64) -> [MemberID: Replica] {
         let firstLater = roles.partitioningIndex { moments[$0.event] > moment }
         return firstLater > 0 ? roles[firstLater - 1].replicas : [:]
     }
 
+    // MARK: - Phases
 
-    /// Consecutive phases from the first event until `end`.
+    /// Divides the time from the first event until `end` into consecutive phases.
     package func phases(until end: Int64) -> [Interval<Phase>] {
+        // Collect every moment at which some member's state may change.
         let start = moments.min() ?? end
         var boundaries = [start]
         boundaries += roles.map { moments[$0.event] }
@@ -89,6 +93,7 @@ extension CausalHistory {
 
     /// The cluster at one moment. It lacks the impairments, which depend on what came before and after.
     func phase(at moment: Int64) -> Phase {
+        // Until a trace reveals the configuration, assume that every member is a voter.
         let replicas = roles(at: moment)
         let configuration = replicas.values.configuration
         let voters = configuration.voters.isEmpty ? members : configuration.voters
@@ -124,6 +129,7 @@ extension CausalHistory {
 
     /// A member's state, except for its links and membership. `replica` is nil if it hasn't reported any state yet.
     private func state(of member: MemberID, replica: Replica?, at moment: Int64, activeFaults: [Fault]) -> MemberState {
+        // A member that isn't known to be up has no role to show.
         if isRemoved(member, at: moment) || replica?.isRemoved == true { return MemberState(.removed) }
         if gaps[member, default: []].contains(where: { $0.contains(moment) }) { return MemberState(.unknown) }
         if disappearances.contains(where: { $0.value == member && $0.contains(moment) }) { return MemberState(.silent) }

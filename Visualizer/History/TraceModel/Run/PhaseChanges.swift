@@ -1,22 +1,25 @@
 // PhaseChanges.swift: what changed from one phase of a run to the next.
 //
-// We find events such as "n1 crashes" by comparing each phase with the one before, instead of reading them off the
-// trace. That way it makes no difference whether a fault was injected or only observed, and a caption can't disagree
-// with the lanes. The timeline's notes and the fault steps of an episode both come from here.
+// A phase is an interval in which no member's state changes (Phase.swift). We find changes such as "n1 crashes" by
+// comparing each phase with the one before, instead of reading them off the trace. That way it makes no difference
+// whether a fault was injected or only observed, and a caption can't disagree with the states that are drawn next to
+// it. The timeline's notes and an episode's fault steps both come from here.
 //
 // READ NEXT  RunSummary.swift
 
 package import Identifiers
 import Trace
 
+/// One difference between a phase and the next, in either a member or the network.
 package struct PhaseChange {
     package enum Kind: Hashable {
         case added(isLearner: Bool), promoted, removed
         case started, crashed, stopped, restarted, paused, resumed
+        /// A gap in the member's trace begins or ends.
         case becameUnknown, becameKnown
         case impaired(Impairment), recovered(Impairment)
         case won(Term), steppedDown
-        /// The member was already leader when its record began.
+        /// The member was already the leader when its trace began or resumed.
         case leads(Term)
         case diskSlowed(milliseconds: Int), diskHung, diskRecovered
         /// A delay of 0 ends the previous one.
@@ -25,8 +28,9 @@ package struct PhaseChange {
     }
 
     package let kind: Kind
-    /// It's `.none` for a change to the links.
+    /// The member that changed, or `.none` for a change to the links.
     package let member: MemberID
+    /// When the change began, in nanoseconds.
     package let moment: Int64
     package let before: Phase
     /// The first phase in which the change is complete.
@@ -63,13 +67,14 @@ package struct PhaseChange {
         return true
     }
 
-    /// Without a leader nobody talks to a follower, so its silence only shows when somebody campaigns. It may have begun
-    /// much earlier.
+    /// Whether this is a silence that may have begun much earlier. Without a leader, nobody talks to a follower, so its
+    /// silence only shows when somebody campaigns.
     package var isLateDiscovery: Bool {
         guard case .impaired(let impairment) = kind, impairment.isSilence else { return false }
         return before.leader == nil && !affectsLeader
     }
 
+    /// Whether the change involves the member that was the leader just before it.
     package var affectsLeader: Bool { members.contains { $0 == before.newestLeader } }
 }
 
@@ -83,6 +88,7 @@ extension [Interval<Phase>] {
     /// Each member reports its part of a network change separately. We merge reports within this many nanoseconds.
     private static var linkMergeWindow: Int64 { 200_000_000 }
 
+    /// The phase at a moment. A moment outside the run gets the nearest phase, or an empty one if there are none.
     package func phase(at moment: Int64) -> Phase {
         let firstLater = partitioningIndex { $0.start > moment }
         let nearest = self[..<firstLater].last ?? first
@@ -134,6 +140,7 @@ extension [Interval<Phase>] {
 }
 
 extension PhaseChange.Kind {
+    /// Combines two changes that both cut links or both restore them. Returns nil for any other pair.
     fileprivate func merged(with next: Self) -> Self? {
         switch (self, next) {
         case (.cut(let links), .cut(let nextLinks)): .cut(links + nextLinks)
@@ -155,6 +162,7 @@ extension Phase {
         members[member]?.unreachable.contains(peer) == true
     }
 
+    /// The cut links between these members, each listed once.
     package func cutLinks(among members: [MemberID]) -> [MemberLink] {
         var links: [MemberLink] = []
         for (index, member) in members.enumerated() {
@@ -259,7 +267,8 @@ extension MemberState {
 }
 
 extension CausalHistory {
-    /// If only one running member reported a cut, all we know is that its own messages were dropped.
+    /// The only member that reported a cut even though all its ends were running, or nil if that's not the case. Such a
+    /// cut may be one-way: all we know is that this member's outgoing messages were dropped.
     package func onlySender(affectedBy cut: PhaseChange) -> MemberID? {
         guard cut.members.allSatisfy({ cut.after.value.members[$0]?.presence == .running }) else { return nil }
         let reports = faults.filter { fault in

@@ -1,10 +1,15 @@
 // RunRequests.swift: every client request as an interval, from its arrival to its reply or cancellation.
 //
-// A request has two outcomes: what the client was told, and what happened to the data. They differ when a write times out and
-// is committed anyway, so we keep both.
+// A request has two outcomes: what the client was told, and what happened to the data. They differ when a write times
+// out and is committed anyway, so we keep both.
 //
-// Nobody wants to see 6,000 bars. Requests from the `load` command, and any burst of more than 30 requests without a pause of
-// half a second, count as load and are only drawn as a rate.
+// The timeline can't draw thousands of requests one by one, so we sort them into three groups:
+//
+//     load         from the `load` command, or part of a large burst      drawn as a rate
+//     routine      health checks, lock traffic and lease renewals         drawn only if they don't succeed
+//     individual   everything else                                        drawn as a bar each
+//
+// A request is identified by its arrival, the event at which a member received it. Times are in nanoseconds.
 //
 // READ NEXT  StaleReadDetector.swift
 
@@ -12,16 +17,18 @@ import Bytes
 import Identifiers
 package import Trace
 
-/// All that we keep of a request that is part of a load.
+/// A request that only contributes to a rate, so we keep few details.
 package struct LoadRequest: Sendable {
-    /// The keys of the `load` command start with this.
+    /// The prefix of the keys that the playground's `load` command uses.
     package static let prefix = "load/"
 
     package let isWrite: Bool
     package var reply = ClientReply.missing
 }
 
+/// One client request, with its outcome and its effect on the data.
 package struct RunRequest {
+    /// How the request ended from the client's point of view.
     package enum Outcome: Equatable {
         case success
         /// The client got an error, with this message if it's known.
@@ -36,26 +43,31 @@ package struct RunRequest {
         case notRecorded
     }
 
-    /// The event, the request and its episode are nil if a prompt knows the request but no member recorded it.
+    /// The arrival event. Like `received` and `episode`, it's nil for a prompt request that no member recorded.
     package var arrival: Int?
     package var received: RequestReceived?
     package var episode: Episode?
+    /// The command that sent it, if it was entered at a playground prompt.
     package var promptRequest: PromptRequest?
     package var outcome = Outcome.pending
     /// Its log entry, if any member applied it.
     package var entry: StoreActivity.Entry?
+    /// Whether the member proposed it to Raft.
     package var isProposed = false
     /// Whether another entry took its place, so it can never take effect.
     package var isDiscarded = false
+    /// For a read, what the store found.
     package var range: RangeEvaluated?
-    /// Whether the timeline numbers it.
+    /// Whether the timeline lists it as a numbered episode.
     package var isEpisode = false
-    /// For a stale read, what it should have seen.
+    /// For a stale read, the write that it should have seen.
     package var missed: MissedWrite?
 }
 
+/// All of a run's client requests, grouped by how the timeline draws them.
 package struct RunRequests {
-    /// More requests than this without such a pause, in nanoseconds, are a load.
+    /// Requests that arrive less than `pause` apart form a burst, and a burst of more than `count` is treated as load.
+    /// A higher count would show more detail, at the cost of a more crowded timeline.
     static let burst = (count: 30, pause: Int64(500_000_000))
 
     private struct Arrival {
@@ -72,6 +84,7 @@ package struct RunRequests {
 
     /// The requests that are drawn one by one, oldest first.
     package private(set) var individual: [Interval<RunRequest>] = []
+    /// The requests that are drawn as a rate, oldest first.
     package private(set) var load: [Interval<LoadRequest>]
     /// The stale reads, including those that are part of a load.
     package private(set) var stale: [Interval<RunRequest>] = []
@@ -100,7 +113,6 @@ package struct RunRequests {
             if key.view.starts(with: loadPrefix.view) {
                 addToLoad(request)
             } else if isRoutine(request, key: key, store: store) {
-                // Monitoring sends these all the time, and only a failure is news.
                 if request.value.outcome != .success { individual.append(request) }
             } else if let previous = bursts.last?.last, request.start - previous.start < Self.burst.pause {
                 bursts[bursts.count - 1].append(request)
@@ -224,6 +236,7 @@ package struct RunRequests {
             request.missed = staleReads.missedWrite(of: arrival.event, range)
         }
 
+        // A write's episode ends when the write takes effect, which can be long after the client gave up.
         let episode = Episode(
             arrival.request.method == .range ? .read : .write, of: [history.member(at: arrival.event)],
             at: arrival.event,

@@ -1,8 +1,8 @@
 // RunSummary.swift: a whole run at a glance, and its numbered episodes.
 //
-// A trace has hundreds of events per second even when nothing happens. `RunSummary` reduces them to what the timeline draws: the
-// members' phases, the clients' requests and the lifetimes of leases, locks and keys. It needs no Raft messages, so it works
-// just as well on the outline of a long trace (RunReader.swift).
+// A trace has hundreds of events per second even when nothing happens. `RunSummary` reduces them to what the timeline
+// draws: the members' phases, the clients' requests and the lifetimes of leases, locks and keys. It needs no Raft
+// messages, so it works just as well on the outline of a long trace (RunReader.swift).
 //
 // An episode is a part of the run that has a diagram of its own:
 //
@@ -17,6 +17,7 @@
 package import Identifiers
 import Trace
 
+/// A part of the run that has its own diagram. Its times are clock-corrected timestamps in nanoseconds.
 package struct Episode: Sendable {
     package enum Kind: String, Sendable { case election, replication, write, read }
 
@@ -35,7 +36,7 @@ package struct Episode: Sendable {
     package let start: Int64
     /// When the election was won or the request took effect.
     package var end: Int64
-    /// For replication: since when the members were unavailable.
+    /// For replication: when the members became unavailable, or nil if they only had to discard entries.
     package var unavailableSince: Int64?
     /// For replication: whether they had to discard entries.
     package var discards = false
@@ -49,6 +50,7 @@ extension Episode {
     /// If a member discards entries within this many nanoseconds of coming back, we treat that as part of its catch-up.
     private static let catchUpWindow: Int64 = 3_000_000_000
 
+    /// Creates an episode that starts at `event`.
     init(_ kind: Kind, of members: [MemberID], at event: Int, until end: Int64, in history: CausalHistory) {
         let record = history.record(at: event)
         let start = kind == .election ? history.moment(of: event) : history.recordedMoment(of: event)
@@ -56,7 +58,7 @@ extension Episode {
         anchor = Anchor(origin: TraceOrigin(member: record.member, epoch: record.epoch), sequence: record.sequence)
     }
 
-    /// The end of a silence can be reported just after the first message has had its effect.
+    /// Whether this replication episode is about `member` and began shortly before `moment`.
     fileprivate func isReturn(of member: MemberID, justBefore moment: Int64) -> Bool {
         // The window opens slightly early, because a member can act on a message before the end of its silence is
         // reported.
@@ -64,6 +66,7 @@ extension Episode {
         return members == [member] && window.contains(moment - start)
     }
 
+    /// Looks up the episode's first event. Returns nil if it has no anchor, or the history doesn't include that event.
     package func firstEvent(in history: CausalHistory) -> Int? {
         guard let anchor else { return nil }
         let lane = history.lanes.firstIndex { $0.member == anchor.origin.member && $0.epoch == anchor.origin.epoch }
@@ -72,12 +75,15 @@ extension Episode {
     }
 }
 
+/// Everything that the timeline shows about a run.
 package struct RunSummary {
     package let history: CausalHistory
+    /// The run, divided into intervals in which no member's state changes.
     package let phases: [Interval<Phase>]
     package let elections: [ElectionEpisode]
     package let data: StoreActivity
     package let requests: RunRequests
+    /// The numbered episodes, in order.
     package private(set) var episodes: [Episode] = []
     /// Unnumbered episodes for members that have missed writes and are still unavailable at the end.
     private var ongoingAbsences: [Episode] = []
@@ -108,7 +114,7 @@ package struct RunSummary {
         for index in episodes.indices { episodes[index].number = index + 1 }
     }
 
-    /// The injected faults that aren't intervals, such as packet loss.
+    /// The events of injected faults that the timeline shows as points rather than intervals, such as packet loss.
     package var pointFaults: [Int] {
         HistoryCursor(history, only: EventKinds(FaultInjected.kind)).remainingEvents.filter { event in
             switch history.payload(FaultInjected.self, at: event)?.fault {
@@ -178,7 +184,6 @@ package struct RunSummary {
     /// Records each time that a member discarded entries. That's usually part of a catch-up. Otherwise it gets its own
     /// episode, as for a leader that lost its followers without ever being unavailable itself.
     private func addTruncations(to catchUps: inout [Episode]) {
-        // Entries are usually discarded right after a return, but a leader that lost its followers has no such return.
         for event in HistoryCursor(history, only: EventKinds(EntriesTruncated.kind)).remainingEvents {
             let member = history.member(at: event)
             let moment = history.moment(of: event)
@@ -192,7 +197,7 @@ package struct RunSummary {
         }
     }
 
-    /// When a member couldn't receive or store the leader's entries.
+    /// The periods in which a member couldn't receive or store the leader's entries.
     private func unavailableIntervals(of member: MemberID) -> [Interval<Bool>] {
         let initialMembers = phases.first { $0.value.leader != nil }?.value.members ?? [:]
         var latestLeader = MemberID.none
@@ -210,6 +215,7 @@ package struct RunSummary {
             let lostPeers = isCutOff ? state.unreachable : phase.lostLinks(of: member)
             isCutOff = phase.isInMinority(member) || lostPeers.contains(latestLeader)
 
+            // A member that has stopped applying entries still stores them.
             let isImpaired = state.impairment != nil && state.impairment != .notApplying
             return state.presence != .running || state.disk == .hangingDisk || isCutOff || isImpaired
         }

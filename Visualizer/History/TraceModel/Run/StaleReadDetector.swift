@@ -27,14 +27,16 @@ package struct MissedWrite: Sendable {
     package let reply: Int
 }
 
+/// An index of a history's acknowledged writes, against which reads can be checked.
 struct StaleReadDetector {
     private let history: CausalHistory
+    /// The periods in which a member's process didn't run.
     private let stalls: [Interval<Symptom>]
     /// All acknowledged changes, and those of each key, in revision order.
     private var writes: [MissedWrite] = []
     private var writesByKey: [TraceBytes: [MissedWrite]] = [:]
 
-    /// After a stall, a member needs a moment to read the requests that were waiting in its sockets.
+    /// How many nanoseconds we allow a member, after a stall, to read the requests that were waiting in its sockets.
     private static let backlogTime: Int64 = 100_000_000
     /// The search for a missed write stops after this many consecutive writes that were acknowledged too late to count.
     /// That keeps each read from scanning the rest of the run, at the risk of overlooking a reply that's far out of
@@ -52,13 +54,15 @@ struct StaleReadDetector {
         writesByKey = Dictionary(grouping: writes) { $0.change.key }
     }
 
-    /// A member applies a write before acknowledging it, so its own trace has everything we need.
+    /// Adds the writes that a member acknowledged during one boot. It applies a write before acknowledging it, so its
+    /// own trace has everything we need.
     private mutating func addWrites(acknowledgedIn lane: Lane) {
         let kinds = EventKinds(RequestProposed.kind, RevisionWritten.kind, EntryApplied.kind, RequestCompleted.kind)
         var requestsByProposalID: [UInt64: EventSequence] = [:]
         var currentEntryChanges: [RevisionWritten] = []
         var changesByRequest: [EventSequence: [RevisionWritten]] = [:]
 
+        // Each write goes through these four cases in order. Entries that other members proposed match no request here.
         for event in lane.events where history.isAny(of: kinds, event) {
             switch history.record(at: event).event {
             case .requestProposed(let proposal): requestsByProposalID[proposal.id] = proposal.request
@@ -79,19 +83,22 @@ struct StaleReadDetector {
         }
     }
 
-    /// The oldest write that a successful read missed, or nil if it isn't known to be stale.
+    /// The oldest write that a successful read missed, or nil if it isn't known to be stale. `arrival` is the event at
+    /// which the read reached its member, and `range` is its result.
     func missedWrite(of arrival: Int, _ range: RangeEvaluated) -> MissedWrite? {
-        // A client that asks for an old revision gets what it wanted.
+        // A read that asks for a specific revision is supposed to ignore later writes.
         guard let request = history.request(at: arrival), request.method == .range, request.revision <= .zero else {
             return nil
         }
 
+        // The read saw everything up to its own revision, so it can only have missed writes after that.
         let keys = KeyRange(range.key, range.rangeEnd)
         let isSingleKey = range.rangeEnd.isEmpty
         let candidates = isSingleKey ? writesByKey[range.key, default: []] : writes
         let firstUnseen = candidates.partitioningIndex { $0.change.main > range.revision }
 
-        // Replies are in nearly the same order as revisions, so we can stop once they're all too late.
+        // Replies are in nearly the same order as revisions, so we can stop once they keep coming after the read's
+        // arrival.
         var lateCount = 0
         for write in candidates[firstUnseen...] {
             let isLate = history.moment(of: write.reply) > history.moment(of: arrival)
@@ -102,6 +109,7 @@ struct StaleReadDetector {
         return nil
     }
 
+    /// Whether the write's reply left before the read arrived, even allowing for clock error and stalled processes.
     private func isAcknowledged(_ write: MissedWrite, before arrival: Int) -> Bool {
         guard let elapsed = history.minimumElapsed(from: write.reply, to: arrival) else { return false }
 

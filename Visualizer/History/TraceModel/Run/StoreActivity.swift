@@ -1,10 +1,11 @@
 // StoreActivity.swift: the lifetimes of values, leases, locks and watches.
 //
-// Every member applies the same entries, each at its own pace, and a restarted member applies some of them twice. For the
-// timeline, an entry happens once: when the first member applies it.
+// Every member applies the same entries, each at its own pace, and a restarted member applies some of them twice. For
+// the timeline, an entry happens once: when the first member applies it.
 //
-// The server knows nothing about locks. A client that wants the lock `m` creates the key `m/<its lease ID in hex>` attached to
-// that lease, and holds the lock once every older key under `m/` is gone. We recognize such keys and apply the same rule:
+// The server knows nothing about locks. A client that wants the lock `m` creates the key `m/<its lease ID in hex>`
+// attached to that lease, and holds the lock once every older key under `m/` is gone. We recognize such keys and apply
+// the same rule:
 //
 //     m/694d…04   |======= holds =======|
 //     m/694d…07         |---- waits ----|==== holds ====|
@@ -15,14 +16,17 @@ package import Bytes
 package import Identifiers
 package import Trace
 
+/// What happened in the key-value store during a run. Moments are clock-corrected timestamps in nanoseconds.
 package struct StoreActivity {
     /// An applied entry and its effects.
     package struct Entry {
+        /// When the first member applied it.
         package var moment: Int64 = 0
         package var applied = EntryApplied()
         package var writes: [RevisionWritten] = []
         package var granted: LeaseGranted?
         package var revoked: LeaseID?
+        /// For a transaction, which branch it took.
         package var decision: TxnDecided?
     }
 
@@ -34,18 +38,25 @@ package struct StoreActivity {
         }
 
         package let granted: LeaseGranted
+        /// The moments at which it was renewed.
         package var renewals: [Int64] = []
+        /// Nil if the traces don't show it ending.
         package var end: End?
+        /// The keys that were deleted when it ended.
         package var deleted: [RevisionWritten] = []
     }
 
-    /// One client's place in the queue for a lock.
+    /// A client that holds a lock or is waiting for it.
     package struct LockContender {
+        /// The lock's name, without the trailing slash.
         package let lock: ByteSlice
         package let lease: LeaseID
+        /// When it got the lock, or nil if it never did.
         package var acquired: Int64?
+        /// Whether its key was deleted, which releases the lock or ends the wait.
         package var hasLeft = false
-        /// The older keys under the prefix that still exist. Any key counts, even one that has nothing to do with the lock.
+        /// The older keys under the prefix that still exist. Any key counts, even one that has nothing to do with the
+        /// lock.
         fileprivate var blockers: Set<ByteSlice> = []
     }
 
@@ -82,12 +93,14 @@ package struct StoreActivity {
     /// The moments at which an unavailable member would have fallen behind.
     private(set) var logGrowth: [LogGrowth] = []
 
+    /// The applied entries, in log order.
     private var entries: [Entry] = []
     private var entryIndexByRequestID: [UInt64: Int] = [:]
     private var leaseIndexByID: [LeaseID: Int] = [:]
     private var watchIndexByCreationEvent: [Int: Int] = [:]
     /// Only has the contenders whose keys still exist.
     private var contenderIndexByKey: [ByteSlice: Int] = [:]
+    /// Every key and lease that a contender ever had.
     private var lockKeys: Set<ByteSlice> = []
     private var lockLeases: Set<LeaseID> = []
     private var liveKeys: Set<ByteSlice> = []
@@ -124,7 +137,7 @@ package struct StoreActivity {
     private var lastAppliedIndex: LogIndex { entries.last?.applied.index ?? .zero }
 
     private mutating func replay(_ history: CausalHistory) {
-        // A member reports an entry's effects first and `entry-applied` last, so we collect them per process.
+        // A member reports an entry's effects first and `entry-applied` last, so we collect them per lane (process).
         var pending = [Entry](repeating: Entry(), count: history.lanes.count)
         var appendedWrites: [AppendedWrite] = []
         for event in HistoryCursor(history, only: Self.relevantKinds).remainingEvents {
@@ -266,10 +279,11 @@ package struct StoreActivity {
         return watchIndexByCreationEvent[creationEvent]
     }
 
-    // MARK: Lookups for requests
+    // MARK: - Lookups for requests
 
-    /// A lock's client grants a lease, writes its key, and reads the prefix whenever the queue has just changed.
+    /// Whether a request for `key` was a step in taking or releasing a lock. `entry` is its log entry, if it has one.
     func isPartOfLock(_ key: ByteSlice, _ entry: Entry?, at moment: Int64) -> Bool {
+        // A contender grants and revokes its lease, and accesses its own key.
         if let lease = entry?.granted?.lease ?? entry?.revoked { return lockLeases.contains(lease) }
         let isPrefixRead = entry == nil && !key.isEmpty && key[key.count - 1] == UInt8(ascii: "/")
         guard isPrefixRead else { return lockKeys.contains(key) }
@@ -283,19 +297,22 @@ package struct StoreActivity {
         }
     }
 
+    /// The entry that a proposal became, or nil if no trace shows it being applied.
     func entry(of proposal: RequestProposed) -> Entry? {
         guard proposal.id != 0, let index = entryIndexByRequestID[proposal.id] else { return nil }
         return entries[index]
     }
 
-    /// Terms never decrease along the log, so an applied entry with a later term at or before this index rules the proposal out.
+    /// Whether a proposal can never be committed. Terms never decrease along the log, so it's ruled out once an entry
+    /// from a later term has been applied at or before its index.
     func isDiscarded(_ proposal: RequestProposed) -> Bool {
         let firstLater = entries.partitioningIndex { $0.applied.index > proposal.index }
         guard let closestEntry = entries[..<firstLater].last else { return false }
         return closestEntry.applied.term > proposal.term
     }
 
-    /// A read's trace has no value, so we look up the write it saw. Nil if history may be missing in between.
+    /// The put whose value a single-key read returned at `moment`, since the read's own trace doesn't include the
+    /// value. Nil for other reads, or if a later write could be missing from the traces.
     package func value(of range: RangeEvaluated, at moment: Int64) -> RevisionWritten? {
         guard range.rangeEnd.isEmpty, range.returned == 1, !range.keysOnly else { return nil }
         let version = keys[range.key.slice]?.last { $0.value.main <= range.revision }
@@ -307,6 +324,6 @@ package struct StoreActivity {
 }
 
 extension TraceMethod {
-    /// False for the entries that an idle cluster writes too, after an election, a restart or a health check.
+    /// Whether this is a real write, unlike the entries that follow an election, a restart or a health check.
     fileprivate var changesData: Bool { [.put, .deleteRange, .txn, .compact, .lease, .auth].contains(self) }
 }
