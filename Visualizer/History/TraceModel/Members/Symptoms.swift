@@ -37,7 +37,7 @@ extension CausalHistory {
     private static let connectionTimeout: Int64 = 3_000_000_000
     /// How far one running member's trace file may trail the others'. It's also our margin for "shortly after".
     private static let traceLag: Int64 = 300_000_000
-    /// A leaderless member campaigns at least every two election timeouts, which fit in this many symptom thresholds.
+    /// Campaigns are up to two election timeouts apart, which normally fits in this many symptom thresholds.
     private static let thresholdsPerCampaign: Int64 = 3
 
     /// The members whose traces can't show symptoms, because an earlier version or a bare Raft node wrote them.
