@@ -62,6 +62,8 @@ package enum TLAName: String, Hashable, Sendable, CaseIterable {
 }
 
 struct TLALine {
+    private static let lineNumberWidth = 9
+
     var name: TLAName
     let replica: Replica
     var term: Term
@@ -74,16 +76,17 @@ struct TLALine {
 
     /// The contents of the field `prop`.
     enum Properties {
-        case changes([TraceChange])
-        case newMembers([MemberID])
+        case proposedChanges([TraceChange])
+        case newVoters([MemberID])
     }
 
     func write(to json: inout JSONWriter, number: Int) {
         let digits = String(number)
+        let padding = String(repeating: "0", count: max(0, Self.lineNumberWidth - digits.count))
         json.object { json in
             json.key("tag")
             json.string(literal: "trace")
-            json.field("line", String(repeating: "0", count: max(0, 9 - digits.count)) + digits)
+            json.field("line", padding + digits)
             json.key("event")
             json.object { json in writeEvent(to: &json) }
         }
@@ -112,9 +115,11 @@ struct TLALine {
     }
 
     private func write(_ message: TraceMessage, to json: inout JSONWriter) {
-        // A follower can commit only entries that it has, so the specification limits the commit index to the last
-        // entry that the message leaves it with.
-        let last = message.index.rawValue &+ UInt64(truncatingIfNeeded: message.entries)
+        // A follower can only commit entries that it has, so the specification caps an append's commit index at its
+        // last entry.
+        let lastIndex = message.index.rawValue &+ UInt64(truncatingIfNeeded: message.entries)
+        let commitIndex = message.type == .app ? min(message.commit.rawValue, lastIndex) : message.commit.rawValue
+
         json.key("msg")
         json.object { json in
             json.field("type", message.type.namesInTLA?.message ?? "")
@@ -124,7 +129,7 @@ struct TLALine {
             json.field("entries", UInt64(clamping: message.entries))
             json.field("logTerm", message.logTerm.rawValue)
             json.field("index", message.index.rawValue)
-            json.field("commit", message.type == .app ? min(message.commit.rawValue, last) : message.commit.rawValue)
+            json.field("commit", commitIndex)
             json.field("vote", id: 0)
             json.key("reject")
             json.bool(message.reject)
@@ -139,11 +144,12 @@ struct TLALine {
             json.key("cc")
             json.object { json in
                 switch properties {
-                // The change that ends a joint configuration has an empty list, and the field is left out.
-                case .changes(let changes): if !changes.isEmpty { json.changes(changes) }
-                case .newMembers(let members):
+                case .proposedChanges(let changes):
+                    // The entry that ends a joint configuration lists no changes, and then the field is omitted.
+                    if !changes.isEmpty { json.changes(changes) }
+                case .newVoters(let voters):
                     json.key("newconf")
-                    json.members(members)
+                    json.members(voters)
                 }
             }
         }
@@ -168,7 +174,9 @@ extension JSONWriter {
     }
 
     fileprivate mutating func members(_ members: [MemberID]) {
-        array { json in for member in members { json.string(number: member.rawValue) } }
+        array { json in
+            for member in members { json.string(number: member.rawValue) }
+        }
     }
 
     fileprivate mutating func changes(_ changes: [TraceChange]) {
@@ -192,7 +200,8 @@ extension JSONWriter {
 }
 
 extension TraceRole {
-    var nameInTLA: String {
+    /// The specification has no pre-vote, so it has no pre-candidates either.
+    fileprivate var nameInTLA: String {
         switch self {
         case .follower, .preCandidate: "StateFollower"
         case .candidate: "StateCandidate"
@@ -202,16 +211,28 @@ extension TraceRole {
 }
 
 extension TraceMessageType {
-    /// The specification's names for such a message, for sending it and for receiving it. Snapshots are written as
-    /// appends. Nil for messages that the specification does not model.
-    var namesInTLA: (message: String, send: TLAName, receive: TLAName)? {
+    /// What the specification calls a message type, and the transitions that send and receive it.
+    struct TLANames {
+        let message: String
+        let send: TLAName
+        let receive: TLAName
+    }
+
+    /// Nil for messages that the specification doesn't model. Snapshots are written as appends.
+    var namesInTLA: TLANames? {
         switch self {
-        case .app, .snap: ("MsgApp", .sendAppendEntriesRequest, .receiveAppendEntriesRequest)
-        case .appResp: ("MsgAppResp", .sendAppendEntriesResponse, .receiveAppendEntriesResponse)
-        case .vote: ("MsgVote", .sendRequestVoteRequest, .receiveRequestVoteRequest)
-        case .voteResp: ("MsgVoteResp", .sendRequestVoteResponse, .receiveRequestVoteResponse)
-        case .heartbeat: ("MsgHeartbeat", .sendAppendEntriesRequest, .receiveAppendEntriesRequest)
-        case .heartbeatResp: ("MsgHeartbeatResp", .sendAppendEntriesResponse, .receiveAppendEntriesResponse)
+        case .app, .snap:
+            TLANames(message: "MsgApp", send: .sendAppendEntriesRequest, receive: .receiveAppendEntriesRequest)
+        case .appResp:
+            TLANames(message: "MsgAppResp", send: .sendAppendEntriesResponse, receive: .receiveAppendEntriesResponse)
+        case .vote: TLANames(message: "MsgVote", send: .sendRequestVoteRequest, receive: .receiveRequestVoteRequest)
+        case .voteResp:
+            TLANames(message: "MsgVoteResp", send: .sendRequestVoteResponse, receive: .receiveRequestVoteResponse)
+        case .heartbeat:
+            TLANames(message: "MsgHeartbeat", send: .sendAppendEntriesRequest, receive: .receiveAppendEntriesRequest)
+        case .heartbeatResp:
+            TLANames(
+                message: "MsgHeartbeatResp", send: .sendAppendEntriesResponse, receive: .receiveAppendEntriesResponse)
         default: nil
         }
     }

@@ -16,106 +16,165 @@ import Trace
 import TraceModel
 
 extension TLAExport {
-    mutating func send(_ message: TraceMessage, _ event: Int, _ node: inout Node) {
-        guard let names = message.type.namesInTLA else { return }
-        if message.type == .voteResp, message.reject, node.replica.leader == message.to {
+    // MARK: - Sending
+
+    /// Writes the Send line for a recorded message, and keeps the message in `inFlight` until it's received.
+    mutating func send(_ recorded: TraceMessage, at event: Int, _ sender: inout MemberState) {
+        guard let names = recorded.type.namesInTLA else { return }
+
+        // We omit a vote request from a candidate that has already won (`isTreatedAsLost`), so omit its rejection too.
+        if recorded.type == .voteResp, recorded.reject, sender.replica.leader == recorded.to {
             omittedSends.insert(event)
             return
         }
-        var message = message
-        if message.type == .snap {
+
+        var message = recorded
+        if recorded.type == .snap {
             // The server may have sent a newer snapshot than Raft offered. The receipt has the index that was sent.
             let received = history.payload(RaftMessageReceived.self, at: history.partner(of: event))?.message
-            message = append(insteadOf: message, through: received?.snapshotIndex ?? message.snapshotIndex, node)
-        } else if message.type == .appResp, node.received.term < message.term {
+            let lastIndex = received?.snapshotIndex ?? recorded.snapshotIndex
+            message = appendMessage(replacing: recorded, through: lastIndex, from: sender)
+        } else if recorded.type == .appResp, sender.lastReceived.term < recorded.term {
             // The reply to a leader of an earlier term says `reject: true`. etcd's reply has neither a rejection nor an
             // index, and only its term matters.
             message.reject = true
         }
-        let isRequest = message.type == .app || message.type == .heartbeat
-        if isRequest, node.replica.commit < node.keptCommit { warnOfStaleCommit(message.from) }
-        writeLine(names.send, node, message)
-        node.isWaiting = true
-        inFlight[message.to, default: [:]][event] = InFlightMessage(
-            message: message, line: lineCount, entries: entries(of: message, node))
+        if message.isAppendOrHeartbeat, sender.replica.commit < sender.durableCommit { warnOfStaleCommit(message.from) }
+
+        writeLine(names.send, for: sender, message: message)
+        sender.needsReady = true
+        addInFlight(message, key: event, entries: entries(in: message, from: sender))
     }
 
-    /// The append of all entries in a snapshot that the follower has not acknowledged. Logs in the specification are
-    /// never compacted, so its leader still has these entries.
-    mutating func append(insteadOf snapshot: TraceMessage, through last: LogIndex, _ node: Node) -> TraceMessage {
-        if last > node.commit { warn(snapshot.from, "sent a snapshot that is newer than its commit index was") }
+    /// Records that a message was sent as of the latest line.
+    mutating func addInFlight(_ message: TraceMessage, key event: Int, entries: [TraceEntry] = []) {
+        inFlight[message.to, default: [:]][event] = InFlightMessage(message: message, line: lineCount, entries: entries)
+    }
+
+    /// Converts a snapshot into an append of all the entries up to `lastIndex` that the follower hasn't acknowledged.
+    mutating func appendMessage(replacing snapshot: TraceMessage, through lastIndex: LogIndex, from leader: MemberState)
+        -> TraceMessage
+    {
+        if lastIndex > leader.commit { warn(snapshot.from, "sent a snapshot that is newer than its commit index was") }
+        let acknowledged = leader.replica.progress[snapshot.to]?.match ?? .zero
+
         var message = snapshot
         message.type = .app
-        message.index = min(last, node.replica.progress[snapshot.to]?.match ?? .zero)
-        message.logTerm = committed[message.index] ?? .zero
-        message.entries = Int(clamping: last.rawValue - message.index.rawValue)
-        message.commit = last
+        message.index = min(lastIndex, acknowledged)
+        message.logTerm = committedTerms[message.index] ?? .zero
+        message.entries = Int(clamping: lastIndex.rawValue - message.index.rawValue)
+        message.commit = lastIndex
         return message
     }
 
-    /// Two kinds of vote requests count as lost, and their receipts have no line: one that is ignored because the
-    /// member still has a leader, and one that arrives after the first message of the leader that it has elected. etcd
-    /// rejects the latter, but the specification would grant the vote.
-    mutating func receive(_ message: TraceMessage, _ event: Int, _ node: inout Node) {
-        node.received = message
-        if unmatchedReceives[message.from]?.last == event { unmatchedReceives[message.from]?.removeLast() }
-        // The member still has a leader and ignores the request.
-        if history.payload(VoteIgnored.self, at: min(event + 1, history.count - 1)) != nil { return }
-        // The candidate has won already, and the member knows it, so it rejects the late request.
-        let isLate = message.term == node.replica.term && node.replica.leader == message.from
-        if message.type == .vote, isLate, node.replica.vote != message.from { return }
-        if let sent = recordedSend(of: event), omittedSends.contains(sent) { return }
-        guard let names = message.type.namesInTLA else {
-            // A pre-vote and its approval are about a term that has not begun.
-            let isAhead = message.type == .preVote || message.type == .preVoteResp && !message.reject
-            guard !isAhead, message.term > node.replica.term else { return }
-            return warn(
-                message.to,
-                "learned term \(message.term) from a message that the specification does not have, such as a rejected "
-                    + "pre-vote")
+    /// Looks up an append's entries in the leader's log, since a traced message only records how many there are.
+    private func entries(in message: TraceMessage, from leader: MemberState) -> [TraceEntry] {
+        guard message.type == .app, message.entries > 0, message.entries <= Self.reconstructionLimit else { return [] }
+        return (1...UInt64(message.entries)).map { offset in
+            let index = LogIndex(rawValue: message.index.rawValue &+ offset)
+            let kind: TraceEntryKind = configurations[index] == nil ? .normal : .change
+            return TraceEntry(term: entryTerm(at: index, on: leader) ?? .zero, kind: kind, sizeBytes: 0)
         }
-        let sending = recordedSend(of: event) ?? event
-        if sending == event {
-            guard inFlight[message.to]?[event] != nil || reconstruct(message, receivedBy: event) else {
-                if isNews(message, to: node) { warnOfUnexplainedGap(message.from) }
+    }
+
+    /// Makes sure that a sender has had a Ready since `sendLine`, so the message it sent there can be received.
+    mutating func releaseMessage(from id: MemberID, sentAt sendLine: Int) {
+        guard var sender = members.removeValue(forKey: id) else { return }
+        defer { members[id] = sender }
+        guard sender.lastReadyLine < sendLine else { return }
+
+        if sendLine > sender.restartLine {
+            writeReady(&sender)
+        } else {
+            // It's too late. In the specification, the restart discarded the unreleased message.
+            warnOfLostState(sender)
+        }
+    }
+
+    // MARK: - Receiving
+
+    /// Writes the Receive line for a recorded message, after any lines that its sender still needs.
+    mutating func receive(_ message: TraceMessage, at event: Int, _ receiver: inout MemberState) {
+        receiver.lastReceived = message
+        if unmatchedReceives[message.from]?.last == event { unmatchedReceives[message.from]?.removeLast() }
+
+        if isTreatedAsLost(message, at: event, by: receiver) { return }
+        guard let names = message.type.namesInTLA else {
+            warnIfTermAdvances(by: message, on: receiver)
+            return
+        }
+
+        // If the sender didn't record the message, reconstruct its steps, unless we already have. Should that fail, we
+        // leave the message out, which only matters if the receiver learns something from it.
+        let sendEvent = recordedSend(of: event)
+        if sendEvent == nil, inFlight[message.to]?[event] == nil {
+            guard reconstructSend(of: message, receivedAt: event) else {
+                if canChangeState(message, of: receiver) { warnOfUnexplainedGap(message.from) }
                 return
             }
         }
-        guard let sent = inFlight[message.to]?.removeValue(forKey: sending) else {
-            return warn(message.to, "received a message twice")
+
+        guard let sent = inFlight[message.to]?.removeValue(forKey: sendEvent ?? event) else {
+            warn(message.to, "received a message twice")
+            return
         }
-        release(from: message.from, sentAt: sent.line)
-        let message = sent.message
-        // The specification still has the commit index, and does not append entries that begin before it.
-        let last = message.index.rawValue &+ UInt64(clamping: message.entries)
-        if message.type == .app, message.index >= node.replica.commit, message.index < node.keptCommit,
-            last != node.keptCommit.rawValue
-        {
-            warnOfStaleCommit(message.to)
-        }
-        writeLine(names.receive, node, message)
+        releaseMessage(from: message.from, sentAt: sent.line)
+        if exposesForgottenCommit(sent.message, on: receiver) { warnOfStaleCommit(sent.message.to) }
+        writeLine(names.receive, for: receiver, message: sent.message)
     }
 
-    /// Whether a message can change what a member knows about the log, the term or the members.
-    private func isNews(_ message: TraceMessage, to node: Node) -> Bool {
-        guard message.term == node.replica.term else { return true }
+    /// Whether to pretend that a message never arrived, because the specification would react to it differently. That's
+    /// valid, since its network can lose any message.
+    private func isTreatedAsLost(_ message: TraceMessage, at event: Int, by receiver: MemberState) -> Bool {
+        // A member ignores vote requests while it's still hearing from a leader.
+        let nextEvent = min(event + 1, history.count - 1)
+        if history.payload(VoteIgnored.self, at: nextEvent) != nil { return true }
+
+        // A vote request can arrive after the receiver has learned that its sender won. etcd rejects it, but the
+        // specification would grant the vote. We leave out both the request and the rejection.
+        let isFromLeader = message.term == receiver.replica.term && receiver.replica.leader == message.from
+        if message.type == .vote, isFromLeader, receiver.replica.vote != message.from { return true }
+        guard let sendEvent = recordedSend(of: event) else { return false }
+        return omittedSends.contains(sendEvent)
+    }
+
+    /// Warns if a message that has no lines moves its receiver to a newer term, as the checker won't see a reason why.
+    private mutating func warnIfTermAdvances(by message: TraceMessage, on receiver: MemberState) {
+        // A pre-vote request and its approval carry a term that hasn't started yet, which nobody adopts.
+        let hasFutureTerm = message.type == .preVote || (message.type == .preVoteResp && !message.reject)
+        guard !hasFutureTerm, message.term > receiver.replica.term else { return }
+        warn(
+            message.to,
+            "learned term \(message.term) from a message that the specification does not have, such as a rejected "
+                + "pre-vote")
+    }
+
+    /// Whether a follower that lost its commit index in a restart handles this append differently from the
+    /// specification's follower, which still has that index and doesn't append entries that start before it.
+    private func exposesForgottenCommit(_ message: TraceMessage, on follower: MemberState) -> Bool {
+        guard message.type == .app else { return false }
+        let startsInForgottenRange = follower.replica.commit <= message.index && message.index < follower.durableCommit
+        return startsInForgottenRange && message.lastEntryIndex != follower.durableCommit
+    }
+
+    /// Whether a message may change its receiver's term, role or log, or what it knows about the other members.
+    private func canChangeState(_ message: TraceMessage, of receiver: MemberState) -> Bool {
+        guard message.term == receiver.replica.term else { return true }
         switch message.type {
         case .heartbeat, .app:
-            return node.role != .follower || message.entries > 0 || message.commit > node.replica.commit
-        case .appResp: return !message.reject && message.index > node.replica.progress[message.from]?.match ?? .zero
+            return receiver.role != .follower || message.entries > 0 || message.commit > receiver.replica.commit
+        case .appResp:
+            let acknowledged = receiver.replica.progress[message.from]?.match ?? .zero
+            return !message.reject && message.index > acknowledged
         case .heartbeatResp: return false
         default: return true
         }
     }
+}
 
-    /// Another member is about to receive the message that `member` sent at `line`. The sender needs a Ready after
-    /// that line.
-    mutating func release(from member: MemberID, sentAt line: Int) {
-        guard var sender = nodes.removeValue(forKey: member) else { return }
-        if sender.readyAt < line {
-            // Sent in an earlier boot and not made durable. In the specification, the restart undoes the sending.
-            if line <= sender.bootLine { warnOfLostState(sender) } else { writeReady(&sender) }
-        }
-        nodes[member] = sender
-    }
+extension TraceMessage {
+    var isAppendOrHeartbeat: Bool { type == .app || type == .heartbeat }
+
+    /// The index of an append's last entry. Its entries start just after `index`.
+    var lastEntryIndex: LogIndex { LogIndex(rawValue: index.rawValue &+ UInt64(clamping: entries)) }
 }

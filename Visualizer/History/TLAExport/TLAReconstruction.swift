@@ -30,335 +30,278 @@ import Trace
 import TraceModel
 
 extension TLAExport {
-    /// How many terms or entries may be missing at once. A damaged trace could claim any number.
-    private static var limit: UInt64 { 100_000 }
+    /// A cap on how many terms or entries we reconstruct at once, since a corrupt trace could claim any number.
+    static let reconstructionLimit: UInt64 = 100_000
 
-    /// Adds lines with which the sender of a message can send it, and the line that sends it. Returns false if the
-    /// message cannot be explained.
-    mutating func reconstruct(_ message: TraceMessage, receivedBy event: Int) -> Bool {
-        var node = nodes.removeValue(forKey: message.from) ?? join(message.from)
-        defer { nodes[message.from] = node }
+    /// How many upcoming receive events `sendUpcomingMessages` considers. A higher limit would cope with longer message
+    /// delays, but add work to every commit.
+    private static let lookaheadLimit = 100
+
+    // MARK: - Explaining a message
+
+    /// Writes the steps that lead up to sending `message`, and puts it in flight. Returns false if we can't find any.
+    mutating func reconstructSend(of message: TraceMessage, receivedAt event: Int) -> Bool {
+        var sender = members.removeValue(forKey: message.from) ?? startUntracedMember(message.from)
+        defer { members[message.from] = sender }
+
         switch message.type {
         case .vote:
-            receiveAll(through: message.index, &node)
-            guard campaign(in: message.term, &node) else { return false }
-            guard (node.replica.last, lastTerm(node)) == (message.index, message.logTerm) else { return false }
-            send(message, event, node)
-        case .app, .heartbeat, .snap:
-            guard lead(in: message.term, &node) else { return false }
-            let isSnapshot = message.type == .snap
-            let message = isSnapshot ? append(insteadOf: message, through: message.snapshotIndex, node) : message
-            guard replicate(through: message.index.rawValue &+ UInt64(clamping: message.entries), &node) else {
+            // A vote request gives the index and term of the candidate's last entry.
+            deliverAppends(through: message.index, to: &sender)
+            guard becomeCandidate(in: message.term, &sender) else { return false }
+            guard sender.replica.last == message.index, lastEntryTerm(on: sender) == message.logTerm else {
                 return false
             }
-            while !canSend(message, node) { guard receiveAcknowledgement(&node) else { return false } }
-            send(message, event, node)
+            writeSend(message, receivedAt: event, from: sender)
+
+        case .app, .heartbeat, .snap:
+            guard becomeLeader(in: message.term, &sender) else { return false }
+            var request = message
+            if message.type == .snap {
+                request = appendMessage(replacing: message, through: message.snapshotIndex, from: sender)
+            }
+            guard extendLog(through: request.lastEntryIndex, &sender) else { return false }
+            while !canSend(request, from: sender) {
+                guard receiveNextAcknowledgment(&sender) else { return false }
+            }
+            writeSend(request, receivedAt: event, from: sender)
+
         case .voteResp, .appResp, .heartbeatResp:
-            guard let reply = findReply(message, &node) else { return false }
-            inFlight[message.to, default: [:]][event] = InFlightMessage(message: reply, line: lineCount, entries: [])
+            guard let reply = produceReply(matching: message, &sender) else { return false }
+            addInFlight(reply, key: event)
+
         default: return false
         }
-        node.isWaiting = true
+        sender.needsReady = true
         return true
     }
 
-    /// Lets a member reach the state that it recovers in its next boot.
-    mutating func catchUp(with next: Node, _ node: inout Node) {
-        let goal = next.now
-        let own = node.replica.member
-        if goal.vote == own {
-            _ = campaign(in: goal.term, &node)
-        } else if (goal.term, goal.vote) != (node.replica.term, node.replica.vote) {
-            let request = nextMessage(to: own) {
-                $0.term == goal.term && (goal.vote == .none || $0.type == .vote && $0.from == goal.vote)
-            }
-            if let request { deliver(request, &node) }
+    /// Starts a member that we haven't seen before, which must have joined the cluster with an empty log.
+    private mutating func startUntracedMember(_ id: MemberID) -> MemberState {
+        let member = MemberState(id)
+        writeFirstLines(for: member)
+        return member
+    }
+
+    private mutating func writeSend(_ message: TraceMessage, receivedAt event: Int, from sender: MemberState) {
+        writeLine(message.type.namesInTLA!.send, for: sender, message: message)
+        addInFlight(message, key: event)
+    }
+
+    /// Delivers the heartbeats and appends that won't take the member's log beyond `lastIndex`.
+    private mutating func deliverAppends(through lastIndex: LogIndex, to member: inout MemberState) {
+        let term = member.replica.term
+        func fits(_ message: TraceMessage) -> Bool {
+            message.isAppendOrHeartbeat && message.term >= term && message.lastEntryIndex <= lastIndex
         }
-        if node.role == .leader {
-            _ = replicate(through: goal.last.rawValue, &node)
-            while node.commit < next.replica.commit, receiveAcknowledgement(&node) {}
-        }
-        while node.now != goal || node.commit < next.replica.commit,
-            let request = nextMessage(to: own, where: { $0.type == .app || $0.type == .heartbeat })
-        {
-            deliver(request, &node)
-        }
+        while let sendEvent = oldestInFlight(to: member.id, where: fits) { deliver(sendEvent, to: &member) }
     }
 
-    /// The first lines of a member that was added to the cluster.
-    private mutating func join(_ member: MemberID) -> Node {
-        let node = Node(replica: Replica(member))
-        writeLine(.initState, node)
-        writeLine(.becomeFollower, node)
-        return node
-    }
-
-    private mutating func send(_ message: TraceMessage, _ event: Int, _ node: Node) {
-        writeLine(message.type.namesInTLA!.send, node, message)
-        inFlight[message.to, default: [:]][event] = InFlightMessage(message: message, line: lineCount, entries: [])
-    }
-
-    // MARK: Receiving
-
-    /// The event that sends the oldest message which can arrive at a member and satisfies a condition.
-    private func nextMessage(to member: MemberID, where isWanted: (TraceMessage) -> Bool) -> Int? {
-        inFlight[member, default: [:]].filter { isWanted($0.value.message) && transmitted.contains($0.key) }
-            .min { $0.value.line < $1.value.line }?.key
-    }
-
-    /// A member receives a message. Its reply is added to `replies`.
-    private mutating func deliver(_ event: Int, _ node: inout Node) {
-        let sending = inFlight[node.replica.member]!.removeValue(forKey: event)!
-        let message = sending.message
-        if node.isWaiting { writeReady(&node) }
-        release(from: message.from, sentAt: sending.line)
-        writeLine(message.type.namesInTLA!.receive, node, message)
-        node.isWaiting = true
-        if message.term > node.replica.term { follow(in: message.term, &node) }
-        let isOld = message.term < node.replica.term
-        var reply = TraceMessage()
-        reply.from = message.to
-        reply.to = message.from
-        reply.term = node.replica.term
-        switch message.type {
-        case .vote:
-            let isRecent = (message.logTerm, message.index) >= (lastTerm(node), node.replica.last)
-            reply.type = .voteResp
-            reply.reject = isOld || !isRecent
-            if ![.none, message.from].contains(node.replica.vote) { reply.reject = true }
-            let vote = VoteDecided(candidate: message.from, term: reply.term, vote: message.from, granted: true)
-            if !reply.reject { node.replica.apply(.voteDecided(vote)) }
-        case .app, .heartbeat:
-            reply.type = .appResp
-            reply.reject = true
-            if !isOld { append(sending, &node, &reply) }
-        case .voteResp:
-            if !isOld, !message.reject { node.votes.insert(message.from) }
-            return
-        default:
-            if !isOld, !message.reject, message.index > match(of: message.from, node) {
-                var progress = ProgressChanged()
-                progress.peer = message.from
-                progress.match = message.index
-                node.replica.apply(.progressChanged(progress))
-            }
-            return
-        }
-        node.replies.append(reply)
-    }
-
-    /// A follower handles the entries or the heartbeat of its leader.
-    private mutating func append(_ sending: InFlightMessage, _ node: inout Node, _ reply: inout TraceMessage) {
-        let message = sending.message
-        if node.role != .follower { follow(in: message.term, &node) }
-        if message.type == .heartbeat {
-            reply.type = .heartbeatResp
-            reply.reject = false
-            return commit(message.commit, &node)
-        }
-        guard term(at: message.index, node) == message.logTerm else { return }
-        let last = LogIndex(rawValue: message.index.rawValue &+ UInt64(sending.entries.count))
-        reply.reject = false
-        reply.index = max(last, node.commit)
-        if message.index < node.commit { return reply.index = node.commit }
-        for (position, entry) in sending.entries.enumerated() {
-            let index = LogIndex(rawValue: message.index.rawValue &+ UInt64(position) &+ 1)
-            if term(at: index, node) == entry.term { continue }
-            let rest = Array(sending.entries[position...])
-            node.replica.apply(.entriesAppended(EntriesAppended(first: index, last: last, entries: rest)))
-            break
-        }
-        commit(min(message.commit, last), &node)
-    }
-
-    private mutating func commit(_ index: LogIndex, _ node: inout Node) {
-        guard index > node.commit else { return }
-        node.isWaiting = true
-        node.replica.apply(.commitAdvanced(CommitAdvanced(commit: index, term: node.replica.term)))
-        if node.role == .leader { writeLine(.commit, node) }
-        guard let newest = newestChange(upTo: index, node), let next = configurations[newest] else { return }
-        writeChange(from: node.replica.newestConfiguration, to: next, node)
-        node.replica.apply(.configurationChanged(ConfigurationChanged(index: newest, configuration: next)))
-    }
-
-    /// Before a member campaigns, it receives what its leader sent, up to the last entry that it has then.
-    private mutating func receiveAll(through last: LogIndex, _ node: inout Node) {
-        let term = node.replica.term
-        while let event = nextMessage(
-            to: node.replica.member,
-            where: {
-                ($0.type == .app || $0.type == .heartbeat) && $0.term >= term
-                    && $0.index.rawValue &+ UInt64(clamping: $0.entries) <= last.rawValue
-            })
-        {
-            deliver(event, &node)
-        }
-    }
-
-    /// Lets a member receive requests until it has the reply that another member received.
-    private mutating func findReply(_ message: TraceMessage, _ node: inout Node) -> TraceMessage? {
+    /// Delivers requests to a member until it produces the reply that its peer received. Nil if we run out of requests.
+    private mutating func produceReply(matching observed: TraceMessage, _ member: inout MemberState) -> TraceMessage? {
         while true {
-            let position = node.replies.firstIndex { reply in
-                guard (reply.type, reply.to, reply.term) == (message.type, message.to, message.term) else {
-                    return false
-                }
-                switch reply.type {
-                case .voteResp: return reply.reject == message.reject
-                // etcd's reply to a leader of an earlier term has neither an index nor a rejection.
-                case .appResp where reply.reject: return message.reject || message.index == .zero
-                case .appResp: return !message.reject && reply.index == message.index
-                default: return true
-                }
+            if let position = member.unmatchedReplies.firstIndex(where: { isSameReply($0, as: observed) }) {
+                return member.unmatchedReplies.remove(at: position)
             }
-            if let position { return node.replies.remove(at: position) }
-            let request = nextMessage(to: node.replica.member) {
-                $0.from == message.to && ($0.type == .vote) == (message.type == .voteResp)
-                    && [.vote, .app, .heartbeat].contains($0.type)
+            let nextRequest = oldestInFlight(to: member.id) { request in
+                guard request.from == observed.to else { return false }
+                return observed.type == .voteResp ? request.type == .vote : request.isAppendOrHeartbeat
             }
-            guard let request else { return nil }
-            deliver(request, &node)
+            guard let nextRequest else { return nil }
+            deliver(nextRequest, to: &member)
+        }
+    }
+
+    private func isSameReply(_ simulated: TraceMessage, as observed: TraceMessage) -> Bool {
+        guard simulated.type == observed.type, simulated.to == observed.to, simulated.term == observed.term else {
+            return false
+        }
+        switch simulated.type {
+        case .voteResp: return simulated.reject == observed.reject
+        // When etcd turns away a leader from an earlier term, its reply has neither an index nor the reject flag.
+        case .appResp where simulated.reject: return observed.reject || observed.index == .zero
+        case .appResp: return !observed.reject && simulated.index == observed.index
+        default: return true
         }
     }
 
     // MARK: Roles
 
-    /// A message has shown that there is a later term, or a leader in this term.
-    private func follow(in term: Term, _ node: inout Node) {
-        let vote = term == node.replica.term ? node.replica.vote : .none
-        node.replica.apply(.roleChanged(role(.follower, term, vote, node)))
-        node.role = .follower
-        node.ownAcknowledgements = []
-    }
+    /// Advances a killed member toward the state it recovered at its next boot. The caller checks whether it got there.
+    mutating func reconstructSteps(leadingTo recovered: MemberState, _ member: inout MemberState) {
+        let goal = recovered.current
+        let goalCommit = recovered.replica.commit
 
-    private func role(_ role: TraceRole, _ term: Term, _ vote: MemberID, _ node: Node) -> RoleChanged {
-        RoleChanged(
-            role: role, term: term, vote: vote, leader: role == .leader ? vote : .none, commit: node.replica.commit,
-            last: node.replica.last)
-    }
-
-    private mutating func campaign(in term: Term, _ node: inout Node) -> Bool {
-        if node.role == .candidate, node.replica.term == term { return true }
-        guard node.replica.term < term, term.rawValue - node.replica.term.rawValue < Self.limit else { return false }
-        let own = node.replica.member
-        if node.role == .leader {
-            sendEarly(node)
-            changeRole(role(.follower, node.replica.term, node.replica.vote, node), &node)
+        // Start with the term and vote. Either the member campaigned, or it got them from a message.
+        if goal.vote == member.id {
+            _ = becomeCandidate(in: goal.term, &member)
+        } else if goal.term != member.replica.term || goal.vote != member.replica.vote {
+            let sendEvent = oldestInFlight(to: member.id) { message in
+                let explainsVote = goal.vote == .none || (message.type == .vote && message.from == goal.vote)
+                return message.term == goal.term && explainsVote
+            }
+            if let sendEvent { deliver(sendEvent, to: &member) }
         }
-        while node.replica.term < term {
-            changeRole(role(.candidate, Term(rawValue: node.replica.term.rawValue + 1), own, node), &node)
+
+        // A leader extends its own log, and commits as the acknowledgments come in.
+        if member.role == .leader {
+            _ = extendLog(through: goal.lastIndex, &member)
+            while member.commit < goalCommit {
+                guard receiveNextAcknowledgment(&member) else { break }
+            }
+        }
+
+        // Anything that's still missing must have been sent to it by a leader.
+        while member.current != goal || member.commit < goalCommit {
+            guard let sendEvent = oldestInFlight(to: member.id, where: \.isAppendOrHeartbeat) else { break }
+            deliver(sendEvent, to: &member)
+        }
+    }
+
+
+    /// Makes the member a candidate in `term`. Returns false if it's already past that point, or implausibly far away.
+    private mutating func becomeCandidate(in term: Term, _ member: inout MemberState) -> Bool {
+        let startTerm = member.replica.term
+        if member.role == .candidate, startTerm == term { return true }
+        guard startTerm < term, term.rawValue - startTerm.rawValue < Self.reconstructionLimit else { return false }
+
+        // A leader has to step down before it can campaign again.
+        if member.role == .leader {
+            sendUpcomingMessages(from: member)
+            changeRole(member.roleChange(to: .follower, in: startTerm, vote: member.replica.vote), &member)
+        }
+
+        // Each campaign advances the term by one.
+        while member.replica.term < term {
+            let nextTerm = Term(rawValue: member.replica.term.rawValue + 1)
+            changeRole(member.roleChange(to: .candidate, in: nextTerm, vote: member.id), &member)
         }
         return true
     }
 
-    private mutating func lead(in term: Term, _ node: inout Node) -> Bool {
-        if node.role == .leader, node.replica.term == term { return true }
-        guard campaign(in: term, &node) else { return false }
-        let own = node.replica.member
-        if node.votes.insert(own).inserted {
-            writeReady(&node)
-            writeLine(.receiveRequestVoteResponse, node, messageToSelf(.voteResp, node))
+    /// Makes the member the leader of `term`. Returns false if it can't campaign, or wasn't sent enough votes.
+    private mutating func becomeLeader(in term: Term, _ member: inout MemberState) -> Bool {
+        if member.role == .leader, member.replica.term == term { return true }
+        guard becomeCandidate(in: term, &member) else { return false }
+
+        // Count its own vote, which has to be durable first, and then deliver others until it has a majority.
+        if member.votes.insert(member.id).inserted {
+            writeReady(&member)
+            writeLine(.receiveRequestVoteResponse, for: member, message: member.messageToSelf(.voteResp))
         }
-        while node.votes.count * 2 <= node.replica.newestConfiguration.voters.count {
-            let vote = nextMessage(to: own) { $0.type == .voteResp && $0.term == term && !$0.reject }
+        while member.votes.count * 2 <= member.replica.newestConfiguration.voters.count {
+            let vote = oldestInFlight(to: member.id) { $0.type == .voteResp && $0.term == term && !$0.reject }
             guard let vote else { return false }
-            deliver(vote, &node)
+            deliver(vote, to: &member)
         }
-        changeRole(role(.leader, term, own, node), &node)
+
+        changeRole(member.roleChange(to: .leader, in: term, vote: member.id), &member)
         return true
     }
 
     // MARK: The leader
 
-    /// Appends entries to the leader's log. All members have the same entries, so the kinds are known.
-    private mutating func replicate(through last: UInt64, _ node: inout Node) -> Bool {
-        guard last < node.replica.last.rawValue &+ Self.limit else { return false }
-        while node.replica.last.rawValue < last {
-            let index = node.replica.last.after
-            let changes =
-                configurations[index].map { self.changes(from: node.replica.newestConfiguration, to: $0) } ?? []
-            node.proposed[index] = ChangeProposed(index: index, changes: changes, joint: false)
-            let entry = TraceEntry(term: node.replica.term, kind: changes.isEmpty ? .normal : .change, sizeBytes: 0)
-            append(EntriesAppended(first: index, last: index, entries: [entry]), &node)
+    /// Appends entries to a leader's log until it reaches `lastIndex`. Returns false if that's implausibly many.
+    private mutating func extendLog(through lastIndex: LogIndex, _ leader: inout MemberState) -> Bool {
+        guard lastIndex.rawValue < leader.replica.last.rawValue &+ Self.reconstructionLimit else { return false }
+        while leader.replica.last < lastIndex {
+            // An entry's content only matters if it's a membership change, and the other members' traces tell us that.
+            let index = leader.replica.last.after
+            var changes: [TraceChange] = []
+            if let configuration = configurations[index] {
+                changes = membershipChanges(from: leader.replica.newestConfiguration, to: configuration)
+            }
+            leader.proposedChanges[index] = ChangeProposed(index: index, changes: changes, joint: false)
+
+            let entry = TraceEntry(term: leader.replica.term, kind: changes.isEmpty ? .normal : .change, sizeBytes: 0)
+            append(EntriesAppended(first: index, last: index, entries: [entry]), &leader)
         }
         return true
     }
 
-    private func changes(from old: TraceConfiguration, to new: TraceConfiguration) -> [TraceChange] {
-        let added = new.voters.filter { !old.voters.contains($0) }.map { TraceChange(member: $0, kind: .addVoter) }
-        let learners = new.learners.filter { !old.learners.contains($0) }
-        let removed = (old.voters + old.learners).filter { !(new.voters + new.learners).contains($0) }
-        return added + learners.map { TraceChange(member: $0, kind: .addLearner) }
-            + removed.map { TraceChange(member: $0, kind: .remove) }
-    }
-
-    /// Whether a leader can send a message in its present state.
-    private func canSend(_ message: TraceMessage, _ node: Node) -> Bool {
-        guard node.role == .leader, node.replica.term == message.term else { return false }
-        let match = match(of: message.to, node)
-        if message.type == .heartbeat { return min(node.commit, match) == message.commit }
-        let last = LogIndex(rawValue: message.index.rawValue &+ UInt64(clamping: message.entries))
-        return last <= node.replica.last && match <= message.index && term(at: message.index, node) == message.logTerm
-            && min(node.commit, last) == min(message.commit, last)
-    }
-
-    /// Lets a leader receive the acknowledgement with the lowest index, and commit what a majority has.
-    private mutating func receiveAcknowledgement(_ node: inout Node) -> Bool {
-        let own = node.replica.member
-        let term = node.replica.term
-        let others = inFlight[own, default: [:]].filter {
-            let message = $0.value.message
-            return message.type == .appResp && message.term == term && !message.reject
-                && message.index > match(of: message.from, node) && transmitted.contains($0.key)
+    private func membershipChanges(from old: TraceConfiguration, to new: TraceConfiguration) -> [TraceChange] {
+        var changes: [TraceChange] = []
+        for id in new.voters where !old.voters.contains(id) {
+            changes.append(TraceChange(member: id, kind: .addVoter))
         }
-        let next = others.min { ($0.value.message.index, $0.value.line) < ($1.value.message.index, $1.value.line) }
-        if let first = node.ownAcknowledgements.first, first <= next?.value.message.index ?? first {
-            if node.isWaiting { writeReady(&node) }
-            acknowledgeOwnCopy(through: first, &node)
-        } else if let next {
-            deliver(next.key, &node)
+        for id in new.learners where !old.learners.contains(id) {
+            changes.append(TraceChange(member: id, kind: .addLearner))
+        }
+        for id in old.voters + old.learners where !new.voters.contains(id) && !new.learners.contains(id) {
+            changes.append(TraceChange(member: id, kind: .remove))
+        }
+        return changes
+    }
+
+    /// Whether the specification lets a leader in this state send exactly this append or heartbeat.
+    private func canSend(_ message: TraceMessage, from leader: MemberState) -> Bool {
+        guard leader.role == .leader, leader.replica.term == message.term else { return false }
+
+        // A heartbeat's commit index is capped at what the follower has acknowledged.
+        let acknowledged = leader.matchIndex(of: message.to)
+        if message.type == .heartbeat { return min(leader.commit, acknowledged) == message.commit }
+
+        // An append holds unacknowledged entries from the leader's log, and its commit index is capped at the last one.
+        let lastIndex = message.lastEntryIndex
+        guard lastIndex <= leader.replica.last, acknowledged <= message.index else { return false }
+        guard entryTerm(at: message.index, on: leader) == message.logTerm else { return false }
+        return min(leader.commit, lastIndex) == min(message.commit, lastIndex)
+    }
+
+    /// Delivers one acknowledgment to a leader, and commits if it can. Returns false if there are none left.
+    private mutating func receiveNextAcknowledgment(_ leader: inout MemberState) -> Bool {
+        // Take the lowest index first, so the commit index doesn't jump past the value we're trying to explain. On a
+        // tie, the leader's acknowledgment to itself goes first.
+        let fromFollower = lowestFollowerAcknowledgment(to: leader)
+        let followerIndex = fromFollower?.index ?? LogIndex(rawValue: .max)
+        if let selfIndex = leader.pendingSelfAcknowledgments.first, selfIndex <= followerIndex {
+            if leader.needsReady { writeReady(&leader) }
+            receiveSelfAcknowledgments(through: selfIndex, &leader)
+        } else if let fromFollower {
+            deliver(fromFollower.sendEvent, to: &leader)
         } else {
             return false
         }
-        let voters = node.replica.newestConfiguration.voters
-        let matches = voters.map { match(of: $0, node) }.sorted(by: >)
-        let agreed = matches.isEmpty ? .zero : matches[matches.count / 2]
-        if agreed > node.commit, self.term(at: agreed, node) == term {
-            sendEarly(node)
-            commit(agreed, &node)
+
+        // With the match indexes in descending order, the middle one is the highest that a majority has reached. The
+        // leader can commit it if that entry is from its own term (paper, 5.4.2).
+        let matchIndexes = leader.replica.newestConfiguration.voters.map { leader.matchIndex(of: $0) }.sorted(by: >)
+        let quorumIndex = matchIndexes.isEmpty ? .zero : matchIndexes[matchIndexes.count / 2]
+        if quorumIndex > leader.commit, entryTerm(at: quorumIndex, on: leader) == leader.replica.term {
+            sendUpcomingMessages(from: leader)
+            commit(through: quorumIndex, &leader)
         }
         return true
     }
 
-    /// Sends what others will receive later and what the leader can send only now.
-    private mutating func sendEarly(_ node: Node) {
-        for event in unmatchedReceives[node.replica.member, default: []].suffix(100).reversed() {
-            guard let message = history.payload(RaftMessageReceived.self, at: event)?.message else { continue }
-            guard message.type == .app || message.type == .heartbeat, inFlight[message.to]?[event] == nil else {
-                continue
-            }
-            if canSend(message, node) { send(message, event, node) }
+    private struct Acknowledgment {
+        let sendEvent: Int
+        let sendLine: Int
+        let index: LogIndex
+    }
+
+    /// Among the in-flight acknowledgments that would tell the leader something new, the oldest with the lowest index.
+    private func lowestFollowerAcknowledgment(to leader: MemberState) -> Acknowledgment? {
+        var candidates: [Acknowledgment] = []
+        for (sendEvent, sent) in inFlight[leader.id, default: [:]] {
+            let reply = sent.message
+            guard reply.type == .appResp, reply.term == leader.replica.term, !reply.reject else { continue }
+            guard reply.index > leader.matchIndex(of: reply.from), transmitted.contains(sendEvent) else { continue }
+            candidates.append(Acknowledgment(sendEvent: sendEvent, sendLine: sent.line, index: reply.index))
         }
+        return candidates.min { ($0.index, $0.sendLine) < ($1.index, $1.sendLine) }
     }
 
-    // MARK: The log
-
-    private func match(of member: MemberID, _ node: Node) -> LogIndex {
-        member == node.replica.member ? node.ownMatch : node.replica.progress[member]?.match ?? .zero
-    }
-
-    private func term(at index: LogIndex, _ node: Node) -> Term? {
-        index > node.replica.last ? nil : node.replica.term(at: index) ?? committed[index]
-    }
-
-    private func lastTerm(_ node: Node) -> Term { term(at: node.replica.last, node) ?? .zero }
-
-    /// The entries that a leader sends.
-    func entries(of message: TraceMessage, _ node: Node) -> [TraceEntry] {
-        guard message.type == .app, 1...Int(Self.limit) ~= message.entries else { return [] }
-        return (1...UInt64(message.entries)).map { position in
-            let index = LogIndex(rawValue: message.index.rawValue &+ position)
-            let kind = configurations[index] == nil ? TraceEntryKind.normal : .change
-            return TraceEntry(term: term(at: index, node) ?? .zero, kind: kind, sizeBytes: 0)
+    /// Sends the messages that others will receive later and that fit the leader's current state, before it changes.
+    ///
+    /// Suppose the leader sent a message to n1, committed an entry and sent another to n2, but n2's arrived first. To
+    /// explain that one we write the Commit, and after that the leader could no longer send n1 the old commit index.
+    private mutating func sendUpcomingMessages(from leader: MemberState) {
+        let upcomingReceives = unmatchedReceives[leader.id, default: []].suffix(Self.lookaheadLimit).reversed()
+        for event in upcomingReceives {
+            guard let message = history.payload(RaftMessageReceived.self, at: event)?.message else { continue }
+            guard message.isAppendOrHeartbeat, inFlight[message.to]?[event] == nil else { continue }
+            if canSend(message, from: leader) { writeSend(message, receivedAt: event, from: leader) }
         }
     }
 }

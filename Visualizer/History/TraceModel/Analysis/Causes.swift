@@ -42,6 +42,19 @@ package struct Cause: Hashable, Sendable {
     package let link: Link
 }
 
+/// How many of a member's events each search examines. Higher limits would find more distant causes on a busy member,
+/// but would slow down every search that finds nothing.
+private enum SearchLimit {
+    /// Back from an event to the input being handled.
+    static let input = 200
+    /// Back from applying an entry to its commit.
+    static let commit = 2000
+    /// Forward from a state machine event to the end of its entry or request.
+    static let endOfOperation = 200
+    /// Forward from an append to its `request-proposed`.
+    static let proposal = 50
+}
+
 extension CausalHistory {
     /// Nil if the traces show no cause.
     package func cause(of event: Int) -> Cause? {
@@ -50,169 +63,121 @@ extension CausalHistory {
         case .faultInjected, .memberStarted, .memberStopped, .requestReceived, .requestCancelled: nil
         // These continue or repeat the previous event, or contain their reason.
         case .raftMessageTransmitted, .writeIssued, .writeDurable, .pagesDurable, .entriesApplied, .requestRejected: nil
+
         case .raftMessageReceived(let received):
-            recovery(before: event, received.message) ?? partner(of: event).flatMap(input)
-        case .raftMessageSent(let sent): loss(of: event, sent.message) ?? input(of: event)
-        case .timeoutFired(let fired): silence(before: event, in: fired.term)
-        case .quorumLost: isolation(at: event)
-        case .diskOverdue: diskFault(at: event, during: 0).map { Cause(event: $0, link: .recorded) }
+            causeOfRecovery(received.message, receivedAt: event) ?? partner(of: event).flatMap(directCause)
+        case .raftMessageSent(let sent): causeOfLoss(sent.message, sentAt: event) ?? directCause(of: event)
+        case .timeoutFired(let fired): causeOfTimeout(at: event, in: fired.term)
+        case .quorumLost: causeOfQuorumLoss(at: event)
+        case .diskOverdue: causeOfDiskDelay(endingAt: event, nanoseconds: 0, link: .recorded)
         case .logSynced(let sync):
-            diskFault(at: event, during: Int64(clamping: sync.nanoseconds)).map { Cause(event: $0, link: .delay) }
-        case .watchEventsSent: writes(reportedBy: event).first.map { Cause(event: $0, link: .recorded) }
-        // It names the question for the read index, but the answer explains more.
-        case .readIndexKnown: inferredCause(of: event) ?? namedCause(of: event)
-        case .entriesAppended(let appended): request(for: appended, at: event) ?? input(of: event)
-        case .applyIssued(let entries): commit(of: entries.last, before: event)
-        case .entryApplied(let entry): commit(of: entry.index, before: event)
+            causeOfDiskDelay(endingAt: event, nanoseconds: Int64(clamping: sync.nanoseconds), link: .delay)
+
+        // The state machine acts because an entry was committed.
+        case .applyIssued(let entries): commitCause(of: entries.last, before: event)
+        case .entryApplied(let entry): commitCause(of: entry.index, before: event)
         case .revisionWritten, .comparisonEvaluated, .txnDecided, .leaseGranted, .leaseRevoked, .compactionScheduled,
             .configurationChanged, .alarmChanged, .authChanged:
-            commit(ofEntryWith: event)
-        default: input(of: event)
+            commitCause(ofEntryBeingAppliedAt: event)
+
+        case .watchEventsSent: writes(reportedBy: event).first.map { Cause(event: $0, link: .recorded) }
+        // The recorded cause is the request for a read index, but the response to it is more informative.
+        case .readIndexKnown: inferredCause(of: event) ?? recordedCause(of: event)
+        case .entriesAppended(let appended): requestCause(of: appended, at: event) ?? directCause(of: event)
+        default: directCause(of: event)
         }
     }
 
     // MARK: Faults
 
-    private func silence(before timeout: Int, in term: Term) -> Cause? {
-        let last = earlier(than: timeout, within: 20_000).first { event in
-            content(event).map { [.app, .heartbeat, .snap].contains($0.type) && $0.term == term } ?? false
-        }
-        // If the member sent that message, it was the leader itself.
-        guard let last, let message = payload(RaftMessageReceived.self, at: last)?.message else { return nil }
-        let begin = moments[last]
-        let end = moments[timeout]
-        let fault = faults.first { fault in
-            guard fault.separates(message.from, from: message.to), isDisplayed(fault.begin, before: timeout) else {
-                return false
-            }
-            // A leader that has started again is a follower, so its crash explains the silence after that, too.
-            let moment = moments[fault.begin]
-            let isRestarted = isProcessExit(fault.begin) && (begin...max(begin, end)).contains(moment)
-            // A fault that came late in the silence did not begin it.
-            return (isActive(fault, at: end) || isRestarted) && moment &- begin <= max((end &- begin) / 2, 500_000_000)
-        }
-        return Cause(
-            event: fault?.begin ?? last, link: .silence(of: message.from, nanoseconds: elapsed(from: last, to: timeout))
-        )
+    private func directCause(of event: Int) -> Cause? { recordedCause(of: event) ?? inferredCause(of: event) }
+
+    /// The latest of the causes that the event itself names.
+    private func recordedCause(of effect: Int) -> Cause? {
+        guard let sequence = record(at: effect).causes.max() else { return nil }
+        guard let cause = event(sequence, inLane: lane(of: effect)) else { return nil }
+        return Cause(event: cause, link: .recorded)
     }
 
-    /// The newest of the faults that separate a leader from a majority, preferably one of the leader itself.
-    private func isolation(at event: Int) -> Cause? {
-        let leader = lanes[lane(of: event)].member
-        let others = Set(lanes.map(\.member)).subtracting([leader])
-        let faults = faults(at: event).filter { fault in others.contains { fault.separates(leader, from: $0) } }
-        let missing = others.count { other in faults.contains { $0.separates(leader, from: other) } }
-        guard 2 * missing > others.count else { return nil }
-        return (faults.last { $0.member == leader } ?? faults.last).map { Cause(event: $0.begin, link: .inferred) }
-    }
-
-    private func loss(of sending: Int, _ content: TraceMessage) -> Cause? {
-        guard !faults.isEmpty, message(sentAt: sending)?.delivery == .lost else { return nil }
-        // A paused member receives its messages later.
-        let fault = faults(at: sending).first {
-            $0.separates(content.from, from: content.to) && ($0.target != .process || isProcessExit($0.begin))
+    /// The event at which the member learned that the entry at `index` was committed.
+    private func commitCause(of index: LogIndex, before event: Int) -> Cause? {
+        // The commit index may have advanced again since, so keep going back to the first one that covers the entry.
+        var earliest: Cause?
+        for candidate in earlier(than: event, within: SearchLimit.commit) {
+            guard let advanced = payload(CommitAdvanced.self, at: candidate) else { continue }
+            if advanced.commit < index { break }
+            earliest = Cause(event: candidate, link: .recorded)
         }
-        return fault.map { Cause(event: $0.begin, link: .loss) }
+        return earliest
     }
 
-    private func recovery(before receipt: Int, _ message: TraceMessage) -> Cause? {
-        guard message.type == .heartbeat || message.type == .app else { return nil }
-        let ends = faults.filter { $0.separates(message.from, from: message.to) }.compactMap(\.end)
-        guard let end = ends.filter({ isDisplayed($0, before: receipt) }).max(by: { moments[$0] < moments[$1] }),
-            moments[receipt] &- moments[end] < 1_000_000_000, !isProcessExit(end)
-        else { return nil }
-        let previous = earlier(than: receipt, within: 2000).first {
-            moments[$0] < moments[end] || payload(RaftMessageReceived.self, at: $0)?.message.from == message.from
+    /// The commit of the entry that the state machine was working on at `event`. Nil for a read-only transaction, which
+    /// has no entry and ends with a reply instead.
+    private func commitCause(ofEntryBeingAppliedAt event: Int) -> Cause? {
+        let following = (event..<lanes[lane(of: event)].events.upperBound).prefix(SearchLimit.endOfOperation)
+        let end = following.first { isAny(of: operationEndKinds, $0) }
+        guard let entry = payload(EntryApplied.self, at: end) else { return nil }
+        return commitCause(of: entry.index, before: event)
+    }
+
+    /// The client request that made a leader append entries. We have to search forward, because the leader only reports
+    /// which request it proposed after the append.
+    private func requestCause(of appended: EntriesAppended, at appendEvent: Int) -> Cause? {
+        for event in events(after: appendEvent, limit: SearchLimit.proposal) {
+            if payload(EntriesAppended.self, at: event) != nil { break }
+            guard payload(RequestProposed.self, at: event)?.index == appended.first else { continue }
+            guard let request = recordedCause(of: event), request.event < appendEvent else { return nil }
+            return request
         }
-        return previous.flatMap { moments[$0] < moments[end] ? Cause(event: end, link: .recovery) : nil }
-    }
-
-    /// The fault of a member's disk that was active when a write began that ended at an event. A hanging disk explains
-    /// more than a slow one.
-    private func diskFault(at event: Int, during nanoseconds: Int64) -> Int? {
-        let member = lanes[lane(of: event)].member
-        let own = faults.filter { $0.member == member && isActive($0, at: moments[event] &- nanoseconds) }
-        return (own.last { $0.target == .hangingDisk } ?? own.last { $0.target.isDisk })?.begin
+        return nil
     }
 
     // MARK: The state machine
 
-    /// The event with which a member learned that an entry is committed.
-    private func commit(of index: LogIndex, before event: Int) -> Cause? {
-        var first: Int?
-        for other in earlier(than: event, within: 2000) {
-            guard let advanced = payload(CommitAdvanced.self, at: other) else { continue }
-            if advanced.commit < index { break }
-            first = other
-        }
-        return first.map { Cause(event: $0, link: .recorded) }
-    }
-
-    /// The commit of the entry that was being applied at an event. A transaction that only reads has no entry.
-    private func commit(ofEntryWith event: Int) -> Cause? {
-        let later = (event..<lanes[lane(of: event)].events.upperBound).prefix(200)
-        let end = later.first { isAny(of: Self.endsOfWork, $0) }
-        return payload(EntryApplied.self, at: end).flatMap { commit(of: $0.index, before: event) }
-    }
-
-    private static let endsOfWork = EventKinds(EntryApplied.kind, RequestCompleted.kind, RequestRejected.kind)
-
-    // MARK: Inputs
-
-    /// A leader appends an entry first, and then reports for which request.
-    private func request(for appended: EntriesAppended, at event: Int) -> Cause? {
-        let later = (event..<lanes[lane(of: event)].events.upperBound).dropFirst().prefix(50)
-        let proposal = later.prefix { payload(EntriesAppended.self, at: $0) == nil }
-            .first { payload(RequestProposed.self, at: $0)?.index == appended.first }
-        return proposal.flatMap(namedCause).flatMap { $0.event < event ? $0 : nil }
-    }
-
-    private func input(of event: Int) -> Cause? { namedCause(of: event) ?? inferredCause(of: event) }
-
-    private func namedCause(of event: Int) -> Cause? {
-        let named = record(at: event).causes.max().flatMap { self.event($0, inLane: lane(of: event)) }
-        return named.map { Cause(event: $0, link: .recorded) }
-    }
-
-    /// The input that the member was handling. A step after that input explains more: the last vote elects a leader.
+    /// The input that the member was handling at `event`, or one of the steps it has taken since.
     private func inferredCause(of event: Int) -> Cause? {
-        let input = earlier(than: event, within: 200).first { isAny(of: Self.inputs, $0) }
         let effect = record(at: event)
-        let since = earlier(than: event, within: input.map { event - $0 } ?? 200)
-        let cause = since.first { ($0 == input || isAny(of: Self.steps, $0)) && leads($0, to: effect) }
-        return cause.map { Cause(event: $0, link: .inferred) }
+
+        // Prefer the nearest explanation. For example, "counted the deciding vote" says more about becoming the leader
+        // than "received a message" does.
+        for candidate in earlier(than: event, within: SearchLimit.input) {
+            let isInput = isAny(of: inputKinds, candidate)
+            guard isInput || isAny(of: intermediateStepKinds, candidate) else { continue }
+            if canCause(candidate, effect: effect) { return Cause(event: candidate, link: .inferred) }
+
+            // Anything further back was part of handling an earlier input.
+            if isInput { break }
+        }
+        return nil
     }
 
-    private static let inputs = EventKinds(
-        RaftMessageReceived.kind, TimeoutFired.kind, QuorumLost.kind, DiskOverdue.kind, WriteDurable.kind,
-        RequestReceived.kind)
-    private static let steps = EventKinds(
-        VoteCounted.kind, VoteDecided.kind, RoleChanged.kind, EntriesAppended.kind, TransferChanged.kind)
+    /// Whether Raft can react to the event `cause` with `effect`.
+    private func canCause(_ cause: Int, effect: TraceRecord) -> Bool {
+        func causeReceives(_ types: TraceMessageType...) -> Bool {
+            guard let received = payload(RaftMessageReceived.self, at: cause) else { return false }
+            return types.contains(received.message.type)
+        }
 
-    private func isReceipt(_ event: Int, of types: [TraceMessageType]) -> Bool {
-        payload(RaftMessageReceived.self, at: event).map { types.contains($0.message.type) } ?? false
-    }
-
-    /// Whether Raft reacts to an earlier event in this way.
-    private func leads(_ earlier: Int, to effect: TraceRecord) -> Bool {
-        switch (record(at: earlier).event, effect.event) {
-        case (let cause, .roleChanged(let changed)): leads(cause, toRole: changed)
+        return switch (record(at: cause).event, effect.event) {
+        case (let content, .roleChanged(let changed)): canCause(content, roleChange: changed)
+        case (let content, .raftMessageSent(let sent)): canCause(content, send: sent.message)
         case (.diskOverdue, .transferChanged), (.writeDurable, .commitAdvanced): true
         case (.roleChanged(let changed), .entriesAppended): changed.role == .leader
         case (.roleChanged, .voteCounted(let vote)), (.writeDurable, .voteCounted(let vote)): vote.peer == effect.member
-        case (_, .voteCounted): isReceipt(earlier, of: [.voteResp, .preVoteResp])
-        case (_, .voteDecided), (_, .voteIgnored): isReceipt(earlier, of: [.vote, .preVote])
-        case (_, .leaderKnown): isReceipt(earlier, of: [.app, .heartbeat, .snap])
-        case (_, .entriesAppended), (_, .entriesTruncated): isReceipt(earlier, of: [.app, .prop])
-        case (_, .commitAdvanced): isReceipt(earlier, of: [.app, .appResp, .heartbeat])
-        case (_, .readRoundConfirmed), (_, .readIndexKnown): isReceipt(earlier, of: [.heartbeatResp, .readIndexResp])
-        case (_, .snapshotRestored): isReceipt(earlier, of: [.snap])
-        case (let cause, .raftMessageSent(let sent)): leads(cause, toSending: sent.message)
+
+        // The rest are reactions to messages. The types have etcd's names: `app` is an append and `prop` a proposal.
+        case (_, .voteCounted): causeReceives(.voteResp, .preVoteResp)
+        case (_, .voteDecided), (_, .voteIgnored): causeReceives(.vote, .preVote)
+        case (_, .leaderKnown): causeReceives(.app, .heartbeat, .snap)
+        case (_, .entriesAppended), (_, .entriesTruncated): causeReceives(.app, .prop)
+        case (_, .commitAdvanced): causeReceives(.app, .appResp, .heartbeat)
+        case (_, .readRoundConfirmed), (_, .readIndexKnown): causeReceives(.heartbeatResp, .readIndexResp)
+        case (_, .snapshotRestored): causeReceives(.snap)
         default: false
         }
     }
 
-    private func leads(_ cause: Event, toRole changed: RoleChanged) -> Bool {
+    private func canCause(_ cause: Event, roleChange changed: RoleChanged) -> Bool {
         switch (cause, changed.role) {
         case (.timeoutFired, .preCandidate), (.timeoutFired, .candidate): true
         case (.quorumLost, .follower), (.diskOverdue, .follower): true
@@ -227,7 +192,7 @@ extension CausalHistory {
         }
     }
 
-    private func leads(_ cause: Event, toSending message: TraceMessage) -> Bool {
+    private func canCause(_ cause: Event, send message: TraceMessage) -> Bool {
         switch (cause, message.type) {
         case (.roleChanged, .vote), (.roleChanged, .preVote): true
         case (.voteDecided, .voteResp), (.voteDecided, .preVoteResp): true
@@ -241,3 +206,15 @@ extension CausalHistory {
         }
     }
 }
+
+/// Events that give a member something new to react to.
+private let inputKinds = EventKinds(
+    RaftMessageReceived.kind, TimeoutFired.kind, QuorumLost.kind, DiskOverdue.kind, WriteDurable.kind,
+    RequestReceived.kind)
+
+/// Reactions to an input that can cause further events themselves.
+private let intermediateStepKinds = EventKinds(
+    VoteCounted.kind, VoteDecided.kind, RoleChanged.kind, EntriesAppended.kind, TransferChanged.kind)
+
+/// Events that end the work on one entry or request.
+private let operationEndKinds = EventKinds(EntryApplied.kind, RequestCompleted.kind, RequestRejected.kind)

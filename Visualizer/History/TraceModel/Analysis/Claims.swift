@@ -8,7 +8,6 @@
 // READ NEXT  MessageDelivery.swift
 
 package import Identifiers
-import Trace
 
 /// A statement of a diagram. `at` is the position of the event at which it holds.
 package enum Claim: Hashable, Sendable {
@@ -30,26 +29,4 @@ package enum Claim: Hashable, Sendable {
     case known(LogIndex, Term, by: MemberID)
     /// These members confirmed that a leader still led.
     case confirmed(MemberID, by: [MemberID], at: Int)
-}
-
-extension Replica {
-    /// Whether an entry of this member's log differs from the leader's, which will replace it.
-    package func conflicts(at index: LogIndex, with leader: Replica) -> Bool {
-        // If the beginning of the leader's trace is missing, only a part of its log is known.
-        guard let own = term(at: index), leader.member != member, index > commit,
-            leader.isLogStartKnown
-                || index >= leader.first && (index <= leader.last || own < leader.entries.last?.term ?? .zero)
-        else { return false }
-        if index > leader.last { return own < leader.term }
-        // An entry of a later term comes from a leader whose election is not in these traces yet.
-        return own <= leader.term && leader.term(at: index).map { $0 != own } == true
-    }
-
-    /// The entries that conflict with the leader's, oldest first.
-    package func conflicts(with leader: Replica) -> [LogIndex] {
-        // If the last entry matches, all earlier ones do (the Log Matching Property).
-        guard term(at: last) != leader.term(at: last) else { return [] }
-        let backwards = entries.indices.reversed().lazy.map { LogIndex(rawValue: first.rawValue &+ UInt64($0)) }
-        return Array(backwards.prefix { $0 > commit }).filter { conflicts(at: $0, with: leader) }.reversed()
-    }
 }

@@ -9,107 +9,147 @@ package import Identifiers
 import Trace
 
 extension CausalHistory {
+    // MARK: - Forwarded writes
+
+    /// The entry that a leader created for a forwarded write.
+    struct ForwardedEntry {
+        let index: LogIndex
+        let term: Term
+        /// The leader's `entries-appended` event.
+        let appended: Int
+    }
+
     /// A forwarded write as its leader saw it, from the append to the apply. Nil if the write was not forwarded, or if the
     /// traces do not show its entry or its leader.
     package func leaderPath(of forwarded: WritePath) -> WritePath? {
         guard forwarded.index == .zero else { return nil }
-        guard let entry = payload(EntryApplied.self, at: applyEvent(of: forwarded)) else {
-            return forwarded.proposed.flatMap(entry(forwardedAt:)).map {
-                path(ofEntry: $0.index, $0.term, appendedAt: $0.appended, for: forwarded.request)
-            }
+
+        // If any member applied the entry, that gives us its index and term.
+        if let applied = payload(EntryApplied.self, at: applyEvent(of: forwarded)) {
+            guard let appended = leaderAppendEvent(of: applied) else { return nil }
+            return path(ofEntry: applied.index, applied.term, appendedAt: appended, for: forwarded.request)
         }
-        let leads = { (event: Int) in
-            payload(RaftMessageSent.self, at: event).map { $0.message.type == .app && $0.message.term == entry.term }
-                ?? payload(RoleChanged.self, at: event).map { $0.role == .leader && $0.term == entry.term } ?? false
-        }
-        guard let lane = lanes.firstIndex(where: { !$0.isInferred && $0.events.contains(where: leads) }),
-            let appended = lanes[lane].events.first(where: {
-                payload(EntriesAppended.self, at: $0)?.term(at: entry.index) == entry.term
-            })
-        else { return nil }
-        return path(ofEntry: entry.index, entry.term, appendedAt: appended, for: forwarded.request)
+
+        // Otherwise, follow the message that carried the write to the leader.
+        guard let proposal = forwarded.proposed, let entry = entry(forwardedAt: proposal) else { return nil }
+        return path(ofEntry: entry.index, entry.term, appendedAt: entry.appended, for: forwarded.request)
     }
 
-    /// The entry that a leader has made of a proposal, if the message with it contained no other.
-    func entry(forwardedAt proposal: Int) -> (index: LogIndex, term: Term, appended: Int)? {
-        guard
-            let sending = earlier(than: proposal, within: 1).first(where: {
-                payload(RaftMessageSent.self, at: $0)?.message.type == .prop
-            }),
-            let receipt = partner(of: sending), let next = events(after: receipt, limit: 1).first, !isSuspended(next),
-            let appended = payload(EntriesAppended.self, at: next),
-            appended.entries.map(\.sizeBytes) == [payload(RequestProposed.self, at: proposal)?.sizeBytes]
-        else { return nil }
-        return (appended.first, appended.entries[0].term, next)
+    /// The event at which the leader of the entry's term appended it to its own log.
+    private func leaderAppendEvent(of entry: EntryApplied) -> Int? {
+        let leaderLane = lanes.first { lane in
+            !lane.isInferred && lane.events.contains { provesLeadership($0, in: entry.term) }
+        }
+        return leaderLane?.events.first { event in
+            payload(EntriesAppended.self, at: event)?.term(at: entry.index) == entry.term
+        }
+    }
+
+    /// Whether `event` shows its member becoming the leader of `term`, or sending an append, which only leaders do.
+    private func provesLeadership(_ event: Int, in term: Term) -> Bool {
+        if let sent = payload(RaftMessageSent.self, at: event)?.message {
+            return sent.type == .app && sent.term == term
+        }
+        guard let changed = payload(RoleChanged.self, at: event) else { return false }
+        return changed.role == .leader && changed.term == term
+    }
+
+    /// The entry that the leader created for a follower's `request-proposed` event. Nil if we can't identify it, for
+    /// example because several proposals were forwarded in one message.
+    func entry(forwardedAt proposal: Int) -> ForwardedEntry? {
+        // The follower sends the message immediately before it records the proposal.
+        let sendEvent = earlier(than: proposal, within: 1).first { event in
+            payload(RaftMessageSent.self, at: event)?.message.type == .prop
+        }
+        guard let sendEvent, let receiveEvent = partner(of: sendEvent) else { return nil }
+
+        // The leader's very next event must append exactly one entry, of the right size.
+        guard let nextEvent = events(after: receiveEvent, limit: 1).first, !isSuspended(nextEvent) else { return nil }
+        guard let appended = payload(EntriesAppended.self, at: nextEvent), appended.entries.count == 1 else {
+            return nil
+        }
+        let entry = appended.entries[0]
+        guard entry.sizeBytes == payload(RequestProposed.self, at: proposal)?.sizeBytes else { return nil }
+        return ForwardedEntry(index: appended.first, term: entry.term, appended: nextEvent)
     }
 
     func path(ofEntry index: LogIndex, _ term: Term, appendedAt appended: Int, for request: RequestReceived)
         -> WritePath
     {
-        var path = WritePath(
+        let start = WritePath(
             lane: lane(of: appended), received: appended, request: request, proposed: appended, index: index,
             term: term, appended: appended)
-        var walk = WritePathBuilder(path, .none)
-        for event in events(after: appended, limit: 200_000) {
-            if let facts = requestPathEvent(at: event) { walk.process(facts, at: event) }
-            if walk.path.applied != nil, walk.path.synced != nil { break }
+        var builder = WritePathBuilder(start, requestNumber: .none)
+        for event in events(after: appended, limit: PathSearchLimit.diskWrite) {
+            if let content = requestPathEvent(at: event) { builder.process(content, at: event) }
+            if builder.path.applied != nil, builder.path.synced != nil { break }
         }
-        path = walk.path
+
+        var path = builder.path
         path.flushed = path.applied
         findQuorum(&path)
         return path
     }
+
+    // MARK: - Whether the entry took effect
 
     /// Whether the leader that created the entry committed it. Only then are `holders` its quorum.
     package func isCommittedByItsLeader(_ path: WritePath) -> Bool {
         payload(CommitAdvanced.self, at: path.committed)?.term == path.term
     }
 
+    /// A write's `entry-applied` event, preferably on the contacted member. Nil if no trace has one.
+    func applyEvent(of path: WritePath) -> Int? {
+        if let applied = path.applied { return applied }
+        guard path.proposed != nil else { return nil }
+        return (0..<count).first { event in
+            guard let entry = payload(EntryApplied.self, at: event) else { return false }
+            return path.isSameEntry(as: entry)
+        }
+    }
+
+    /// The first `entry-applied` event that proves an entry can never take effect, or nil if there's none.
+    func applyEvent(rulingOut index: LogIndex, _ term: Term) -> Int? {
+        let evidence = (0..<count).filter { event in
+            guard let applied = payload(EntryApplied.self, at: event) else { return false }
+
+            // Either a different entry took its index, or an entry from a later term comes before it. Terms never
+            // decrease along a log, so ours can't follow that one.
+            if applied.index == index { return applied.term != term }
+            return applied.index < index && applied.term > term
+        }
+        return evidence.min(by: isDisplayed)
+    }
+
+    // MARK: - Who had the entry on disk
+
+    /// The members that the leader knew had its entry on disk, up to the time it stepped down.
+    func knownCopies(of path: WritePath) -> [MemberID] {
+        let stepDown = path.proposed.flatMap(roleChange(after:))
+        return membersKnownToStore(path, before: stepDown ?? .max)
+    }
+
+    /// The highest index that a member acknowledged in messages missing from its own trace, or zero. A killed member
+    /// loses its last events, but the leader's trace still shows what it received from that member.
+    package func lastEntry(acknowledgedBy member: MemberID) -> LogIndex {
+        let acknowledgments = unrecordedSends.filter { $0.from == member && $0.type == .appResp && !$0.reject }
+        return acknowledgments.map(\.index).max() ?? .zero
+    }
+
     /// Whether a faulty follower acknowledged an entry that it was still writing.
     func repliesBeforeSync(_ follower: FollowerPath) -> Bool {
-        guard let issued = follower.issued, let reply = follower.acknowledged,
-            payload(RaftMessageSent.self, at: reply)?.afterTicket == 0,
-            lane(of: reply) == lane(of: issued)
-        else { return false }
-        return !(issued..<max(issued, reply)).contains { isAny(of: Self.syncs, $0) }
+        guard let issued = follower.issued, let reply = follower.acknowledged else { return false }
+
+        // A reply that's held back for an fsync names the WAL write it's waiting for in `afterTicket`.
+        let leftImmediately = payload(RaftMessageSent.self, at: reply)?.afterTicket == 0
+        guard leftImmediately, lane(of: reply) == lane(of: issued) else { return false }
+        return !(issued..<max(issued, reply)).contains { isAny(of: fsyncEventKinds, $0) }
     }
 
     /// The nanoseconds that the log writer has measured for a sync, or 0.
     package func syncTime(at event: Int) -> Int64 {
         Int64(clamping: payload(LogSynced.self, at: event)?.nanoseconds ?? 0)
     }
-
-    private static let syncs = EventKinds(LogSynced.kind, WriteDurable.kind)
-
-    /// The `entry-applied` of a write: at the member that received it, or else at any other.
-    func applyEvent(of path: WritePath) -> Int? {
-        if path.applied != nil || path.proposed == nil { return path.applied }
-        return (0..<count).first { event in
-            guard let entry = payload(EntryApplied.self, at: event) else { return false }
-            if path.index == .zero { return path.id != 0 && entry.id == path.id }
-            return entry.index == path.index && entry.term == path.term
-        }
-    }
-
-    /// The first proof that an entry can never take effect: a member applied another one in its place, or one of a later
-    /// term before it.
-    func applyEvent(rulingOut index: LogIndex, _ term: Term) -> Int? {
-        let proofs = (0..<count).filter { event in
-            guard let entry = payload(EntryApplied.self, at: event) else { return false }
-            return entry.index == index ? entry.term != term : entry.index < index && entry.term > term
-        }
-        return proofs.min(by: isDisplayed)
-    }
-
-    /// The highest entry that a member acknowledged in messages which its own trace lacks, because it was killed.
-    package func lastEntry(acknowledgedBy member: MemberID) -> LogIndex {
-        unrecordedSends.filter { $0.from == member && $0.type == .appResp && !$0.reject }.map(\.index).max() ?? .zero
-    }
-
-    /// The members that a leader knew to have its entry on disk before it stepped down.
-    func knownCopies(of path: WritePath) -> [MemberID] {
-        let end = path.proposed.flatMap(roleChange(after:)) ?? .max
-        let own = path.synced ?? .max < end ? [lanes[path.lane].member] : []
-        return own + path.followers.filter { $0.replyReceived ?? .max < end }.map(\.member)
-    }
 }
+
+private let fsyncEventKinds = EventKinds(LogSynced.kind, WriteDurable.kind)

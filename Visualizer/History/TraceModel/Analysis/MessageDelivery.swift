@@ -43,6 +43,7 @@ package struct SentMessage: Sendable {
     /// The event that reports the first receipt.
     package let receiveEvent: Int?
     package let delivery: DeliveryStatus
+
     /// Whether the message waited for a disk.
     package var waitedForFsync: Bool { departure != sendEvent }
 }
@@ -51,11 +52,10 @@ extension CausalHistory {
     /// The message whose sending this event reports. Nil for all other events.
     package func message(sentAt event: Int) -> SentMessage? {
         guard let sent = payload(RaftMessageSent.self, at: event) else { return nil }
-        // A paused process notices nothing before it continues.
-        let receipt = partner(of: event).flatMap { isSuspended($0) ? nil : $0 }
+        let received = receiveEvent(ofMessageSentAt: event)
         return SentMessage(
-            content: sent.message, sendEvent: event, departure: departure(of: event), receiveEvent: receipt,
-            delivery: receipt == nil ? deliveryStatus(of: sent, at: event) : .received)
+            content: sent.message, sendEvent: event, departure: departure(of: event), receiveEvent: received,
+            delivery: received == nil ? statusOfUnreceived(sent, at: event) : .received)
     }
 
     /// The message that an event sends or receives.
@@ -63,48 +63,78 @@ extension CausalHistory {
         payload(RaftMessageSent.self, at: event)?.message ?? payload(RaftMessageReceived.self, at: event)?.message
     }
 
-    /// The fate of a message to which its sender received a reply. A member that replies has received a message, even
-    /// if it has not written its own events yet. But if `isEquivalent` accepts another one that was sent to it, that one may
-    /// be meant.
-    func deliveryStatus(of sending: Int, repliedAt reply: Int?, since first: Int, isAlike: (TraceMessage) -> Bool)
-        -> DeliveryStatus
-    {
-        guard let message = message(sentAt: sending) else { return .notRecorded }
-        guard message.delivery == .notRecorded, let reply, reply > sending else { return message.delivery }
-        let alike = (min(first, sending)..<reply).count { event in
-            payload(RaftMessageSent.self, at: event).map { $0.message.to == message.content.to && isAlike($0.message) }
-                ?? false
-        }
-        return alike == 1 ? .received : .notRecorded
+    /// The event at which a message was received. Nil if there's none, or if the receiver is still paused and so can't
+    /// have noticed it.
+    func receiveEvent(ofMessageSentAt sendEvent: Int) -> Int? {
+        guard let received = partner(of: sendEvent), !isSuspended(received) else { return nil }
+        return received
     }
 
-    /// The fate of a message without a receipt.
-    private func deliveryStatus(of sent: RaftMessageSent, at sending: Int) -> DeliveryStatus {
-        if partner(of: sending) != nil { return .notRecorded }
-        if releases[sending] != nil {
-            guard knowsDisk(before: sending), let isMerged = isMerged(sent, at: sending) else { return .notRecorded }
+    /// Whether a message reached a paused process that hasn't resumed by the end of the history.
+    func isWaitingAtPausedReceiver(_ sendEvent: Int) -> Bool {
+        guard let received = partner(of: sendEvent) else { return false }
+        return isSuspended(received)
+    }
+
+    /// A message's delivery status, using the reply that its sender received as extra evidence. `isEquivalent` selects
+    /// the messages sent since `start` that could have prompted that reply, including this one.
+    func deliveryStatus(
+        of sendEvent: Int, repliedAt reply: Int?, since start: Int, isEquivalent: (TraceMessage) -> Bool
+    ) -> DeliveryStatus {
+        guard let message = message(sentAt: sendEvent) else { return .notRecorded }
+        guard message.delivery == .notRecorded, let reply, reply > sendEvent else { return message.delivery }
+
+        // The reply proves that some message arrived, but if there were several attempts, we can't tell which.
+        let attempts = (min(start, sendEvent)..<reply).count { event in
+            guard let sent = payload(RaftMessageSent.self, at: event)?.message else { return false }
+            return sent.to == message.content.to && isEquivalent(sent)
+        }
+        return attempts == 1 ? .received : .notRecorded
+    }
+
+    /// The delivery status of a message that its receiver hasn't been seen to handle.
+    private func statusOfUnreceived(_ sent: RaftMessageSent, at sendEvent: Int) -> DeliveryStatus {
+        if isWaitingAtPausedReceiver(sendEvent) { return .notRecorded }
+
+        // A message that had to wait for an fsync may have been merged into an earlier one.
+        if releases[sendEvent] != nil {
+            guard isDurabilityKnown(at: sendEvent) else { return .notRecorded }
+            guard let isMerged = duplicatesWaitingMessage(sent, at: sendEvent) else { return .notRecorded }
             if isMerged { return .merged }
         }
-        let sender = lanes[lane(of: sending)]
-        guard let own = coverage[sender.member], !sender.isInferred else { return .notRecorded }
-        let departure = departure(of: sending)
-        // A member that runs may still finish the log write.
-        if departure == nil, !hasEnded(lane(of: sending)) { return .notRecorded }
-        let moment = moments[departure ?? sending]
-        let failure = departure == nil ? DeliveryStatus.neverSent : .lost
-        // A message that was not written to a connection has no name.
-        if record(at: sending).message == nil, isDropped(sending, at: departure ?? sending, own) { return failure }
-        guard let other = coverage[sent.message.to], !isInferred(sent.message.to),
-            other.covers(moment, for: other.maxMessageDelay), !unrecordedSends.contains(sent.message)
-        else { return .notRecorded }
-        return failure
+
+        let senderLane = lane(of: sendEvent)
+        let sender = lanes[senderLane]
+        guard let senderCoverage = coverage[sender.member], !sender.isInferred else { return .notRecorded }
+
+        // If it's still waiting and the sender is still running, it may yet be sent.
+        let departure = departure(of: sendEvent)
+        if departure == nil, !hasEnded(senderLane) { return .notRecorded }
+
+        // It looks undelivered, but we need evidence. The sender's trace may show that it never reached a connection.
+        let failure: DeliveryStatus = departure == nil ? .neverSent : .lost
+        let lastSeen = departure ?? sendEvent
+        let lastSeenMoment = moments[lastSeen]
+        if !hasConnectionPosition(sendEvent), wasDroppedBySender(sendEvent, readyAt: lastSeen, senderCoverage) {
+            return failure
+        }
+
+        // Otherwise, the receiver's trace has to be complete for as long as the message could have been in flight. It
+        // also mustn't contain an identical message that we couldn't match to a send event, as that might be this one.
+        let receiver = sent.message.to
+        guard let receiverCoverage = coverage[receiver], !isInferred(receiver) else { return .notRecorded }
+        guard receiverCoverage.covers(lastSeenMoment, for: receiverCoverage.maxMessageDelay) else {
+            return .notRecorded
+        }
+        return unrecordedSends.contains(sent.message) ? .notRecorded : failure
     }
+
 
     /// Whether this run of a member is over.
     func hasEnded(_ lane: Int) -> Bool {
         if lane + 1 < lanes.count, lanes[lane + 1].member == lanes[lane].member { return true }
-        guard let last = lanes[lane].events.last else { return false }
-        return isProcessExit(last)
+        guard let lastEvent = lanes[lane].events.last else { return false }
+        return isProcessExit(lastEvent)
     }
 
     /// Whether the member stopped or was killed with this event.
@@ -113,53 +143,67 @@ extension CausalHistory {
             || payload(FaultInjected.self, at: event)?.fault.isCrash == true
     }
 
-    /// Whether the trace shows which log writes were durable at an event. If it begins later than the run, a message
-    /// that seems to wait for one may have left at once.
-    private func knowsDisk(before event: Int) -> Bool {
-        let first = lanes[lane(of: event)].events.lowerBound
-        return sequences[first] == 1 || (first..<event).contains { payload(WriteDurable.self, at: $0) != nil }
+    // MARK: - Messages that wait for an fsync
+
+    /// Whether the trace shows which WAL writes were durable at `event`. If the start of the trace is missing, a
+    /// message can appear to be waiting for a write that had already been fsynced.
+    private func isDurabilityKnown(at event: Int) -> Bool {
+        let laneStart = lanes[lane(of: event)].events.lowerBound
+        let startsAtBoot = sequences[laneStart] == 1
+        return startsAtBoot || (laneStart..<event).contains { payload(WriteDurable.self, at: $0) != nil }
     }
 
-    /// Whether an equal message already waits for the same log write. Nil if it may have been sent before the trace
-    /// begins.
-    private func isMerged(_ sent: RaftMessageSent, at sending: Int) -> Bool? {
-        for event in (lanes[lane(of: sending)].events.lowerBound..<sending).reversed() {
-            if sequences[event] &+ 1 != sequences[event + 1] { return nil }
-            if let earlier = payload(RaftMessageSent.self, at: event), earlier.afterTicket > 0 {
-                return earlier == sent
+    /// Whether the previous message that waited for an fsync is identical to this one, ticket included. Nil if a gap in
+    /// the trace may hide that message.
+    private func duplicatesWaitingMessage(_ sent: RaftMessageSent, at sendEvent: Int) -> Bool? {
+        let laneStart = lanes[lane(of: sendEvent)].events.lowerBound
+        for event in (laneStart..<sendEvent).reversed() {
+            let precedesGap = sequences[event] &+ 1 != sequences[event + 1]
+            if precedesGap { return nil }
+            if let previous = payload(RaftMessageSent.self, at: event), previous.afterTicket > 0 {
+                return previous == sent
             }
         }
         return false
     }
 
+    // MARK: - Messages that the sender drops
+
+    /// Whether a send event has a `MessageName`, which a message only gets when it's written to a connection.
+    private func hasConnectionPosition(_ sendEvent: Int) -> Bool { record(at: sendEvent).message != nil }
+
+    /// Whether the sender's trace proves that it never wrote a message to a connection.
+    private func wasDroppedBySender(_ sendEvent: Int, readyAt departure: Int, _ senderCoverage: Coverage) -> Bool {
+        if mayBeWaitingForConnection(sendEvent) { return false }
+
+        // A member writes out its messages in order, at the end of each turn of its event loop. So if it wrote a later
+        // message, it skipped this one. That doesn't hold for snapshots, which use a separate connection.
+        let lane = lane(of: sendEvent)
+        let turnDeadline = moments[departure] &+ Coverage.maxTurnDuration
+        for later in (departure + 1)..<lanes[lane].events.upperBound {
+            let followsGap = sequences[later] != sequences[later - 1] &+ 1
+            if followsGap || moments[later] > turnDeadline { break }
+
+            guard let transmission = payload(RaftMessageTransmitted.self, at: later) else { continue }
+            guard let transmittedSend = event(transmission.sent, inLane: lane) else { continue }
+            if transmittedSend == sendEvent { return false }
+            if transmittedSend > departure, content(sendEvent)?.type != .snap { return true }
+        }
+
+        // We didn't see it written, which is conclusive as long as the trace covers the whole turn.
+        return senderCoverage.covers(moments[departure], for: Coverage.maxTurnDuration)
+    }
+
     /// Whether this could be an append that's waiting for a congested connection. Heartbeats overtake such an append,
     /// so we can rule that out if the next heartbeat to the same follower wasn't written either.
-    private func mayBeDeferred(_ sending: Int) -> Bool {
-        guard let append = content(sending), append.type == .app else { return false }
-        let heartbeat = (sending..<lanes[lane(of: sending)].events.upperBound).first { event in
+    private func mayBeWaitingForConnection(_ sendEvent: Int) -> Bool {
+        guard let append = content(sendEvent), append.type == .app else { return false }
+        let lane = lane(of: sendEvent)
+        let nextHeartbeat = (sendEvent..<lanes[lane].events.upperBound).first { event in
             let message = payload(RaftMessageSent.self, at: event)?.message
             return message?.type == .heartbeat && message?.to == append.to
         }
-        return heartbeat.map { record(at: $0).message != nil } ?? !hasEnded(lane(of: sending))
-    }
-
-    /// Whether the trace shows that a server did not write a message to a connection. It writes them at the end of the
-    /// turn, in order, so the next message that it has written proves that, and so does the end of the turn.
-    private func isDropped(_ sending: Int, at departure: Int, _ own: Coverage) -> Bool {
-        if mayBeDeferred(sending) { return false }
-        let lane = lane(of: sending)
-        for next in (departure + 1)..<lanes[lane].events.upperBound {
-            if sequences[next] != sequences[next - 1] &+ 1
-                || moments[next] > moments[departure] &+ Coverage.maxTurnDuration
-            {
-                break
-            }
-            guard let written = payload(RaftMessageTransmitted.self, at: next).flatMap({ event($0.sent, inLane: lane) })
-            else { continue }
-            if written == sending { return false }
-            // A snapshot needs a connection of its own.
-            if written > departure, content(sending)?.type != .snap { return true }
-        }
-        return own.covers(moments[departure], for: Coverage.maxTurnDuration)
+        guard let nextHeartbeat else { return !hasEnded(lane) }
+        return hasConnectionPosition(nextHeartbeat)
     }
 }

@@ -19,113 +19,153 @@ import Trace
 
 /// A write that is being followed.
 struct WritePathBuilder {
-    /// What has been found so far.
-    private(set) var path: WritePath
-    /// The number of the request: the sequence number of its `request-received`.
-    private let number: EventSequence
-    /// Kept until the index of the entry is known.
-    private var appends: [(event: Int, entries: EntriesAppended)] = []
-    private var writes: [(event: Int, write: WriteIssued)] = []
-    private var lastCommit: (event: Int, index: LogIndex)?
-    /// What the state machine has reported about the entry that it is applying.
-    private var written: [(event: Int, main: Revision)] = []
-    private var compacted: Int?
-    /// The log write, the batch of pages and the revision that belong to this request.
-    private var (ticket, transaction): (UInt64, UInt64) = (0, 0)
-    private var revision = Revision.zero
-
-    init(_ path: WritePath, _ number: EventSequence) {
-        self.path = path
-        self.number = number
+    /// An event that may turn out to belong to the write.
+    private struct Buffered<Payload> {
+        /// The event's index in the history.
+        let event: Int
+        let payload: Payload
     }
 
-    /// Examines the next event of the lane.
-    mutating func process(_ facts: Event, at event: Int) {
-        switch facts {
-        // A forwarded write has no number at its leader, and neither has the proposal that ends an expired lease.
-        case .requestProposed where number == .none: break
-        case .requestProposed(let proposed) where proposed.request == number: noteProposal(proposed, event)
-        case .requestRejected(let rejected) where rejected.request == number: path.rejected = event
-        case .requestCompleted(let replied) where replied.request == number: path.replied = event
-        case .responsesSent where path.replied != nil || path.rejected != nil: path.flushed = path.flushed ?? event
+    /// The steps found so far.
+    private(set) var path: WritePath
+    /// The sequence number of the write's `request-received`, or `.none` if the client contacted another member.
+    private let requestNumber: EventSequence
+
+    // Events from before the proposal.
+    private var earlyAppends: [Buffered<EntriesAppended>] = []
+    private var earlyWALWrites: [Buffered<WriteIssued>] = []
+    private var earlyCommit: Buffered<CommitAdvanced>?
+
+    // The effects of whichever entry the state machine is applying.
+    private var pendingRevisions: [Buffered<Revision>] = []
+    private var pendingCompaction: Int?
+
+    // What identifies the write in the WAL, the key-value store and the database file. Each is zero until it's known.
+    private var walTicket: UInt64 = 0
+    private var revision = Revision.zero
+    private var backendTransaction: UInt64 = 0
+
+    init(_ path: WritePath, requestNumber: EventSequence) {
+        self.path = path
+        self.requestNumber = requestNumber
+    }
+
+    /// Examines the member's next event, whose index in the history is `event`.
+    mutating func process(_ content: Event, at event: Int) {
+        switch content {
+        case .requestProposed(let proposed):
+            // Two missing numbers aren't a match. The proposal that revokes an expired lease doesn't have one either.
+            if requestNumber != .none, proposed.request == requestNumber { recordProposal(proposed, at: event) }
+        case .requestRejected(let rejected):
+            if rejected.request == requestNumber { path.rejected = event }
+        case .requestCompleted(let completed):
+            if completed.request == requestNumber { path.replied = event }
+        case .responsesSent:
+            let hasResponse = path.replied != nil || path.rejected != nil
+            if hasResponse, path.flushed == nil { path.flushed = event }
         default:
-            log(facts, event)
-            apply(facts, event)
-            store(facts, event)
+            processLogEvent(content, at: event)
+            processStateMachineEvent(content, at: event)
+            processBackendEvent(content, at: event)
         }
     }
 
-    private mutating func noteProposal(_ proposed: RequestProposed, _ event: Int) {
+    /// Whether the entry is in the log, but hasn't been committed or overwritten yet.
+    private var isAwaitingCommit: Bool { path.index != .zero && path.committed == nil && path.overwritten == nil }
+
+    private mutating func recordProposal(_ proposed: RequestProposed, at event: Int) {
         path.proposed = event
         path.index = proposed.index
         path.term = proposed.term
         path.id = proposed.id
-        path.appended = appends.last { $0.entries.term(at: path.index) != nil }?.event
-        // Only a faulty leader commits an entry this early.
-        if let lastCommit, path.canBeLost, lastCommit.index >= path.index { path.committed = lastCommit.event }
-        if let write = writes.last(where: { $0.write.covers(path.index) }) {
+
+        // Now that we know the index, look for the entry among the buffered events.
+        path.appended = earlyAppends.last { $0.payload.term(at: proposed.index) != nil }?.event
+        if let write = earlyWALWrites.last(where: { $0.payload.covers(proposed.index) }) {
             path.issued = write.event
-            ticket = write.write.ticket
+            walTicket = write.payload.ticket
+        }
+
+        // Only a faulty leader commits an entry this early.
+        if let earlyCommit, isAwaitingCommit, earlyCommit.payload.commit >= path.index {
+            path.committed = earlyCommit.event
         }
     }
 
-    /// Events of Raft and the log writer.
-    private mutating func log(_ facts: Event, _ event: Int) {
-        switch facts {
-        case .entriesAppended(let entries) where path.proposed == nil: appends.append((event, entries))
-        case .entriesAppended(let entries) where path.appended == nil && entries.term(at: path.index) == path.term:
-            path.appended = event
-        case .entriesAppended(let entries) where path.overwritten != nil && path.overwritingTerm == .zero:
-            path.overwritingTerm = entries.term(at: path.index) ?? .zero
-        case .entriesTruncated(let cut) where path.canBeLost && cut.first <= path.index: path.overwritten = event
-        case .writeIssued(let write) where path.proposed == nil: writes.append((event, write))
-        case .writeIssued(let write) where path.issued == nil && write.covers(path.index):
-            path.issued = event
-            ticket = write.ticket
-        case .logSynced(let sync) where path.synced == nil && path.issued != nil && sync.ticket >= ticket:
-            path.synced = event
-        case .commitAdvanced(let commit) where path.proposed == nil: lastCommit = (event, commit.commit)
-        case .commitAdvanced(let commit) where path.canBeLost && commit.commit >= path.index: path.committed = event
+    /// Tracks the entry through the Raft log and the WAL, until it's committed or overwritten.
+    private mutating func processLogEvent(_ content: Event, at event: Int) {
+        switch content {
+        case .entriesAppended(let entries):
+            if path.proposed == nil {
+                earlyAppends.append(Buffered(event: event, payload: entries))
+            } else if path.appended == nil, entries.term(at: path.index) == path.term {
+                path.appended = event
+            } else if path.overwritten != nil, path.overwritingTerm == .zero {
+                path.overwritingTerm = entries.term(at: path.index) ?? .zero
+            }
+        case .entriesTruncated(let removed):
+            if isAwaitingCommit, removed.first <= path.index { path.overwritten = event }
+        case .writeIssued(let write):
+            if path.proposed == nil {
+                earlyWALWrites.append(Buffered(event: event, payload: write))
+            } else if path.issued == nil, write.covers(path.index) {
+                path.issued = event
+                walTicket = write.ticket
+            }
+        case .logSynced(let sync):
+            let isAwaitingFsync = path.issued != nil && path.synced == nil
+            if isAwaitingFsync, sync.ticket >= walTicket { path.synced = event }
+        case .commitAdvanced(let advanced):
+            if path.proposed == nil {
+                earlyCommit = Buffered(event: event, payload: advanced)
+            } else if isAwaitingCommit, advanced.commit >= path.index {
+                path.committed = event
+            }
         default: break
         }
     }
 
-    /// Events of the state machine and of watches.
-    private mutating func apply(_ facts: Event, _ event: Int) {
-        switch facts {
-        case .applyIssued(let entries) where path.isIn(entries.first, entries.last):
-            path.applyIssued = path.applyIssued ?? event
-            forget()
-        case .revisionWritten(let record): written.append((event, record.main))
-        case .compactionScheduled: compacted = event
-        case .entryApplied(let entry) where path.isItself(entry):
-            path.applied = path.applied ?? event
+    /// Tracks the committed entry as it's applied and its changes are sent to watchers.
+    private mutating func processStateMachineEvent(_ content: Event, at event: Int) {
+        switch content {
+        case .applyIssued(let entries):
+            guard path.overwritten == nil, entries.first <= path.index, path.index <= entries.last else { return }
+            if path.applyIssued == nil { path.applyIssued = event }
+            discardPendingEffects()
+        case .revisionWritten(let written):
+            pendingRevisions.append(Buffered(event: event, payload: written.main))
+        case .compactionScheduled:
+            pendingCompaction = event
+        case .entryApplied(let entry) where path.overwritten == nil && path.isSameEntry(as: entry):
+            if path.applied == nil { path.applied = event }
             revision = entry.revision
-            path.written = written.filter { $0.main == revision }.map(\.event)
-            path.compacted = compacted
-        case .entryApplied: forget()
-        case .watchEventsSent(let sent)
-        where path.applied != nil && path.flushed == nil && sent.revision >= revision && !path.written.isEmpty:
-            path.watched.append(event)
+            path.written = pendingRevisions.filter { $0.payload == entry.revision }.map(\.event)
+            path.compacted = pendingCompaction
+        case .entryApplied:
+            discardPendingEffects()
+        case .watchEventsSent(let sent):
+            let hasChangedKeys = path.applied != nil && !path.written.isEmpty
+            if hasChangedKeys, path.flushed == nil, sent.revision >= revision { path.watched.append(event) }
         default: break
         }
     }
 
-    private mutating func forget() {
-        written = []
-        compacted = nil
+    private mutating func discardPendingEffects() {
+        pendingRevisions = []
+        pendingCompaction = nil
     }
 
-    /// Events of the backend's file, which is written after the response.
-    private mutating func store(_ facts: Event, _ event: Int) {
-        switch facts {
-        case .pagesIssued(let pages)
-        where path.applied != nil && path.pagesIssued == nil && pages.applied >= path.index:
+    /// Tracks the applied write into the database file, which the backend updates in batches.
+    private mutating func processBackendEvent(_ content: Event, at event: Int) {
+        switch content {
+        case .pagesIssued(let pages):
+            let isAwaitingBatch = path.applied != nil && path.pagesIssued == nil
+            guard isAwaitingBatch, pages.applied >= path.index else { return }
             path.pagesIssued = event
-            transaction = pages.transaction
-        case .pagesDurable(let pages)
-        where path.pagesIssued != nil && path.pagesDurable == nil && pages.transaction >= transaction:
-            path.pagesDurable = event
+            backendTransaction = pages.transaction
+        case .pagesDurable(let pages):
+            let isAwaitingFsync = path.pagesIssued != nil && path.pagesDurable == nil
+            if isAwaitingFsync, pages.transaction >= backendTransaction { path.pagesDurable = event }
         default: break
         }
     }
@@ -136,26 +176,11 @@ extension WriteIssued {
     func covers(_ index: LogIndex) -> Bool { index != .zero && first <= index && index <= last }
 }
 
-extension WritePath {
-    /// Whether an applied entry belongs to this request.
-    fileprivate func isItself(_ entry: EntryApplied) -> Bool {
-        guard overwritten == nil else { return false }
-        return index != .zero ? entry.index == index && entry.term == term : id != 0 && entry.id == id
-    }
-
-    /// Whether another leader could still overwrite the entry: it is in the log but not committed.
-    fileprivate var canBeLost: Bool { index != .zero && committed == nil && overwritten == nil }
-
-    /// Whether a range of entries includes this request's entry.
-    fileprivate func isIn(_ first: LogIndex, _ last: LogIndex) -> Bool {
-        overwritten == nil && first <= index && index <= last
-    }
-}
-
 extension EntriesAppended {
-    /// The term of one of these entries. Nil if the index is not among them.
+    /// The term of the entry at `index`, or nil if it isn't one of the appended entries.
     func term(at index: LogIndex) -> Term? {
-        let position = index.rawValue &- first.rawValue
-        return position < UInt64(entries.count) ? entries[Int(position)].term : nil
+        // An index before `first` wraps around to a huge offset, so one comparison checks both bounds.
+        let offset = index.rawValue &- first.rawValue
+        return offset < UInt64(entries.count) ? entries[Int(offset)].term : nil
     }
 }
