@@ -1,32 +1,23 @@
-// TLAExport.swift: exporting a history so it can be checked against the TLA+ specification of etcd's Raft.
+// TLAExport.swift: exports a history so it can be checked against the TLA+ specification of etcd's Raft.
 //
-// etcd's Raft repository includes a public specification of the algorithm in TLA+, a language for describing which
-// state transitions a system may make. That gives us an independent test of our implementation. The specification's
-// checker reads one trace file with every member's transitions, causes before effects, and verifies that each line is
-// an allowed step. Our events don't map one-to-one onto those steps, so we track each member's state and translate:
+// etcd's Raft repository includes a specification of the algorithm in TLA+, a language for describing which state
+// transitions a system may make. That gives us an independent test of our implementation. The specification's checker
+// reads one trace file with every member's transitions, causes before effects, and verifies that each line is an
+// allowed step. Our events don't map one-to-one onto those steps, so we track each member's state and translate:
 //
-//     CausalHistory.order  -->  event  -->  Replica (the member's state)  -->  zero or more lines
+//     CausalHistory  -->  event  -->  MemberState  -->  zero or more lines (TLALine.swift)
 //
-//     our event                        lines in the trace
-//     raft-started   first boot        InitState, BecomeFollower; an initial member of the cluster also gets an
-//                                      ApplyConfChange for each membership change that its Raft log starts with
-//                    later boot        InitState
-//     role-changed                     BecomeFollower, or BecomeLeader, or BecomeCandidate and
-//                                      SendRequestVoteResponse to itself
-//     entries-appended at a leader     Replicate or ChangeConf for each entry, then SendAppendEntriesResponse to itself
-//     write-durable at a leader        ReceiveAppendEntriesResponse from itself, for the entries that are now durable
-//     vote-counted for itself          ReceiveRequestVoteResponse from itself
-//     commit-advanced at a leader      Commit
-//     configuration-changed            ApplyConfChange
-//     snapshot-restored                ApplyConfChange, if the snapshot brings a new membership change
-//     raft-message-sent, -received     Send..., Receive...
+//     TLAEvents.swift            role changes, appends, commits and membership changes
+//     TLABoots.swift             starts and restarts
+//     TLAMessages.swift          sending and receiving
+//     TLAReconstruction.swift    steps that a member must have taken, but didn't record
 //
-// Wherever our members behave differently from the specification, the function that writes the lines explains why the
-// translation is valid. See `writeReady` for the most important case. Anything the specification can't express is reported
-// in `warnings`.
+// This file holds the state they share and drives the translation. Wherever our members behave differently from the
+// specification, the function that writes the lines explains why the translation is valid. See `writeReady` for the
+// most important case. Anything the specification can't express is reported in `warnings`.
 //
 // SHOWN BY   TLAExportTests, which include a small checker of their own.
-// READ NEXT  TLAMessages.swift
+// READ NEXT  TLAEvents.swift
 
 package import Bytes
 import Identifiers
@@ -34,15 +25,13 @@ import JSON
 import Trace
 package import TraceModel
 
-/// Converts a history to a trace that the checker of the public specification can read. For a member that recorded
-/// nothing, such as one that runs etcd, or that was killed and lost its last events, the lines follow from the messages
-/// of the others (TLAReconstruction.swift).
+/// A history, translated into a trace for the specification's checker. Events are indexes into the history.
 package struct TLAExport: ~Copyable {
     /// Things that happened but that the specification doesn't model, in order and without duplicates. Its checker
-    /// stops when it reaches one. The cases are:
+    /// stops when it reaches one. Examples are:
     ///
-    ///   - what a member did without recording it, if the messages of the others do not explain it
-    ///   - joint configurations
+    ///   - unrecorded steps that we can't reconstruct from the other members' messages
+    ///   - joint configurations, which change several members at once
     ///   - messages that arrive twice
     ///   - a term that a member learns from a message that has no line, such as a rejected pre-vote
     ///   - a commit index that a member learns from a vote
@@ -75,9 +64,9 @@ package struct TLAExport: ~Copyable {
     /// A message as the specification would send it, which sometimes differs from what our member sent.
     struct InFlightMessage {
         let message: TraceMessage
-        /// The number of the line that sends it, counted from 1.
+        /// The number of the line at which it was sent, counting from 1.
         let line: Int
-        /// The entries in it.
+        /// An append's entries, in case we have to reconstruct what its receiver did with them.
         let entries: [TraceEntry]
     }
 
@@ -113,6 +102,7 @@ package struct TLAExport: ~Copyable {
                 }
                 transmitted.insert(sendEvent)
             } else if history.isAny(of: sendKind, event), history.record(at: event).message != nil {
+                // The send event itself records the message's position on a connection.
                 transmitted.insert(event)
             }
         }
@@ -127,6 +117,8 @@ package struct TLAExport: ~Copyable {
         return hasEverySend ? history.order.map(Int.init) : history.displayOrder().map(\.event)
     }
 
+    /// Whether the history made up this event for a member that has no trace. We ignore those events, and reconstruct
+    /// the member's steps by the specification's rules instead.
     private func isInferred(_ event: Int) -> Bool { history.lanes[history.lane(of: event)].isInferred }
 
     /// The send event that matches a receive event, or nil if the sender didn't record it.
@@ -135,6 +127,7 @@ package struct TLAExport: ~Copyable {
         return sendEvent
     }
 
+    // MARK: - Writing lines
 
     mutating func write(_ line: TLALine) {
         lineCount += 1
@@ -171,7 +164,7 @@ package struct TLAExport: ~Copyable {
         member.markDurable()
     }
 
-    // MARK: - Events
+    // MARK: - Warnings
 
     mutating func warn(_ id: MemberID, _ problem: String) {
         let warning = "member \(id) \(problem)"

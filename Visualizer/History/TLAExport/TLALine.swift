@@ -1,17 +1,18 @@
 // TLALine.swift: one line of a trace for the TLA+ specification of etcd's Raft.
 //
-// The checker reads a file of JSON lines. Each line is one transition of one member:
+// The specification's checker verifies that a run only took steps that Raft allows (TLAExport.swift). It reads a file
+// with one JSON object per line, each describing one member's state transition. This file writes that format:
 //
 //     {"tag":"trace","line":"000000041","event":{"name":"BecomeCandidate","nid":"2",
 //      "state":{"term":2,"vote":"2","commit":3},"role":"StateCandidate","log":3,"applied":3,
 //      "conf":[["1","2","3"],[]]}}
 //
-//     line       the number of the line, with leading zeros. The script that checks traces for the specification first
-//                sorts the lines by what follows the second colon, which usually is a time
+//     line       the line number. The checker's script sorts lines by the text after the second colon, which is
+//                normally a timestamp, so we put a zero-padded number there to preserve our order
 //     name       the transition; `TLAName` lists all of them
 //     nid        the member; member IDs are strings of decimal digits
-//     state      the term, the vote ("0" for no vote) and the commit index after the transition; for a receipt,
-//                before it
+//     state      the term, the vote ("0" for no vote) and the commit index after the transition, or before it
+//                if the member is receiving a message
 //     log        the index of the last entry (logs in the specification have no snapshot)
 //     applied    the applied index (used by newer versions of the specification)
 //     conf       the voters, followed by the outgoing voters of a joint configuration
@@ -31,9 +32,9 @@ package enum TLAName: String, Hashable, Sendable, CaseIterable {
     /// A member starts or restarts.
     case initState = "InitState"
     case becomeFollower = "BecomeFollower"
-    /// Starts an election.
+    /// A member starts an election.
     case becomeCandidate = "BecomeCandidate"
-    /// Wins an election.
+    /// A candidate wins its election.
     case becomeLeader = "BecomeLeader"
     /// A leader advances its commit index.
     case commit = "Commit"
@@ -43,28 +44,30 @@ package enum TLAName: String, Hashable, Sendable, CaseIterable {
     case changeConf = "ChangeConf"
     /// A membership change takes effect.
     case applyConfChange = "ApplyConfChange"
-    /// Makes changed state durable and releases all messages that were sent so far.
+    /// A member makes its state durable and releases all the messages it has sent so far.
     case ready = "Ready"
     /// A leader sends entries or a heartbeat.
     case sendAppendEntriesRequest = "SendAppendEntriesRequest"
     case receiveAppendEntriesRequest = "ReceiveAppendEntriesRequest"
-    /// A follower responds. A leader also sends one to itself, for its own copy.
+    /// A follower responds. A leader also sends one to itself, for its own copy of the entries.
     case sendAppendEntriesResponse = "SendAppendEntriesResponse"
-    /// The response arrives. From itself: the leader's own copy is durable.
+    /// The response arrives. If it's from the leader itself, its own copy is durable.
     case receiveAppendEntriesResponse = "ReceiveAppendEntriesResponse"
     /// A candidate requests a vote.
     case sendRequestVoteRequest = "SendRequestVoteRequest"
     case receiveRequestVoteRequest = "ReceiveRequestVoteRequest"
     /// A vote is granted or rejected. A candidate also sends one to itself.
     case sendRequestVoteResponse = "SendRequestVoteResponse"
-    /// The response arrives. From itself: the candidate's own vote is durable.
+    /// The response arrives. If it's from the candidate itself, its own vote is durable.
     case receiveRequestVoteResponse = "ReceiveRequestVoteResponse"
 }
 
+/// One transition, and the member state to report with it.
 struct TLALine {
     private static let lineNumberWidth = 9
 
     var name: TLAName
+    /// Supplies the member's ID, vote and last index. The other fields can differ from the replica's real state.
     let replica: Replica
     var term: Term
     var commit: LogIndex
@@ -74,7 +77,7 @@ struct TLALine {
     var message: TraceMessage?
     var properties: Properties?
 
-    /// The contents of the field `prop`.
+    /// The contents of the `prop` field, which only membership changes have.
     enum Properties {
         case proposedChanges([TraceChange])
         case newVoters([MemberID])
@@ -167,7 +170,7 @@ extension JSONWriter {
         string(value)
     }
 
-    /// Member IDs are strings of decimal digits.
+    /// Writes a member ID, which the checker expects as a string of decimal digits.
     fileprivate mutating func field(_ name: StaticString, id: UInt64) {
         key(name)
         string(number: id)

@@ -1,12 +1,19 @@
-// TLAMessages.swift: sending and receiving a message, in the words of the specification.
+// TLAMessages.swift: translates sent and received messages into steps of the TLA+ specification of Raft.
 //
-// The lines for a message must come in this order, although our events can come in another one:
+// In the specification, a message doesn't leave until its sender takes a step called Ready (`writeReady`). So each
+// message needs three lines in the exported trace, in this order:
 //
-//     sender      Send        Ready                 Ready releases the message, so it must come before the receipt
-//     receiver                          Receive
+//     sender      Send    Ready
+//     receiver                     Receive
 //
-// Some messages have other content in the specification, and some have no lines at all. The functions below give the
-// reasons.
+// The specification's Raft is also simpler than ours, so not every message can be exported as it is:
+//
+//     a snapshot                                   becomes an append, since logs are never compacted there
+//     a pre-vote, forwarded proposal and so on     has no lines (`namesInTLA`)
+//     a vote request that's ignored or too late    has no Receive line, as if the network had lost it
+//
+// Message types have etcd's names: `app` is an append, `snap` a snapshot, and `appResp` the response to either. Events
+// are indexes into the history.
 //
 // SHOWN BY   TLAExportTests
 // READ NEXT  TLAReconstruction.swift
@@ -30,13 +37,12 @@ extension TLAExport {
 
         var message = recorded
         if recorded.type == .snap {
-            // The server may have sent a newer snapshot than Raft offered. The receipt has the index that was sent.
+            // The server may have sent a newer snapshot than Raft offered, so prefer the index that the receiver saw.
             let received = history.payload(RaftMessageReceived.self, at: history.partner(of: event))?.message
             let lastIndex = received?.snapshotIndex ?? recorded.snapshotIndex
             message = appendMessage(replacing: recorded, through: lastIndex, from: sender)
         } else if recorded.type == .appResp, sender.lastReceived.term < recorded.term {
-            // The reply to a leader of an earlier term says `reject: true`. etcd's reply has neither a rejection nor an
-            // index, and only its term matters.
+            // The specification explicitly rejects a leader from an earlier term. etcd's reply only carries the term.
             message.reject = true
         }
         if message.isAppendOrHeartbeat, sender.replica.commit < sender.durableCommit { warnOfStaleCommit(message.from) }

@@ -1,29 +1,25 @@
-// TLAReconstruction.swift: what a member did while it recorded nothing.
+// TLAReconstruction.swift: reconstructs the steps that a member took but didn't record.
 //
-// A member that runs etcd has no trace, and a member that is killed loses the last events of its trace. The
-// specification needs lines for these events too. The other members recorded all messages that they sent to the member
-// and received from it. When another member receives a message whose sending is in no trace, the export lets the
-// sender do what it must have done before:
+// The TLA+ checker needs a line for every step of every member. But a member running upstream etcd has no trace, and
+// one that's killed loses its last events. We can usually fill the gap, because the other members recorded everything
+// they sent to it and received from it. When someone receives a message that has no recorded send, we simulate the
+// sender by the specification's rules until it could have sent that message:
 //
-//     received from m3           lines that are added for m3
-//     a reply                    receipts of the requests from that member, until one of them has this reply
-//     vote request, term 4       receipts of entries, until its log is as long as the request says; BecomeCandidate
-//     entries or a heartbeat     receipts of votes and BecomeLeader; Replicate for the entries; receipts of
-//                                acknowledgements and Commit, until the commit index is the one in the message
-//     (it starts again)          the same, until its state is the one that it recovered
+//     evidence                  what the member must have done first
+//     a reply                   received requests from that peer, up to the one that produces this reply
+//     a vote request            received entries until its log is as long as the request says, then campaigned
+//     an append or heartbeat    won an election, appended the entries, and received enough acknowledgments to reach the
+//                               commit index in the message
+//     a restart                 any of the above, until it has the state that it recovered from disk
 //
-// The member receives a message only when that explains something, and as late as possible. A message may be delayed,
-// so this is always allowed. What the member does with a message follows from the rules of the specification.
+// We only deliver a message to the simulated member when that helps explain something. This is always allowed, since
+// the network can delay any message. This file chooses the steps, and TLAMessageHandling.swift simulates each delivery.
 //
-// TWO RECEIVERS. A leader may send one message to m1, commit an entry and send another message to m2, but m2 receives
-// first. After the Commit, the leader could no longer send the first one, which is why before each Commit it sends
-// everything that it can send in its present state and that another member will receive.
-//
-// If the messages do not explain what the member did, for example because two members recorded nothing and talked to
-// each other, `TLAExport.remarks` says so.
+// Reconstruction can fail, for example if two untraced members talked to each other. The functions here then return
+// false, and the export adds to its `warnings` if the missing steps matter.
 //
 // SHOWN BY   TLAExportTests
-// READ NEXT  TLALine.swift
+// READ NEXT  TLAMessageHandling.swift
 
 import Identifiers
 import Trace
@@ -125,7 +121,7 @@ extension TLAExport {
         }
     }
 
-    // MARK: Roles
+    // MARK: - Explaining a restart
 
     /// Advances a killed member toward the state it recovered at its next boot. The caller checks whether it got there.
     mutating func reconstructSteps(leadingTo recovered: MemberState, _ member: inout MemberState) {
@@ -158,6 +154,7 @@ extension TLAExport {
         }
     }
 
+    // MARK: - Elections
 
     /// Makes the member a candidate in `term`. Returns false if it's already past that point, or implausibly far away.
     private mutating func becomeCandidate(in term: Term, _ member: inout MemberState) -> Bool {
@@ -199,7 +196,7 @@ extension TLAExport {
         return true
     }
 
-    // MARK: The leader
+    // MARK: - Leading
 
     /// Appends entries to a leader's log until it reaches `lastIndex`. Returns false if that's implausibly many.
     private mutating func extendLog(through lastIndex: LogIndex, _ leader: inout MemberState) -> Bool {

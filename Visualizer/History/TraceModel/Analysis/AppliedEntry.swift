@@ -1,22 +1,25 @@
-// AppliedEntry.swift: what applying one entry did, and which watchers received it.
+// AppliedEntry.swift: finds what a member's state machine did when it applied one log entry.
 //
-// Only the last of these events names the entry. The others belong to it because they come directly before it:
+// Applying an entry produces several trace events, but only the last one, `entry-applied`, says which entry it was:
 //
-//     comparison-evaluated, ... -> txn-decided -> revision-written, ... -> entry-applied -> watch-events-sent, ...
+//     comparison-evaluated, ...  ->  txn-decided  ->  revision-written, ...  ->  entry-applied
 //
-// A watch event has no key. It names its watcher, whose `watcher-created` has the range of keys, and a revision.
+// A member applies one entry at a time, so we can collect the rest by walking back to the previous `entry-applied`.
+// The complication is read-only transactions. They have no log entry, yet they report their comparisons with the same
+// events, and we mustn't credit those to the next entry.
 //
-// READ NEXT  InjectedFaults.swift
+// READ NEXT  WatchEvents.swift
 
 import Identifiers
 package import Trace
 
-/// The events of one entry in the state machine of one member.
+/// The events that one member recorded while applying one entry, as indexes into the history.
 package struct AppliedEntry: Hashable, Sendable {
-    /// The comparisons of a transaction in their order, including those of nested transactions.
+    /// A transaction's comparisons in evaluation order, including those of nested transactions.
     package fileprivate(set) var comparisons: [Int] = []
-    /// The event that says which branch the outermost transaction took.
+    /// The event that says which branch the outermost transaction took, or nil if there's no such event.
     package fileprivate(set) var decision: Int?
+    /// The `revision-written` events, oldest first.
     package fileprivate(set) var written: [Int] = []
 }
 
@@ -48,11 +51,12 @@ extension CausalHistory {
         return entry
     }
 
+    /// The key changes made by the entry that was applied at `event`, oldest first.
     func changes(appliedAt event: Int) -> [RevisionWritten] {
         appliedEntry(at: event).written.compactMap { payload(RevisionWritten.self, at: $0) }
     }
 
-    /// The keys that an entry compared or wrote.
+    /// The keys that an entry compared or wrote. A key can appear more than once.
     package func keys(of entry: AppliedEntry) -> [TraceBytes] {
         let compared = entry.comparisons.compactMap { payload(ComparisonEvaluated.self, at: $0)?.key }
         let written = entry.written.compactMap { payload(RevisionWritten.self, at: $0)?.key }

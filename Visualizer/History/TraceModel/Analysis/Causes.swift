@@ -1,43 +1,45 @@
-// Causes.swift: why an event happened.
+// Causes.swift: finds the earlier event that explains why an event happened.
 //
-// Some causes are recorded: a message is received because it was sent, and an event can name earlier ones
-// (Envelope.swift). Many events of Raft name none. But a member handles one input at a time, so the cause is the last
-// input before the event, if such an input can have that effect:
+// Some trace events name their causes (Envelope.swift), but many of Raft's don't. We can usually infer one, because a
+// member handles one input at a time. The cause is the latest input, such as a message or a timeout, provided that Raft
+// can react to that input in this way:
 //
-//     n2   receives a vote request  <---.        receives a heartbeat
-//          becomes follower in term 3 --|        election timeout          no input: a timer caused it
-//          grants its vote -------------'
+//     receives a vote request       <--.          receives a heartbeat
+//     becomes a follower in term 3  ---|          election timeout           heartbeats don't cause timeouts,
+//     grants its vote  ----------------'                                     so these two aren't linked
 //
-// Such a cause is marked as inferred. If no input fits, the cause stays unknown, because a wrong reason misleads
-// more than a missing one.
+// If no input fits, we report no cause, since a wrong explanation is worse than none.
 //
-// A CAUSE MUST EXPLAIN. That a message was sent does not say why it arrives, so a receipt has the cause of its sending.
-// A timeout has no input at all. Its cause is a silence, and the fault that began the silence if there is one.
+// A cause should also tell the reader something. "It was sent" doesn't explain why a message arrived, so a receive
+// event takes the cause of its send event. Timeouts, lost messages and slow fsyncs are best explained by a fault, such
+// as a crash or a cut link (FaultCauses.swift).
 //
-// READ NEXT  WritePathBuilder.swift
+// Events are passed around as indexes into the history.
+//
+// READ NEXT  FaultCauses.swift
 
 package import Identifiers
 import Trace
 
-/// The event that led to another one.
+/// The event that led to another event, the effect.
 package struct Cause: Hashable, Sendable {
+    /// How the cause is related to the effect.
     package enum Link: Hashable, Sendable {
-        /// The traces name it.
+        /// The link follows directly from what the traces record.
         case recorded
-        /// It is the input that the member was handling.
+        /// We deduced the link, usually from the input that the member was handling.
         case inferred
-        /// The effect is a timeout after the member received nothing from `leader`. The cause is a fault, or else the last
-        /// message of that leader. The duration is nil if the trace has no times.
+        /// The effect is an election timeout after hearing nothing from this leader. The cause is a fault, or else the
+        /// leader's last message. The duration is nil if the trace has no timestamps.
         case silence(of: MemberID, nanoseconds: Int64?)
-        /// The effect is a message that never arrived, and the cause is the fault that was in its way.
+        /// The effect is a message that never arrived, and the cause is the fault that blocked it.
         case loss
-        /// The effect is a sync, and the cause is the fault that made it slow.
+        /// The effect is an fsync, and the cause is the fault that slowed it down.
         case delay
-        /// The effect is the first message that arrives after a fault, and the cause is the end of that fault.
+        /// The effect is the first message to get through after a fault, and the cause is the end of that fault.
         case recovery
     }
 
-    /// Its position in the history.
     package let event: Int
     package let link: Link
 }
@@ -56,14 +58,15 @@ private enum SearchLimit {
 }
 
 extension CausalHistory {
-    /// Nil if the traces show no cause.
+    /// The best explanation for `event`, or nil if the traces don't offer one.
     package func cause(of event: Int) -> Cause? {
         switch record(at: event).event {
-        // The person or the program that did these things is not in the traces.
+        // These come from a user or client outside the cluster, which has no trace.
         case .faultInjected, .memberStarted, .memberStopped, .requestReceived, .requestCancelled: nil
-        // These continue or repeat the previous event, or contain their reason.
+        // These need no explanation: they just follow up on an earlier event, or state their own reason.
         case .raftMessageTransmitted, .writeIssued, .writeDurable, .pagesDurable, .entriesApplied, .requestRejected: nil
 
+        // Events that a fault may explain.
         case .raftMessageReceived(let received):
             causeOfRecovery(received.message, receivedAt: event) ?? partner(of: event).flatMap(directCause)
         case .raftMessageSent(let sent): causeOfLoss(sent.message, sentAt: event) ?? directCause(of: event)
@@ -88,7 +91,7 @@ extension CausalHistory {
         }
     }
 
-    // MARK: Faults
+    // MARK: - Recorded causes
 
     private func directCause(of event: Int) -> Cause? { recordedCause(of: event) ?? inferredCause(of: event) }
 
@@ -132,7 +135,7 @@ extension CausalHistory {
         return nil
     }
 
-    // MARK: The state machine
+    // MARK: - Inferred causes
 
     /// The input that the member was handling at `event`, or one of the steps it has taken since.
     private func inferredCause(of event: Int) -> Cause? {
@@ -162,7 +165,9 @@ extension CausalHistory {
         case (let content, .roleChanged(let changed)): canCause(content, roleChange: changed)
         case (let content, .raftMessageSent(let sent)): canCause(content, send: sent.message)
         case (.diskOverdue, .transferChanged), (.writeDurable, .commitAdvanced): true
+        // A new leader appends an empty entry.
         case (.roleChanged(let changed), .entriesAppended): changed.role == .leader
+        // A candidate's own vote doesn't arrive in a message.
         case (.roleChanged, .voteCounted(let vote)), (.writeDurable, .voteCounted(let vote)): vote.peer == effect.member
 
         // The rest are reactions to messages. The types have etcd's names: `app` is an append and `prop` a proposal.
@@ -181,11 +186,14 @@ extension CausalHistory {
         switch (cause, changed.role) {
         case (.timeoutFired, .preCandidate), (.timeoutFired, .candidate): true
         case (.quorumLost, .follower), (.diskOverdue, .follower): true
+        // Winning the pre-vote starts the real election, and winning that makes a leader.
         case (.voteCounted(let vote), .candidate): vote.granted && vote.pre
         case (.voteCounted(let vote), .leader): vote.granted && !vote.pre
         case (.voteCounted(let vote), .follower): !vote.granted
+        // A leadership transfer tells its target to campaign immediately.
         case (.raftMessageReceived(let received), .candidate): received.message.type == .timeoutNow
-        // A member that steps down on its own stays in the term of the last reply, too. That reply is not the cause.
+        // The message must have announced a leader or a new term, which clears the vote. Matching terms aren't enough,
+        // since they also match when a member steps down by itself just after some unrelated reply.
         case (.raftMessageReceived(let received), .follower):
             received.message.term == changed.term && (changed.leader != .none || changed.vote == .none)
         default: false
@@ -200,6 +208,7 @@ extension CausalHistory {
         case (.transferChanged(let transfer), .timeoutNow): transfer.target == message.to
         case (.raftMessageReceived(let received), .appResp), (.raftMessageReceived(let received), .heartbeatResp):
             received.message.from == message.to
+        // A follower's response can prompt the leader to send it more entries or a snapshot.
         case (.raftMessageReceived(let received), .app), (.raftMessageReceived(let received), .snap):
             received.message.from == message.to && [.appResp, .heartbeatResp].contains(received.message.type)
         default: false

@@ -1,32 +1,34 @@
-// Claims.swift: what a diagram can state about a cluster that could be wrong.
+// Claims.swift: the factual statements that a diagram makes, in a form that tests can check.
 //
-// A learner cannot notice that a diagram shows something that did not happen. That is why diagrams do not decide what
-// was lost, committed or elected. They ask this module, draw the answer, and list it. A test compares the lists of
-// random simulated runs with what the simulator knows.
+// Someone learning Raft can't tell when a diagram shows something that never happened. So diagrams don't decide for
+// themselves which message was lost, which entry was committed or who won an election. They ask this module, draw the
+// answer, and also list it as a `Claim`. A test then draws random simulated runs and checks every claim against what
+// the simulator knows really happened.
 //
 // SHOWN BY   ClaimTests
-// READ NEXT  MessageDelivery.swift
+// READ NEXT  LogConflicts.swift
 
 package import Identifiers
 
-/// A statement of a diagram. `at` is the position of the event at which it holds.
+/// Something a diagram shows as fact. `at` is the event at which it holds, as an index into the history.
 package enum Claim: Hashable, Sendable {
-    /// What became of the message that was sent.
+    /// The message sent at this event had this delivery status.
     case message(DeliveryStatus, at: Int)
-    /// The leader committed the entry, which was on the disks of these members.
+    /// The leader committed the entry when these members had it on disk.
     case committed(LogIndex, Term, on: [MemberID], at: Int)
     /// Another leader replaced the entry before it was committed.
     case overwritten(LogIndex, Term)
-    /// A candidate counted this vote.
+    /// The candidate counted this member's vote or rejection.
     case voted(MemberID, for: MemberID, Term, granted: Bool)
-    /// Whether a candidate won its election.
+    /// The candidate won (true) or didn't win (false) the election for this term.
     case elected(MemberID, Term, Bool)
-    /// A member leads a term. Nil: at the moment of a frame, when its state is that after its own last event.
+    /// The member is the leader in this term. `at` is nil in an animation frame, which shows each member's state as of
+    /// its own latest event.
     case leads(MemberID, Term, at: Int?)
-    /// The process of a member is down or paused.
+    /// The member's process is down or paused.
     case inactive(MemberID, Activity, at: Int)
-    /// A member knows that an entry in its log is committed.
+    /// The member knows that this entry in its log is committed.
     case known(LogIndex, Term, by: MemberID)
-    /// These members confirmed that a leader still led.
+    /// These members confirmed that the member was still the leader, so it could serve a linearizable read.
     case confirmed(MemberID, by: [MemberID], at: Int)
 }

@@ -1,7 +1,13 @@
-// EntryOutcomes.swift: what became of the entry of a write beyond the member that received the request.
+// EntryOutcomes.swift: follows a write's log entry across the cluster, to find out whether it took effect.
 //
-// A follower forwards a write, and learns its index only when it applies the entry. With that index, the write can be
-// followed through the leader, too. If no member applies it, the message to the leader shows which entry it has become.
+// A `WritePath` describes a write as seen by the member that the client contacted, which isn't always the whole story:
+//
+//   - A follower forwards the write to the leader, and doesn't learn the entry's index until it applies it. To show
+//     how the entry was replicated, we have to find it in the leader's trace.
+//   - The contacted member may crash or be cut off before the outcome is settled. Then only the other members' traces
+//     show whether the entry was applied or replaced.
+//
+// Events are passed around as indexes into the history. A lane holds the events from one boot of one member.
 //
 // READ NEXT  AppliedEntry.swift
 
@@ -19,8 +25,8 @@ extension CausalHistory {
         let appended: Int
     }
 
-    /// A forwarded write as its leader saw it, from the append to the apply. Nil if the write was not forwarded, or if the
-    /// traces do not show its entry or its leader.
+    /// Follows a forwarded write on the leader, from appending its entry to applying it. Nil if the write wasn't
+    /// forwarded, or if the traces don't show its entry or its leader.
     package func leaderPath(of forwarded: WritePath) -> WritePath? {
         guard forwarded.index == .zero else { return nil }
 
@@ -73,6 +79,8 @@ extension CausalHistory {
         return ForwardedEntry(index: appended.first, term: entry.term, appended: nextEvent)
     }
 
+    /// Follows an entry on the leader that appended it. No client is involved here, so the append stands in for the
+    /// request's arrival, and applying the entry stands in for the response.
     func path(ofEntry index: LogIndex, _ term: Term, appendedAt appended: Int, for request: RequestReceived)
         -> WritePath
     {
@@ -93,7 +101,8 @@ extension CausalHistory {
 
     // MARK: - Whether the entry took effect
 
-    /// Whether the leader that created the entry committed it. Only then are `holders` its quorum.
+    /// Whether the entry was committed in the term that created it. Only then is `holders` the quorum that committed
+    /// it.
     package func isCommittedByItsLeader(_ path: WritePath) -> Bool {
         payload(CommitAdvanced.self, at: path.committed)?.term == path.term
     }
@@ -136,7 +145,7 @@ extension CausalHistory {
         return acknowledgments.map(\.index).max() ?? .zero
     }
 
-    /// Whether a faulty follower acknowledged an entry that it was still writing.
+    /// Whether a follower acknowledged an entry before fsyncing it, which a correct member never does.
     func repliesBeforeSync(_ follower: FollowerPath) -> Bool {
         guard let issued = follower.issued, let reply = follower.acknowledged else { return false }
 
@@ -146,7 +155,7 @@ extension CausalHistory {
         return !(issued..<max(issued, reply)).contains { isAny(of: fsyncEventKinds, $0) }
     }
 
-    /// The nanoseconds that the log writer has measured for a sync, or 0.
+    /// How long the fsync reported by `event` took, in nanoseconds. Zero for any other kind of event.
     package func syncTime(at event: Int) -> Int64 {
         Int64(clamping: payload(LogSynced.self, at: event)?.nanoseconds ?? 0)
     }

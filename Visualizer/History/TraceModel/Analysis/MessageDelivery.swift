@@ -1,17 +1,20 @@
-// MessageDelivery.swift: what became of each message between members.
+// MessageDelivery.swift: works out whether each Raft message arrived, and if not, why.
 //
-// Some messages are promises: a vote, or the acknowledgement of entries. A member decides on them first, but sends
-// them only after the disk has stored what they promise. The trace identifies that log write by its number, the ticket:
+// A message arrived if the receiver's trace has a matching receive event. But a missing receive event doesn't prove
+// that it was lost: the receiver may not have flushed its trace yet, or may have been killed before it could. So we
+// only call a message lost if the sender's trace shows it being dropped, or if the receiver's trace covers the whole
+// time in which it could have arrived (Coverage.swift).
 //
-//     n2    vote-decided   raft-message-sent (after ticket 4)  ...  write-durable 4
-//                                                                        \________ the message leaves here
+// A message may also never have left. Votes and acknowledgments promise that something is on disk, so the sender holds
+// them back until the write-ahead log (WAL) has been fsynced. The trace identifies that WAL write by its ticket number:
 //
-// A MESSAGE WITHOUT A RECEIPT need not be lost. The receiver may not have written its newest events to its file yet, or
-// it was killed before it could. A message counts as lost only if the receiver's trace covers the time in which it
-// would have arrived (Coverage.swift).
+//     vote-decided   raft-message-sent (after ticket 4)  ...  write-durable (ticket 4)
+//                                                                  \________ the message leaves here
 //
-// MERGED REPLIES. While a disk hangs, a leader repeats its message, and the member sends only one of the equal replies
-// (Member/ConsensusHalf.swift). The others are not lost: they were never needed.
+// If the sender exits first, the message is never sent. And if its disk hangs while the leader keeps retrying, it
+// merges the identical replies into one (Member/ConsensusHalf.swift). Neither case counts as a loss.
+//
+// Events are passed around as indexes into the history. A lane holds the events from one boot of one member.
 //
 // SHOWN BY   ClaimTests
 // READ NEXT  Coverage.swift
@@ -19,37 +22,34 @@
 import Identifiers
 package import Trace
 
-/// What became of a message.
+/// Whether a message reached its receiver.
 package enum DeliveryStatus: String, Hashable, Sendable {
-    /// The receiver's trace has it.
     case received
-    /// It never arrived.
+    /// The sender or the network dropped it.
     case lost
-    /// An equal message waited for the same log write, and only that one was sent.
+    /// An identical message was already waiting for the same WAL write, so this one wasn't needed.
     case merged
-    /// The sender ended before the log write that the message waited for was durable.
+    /// The sender exited while the message was waiting for an fsync.
     case neverSent
-    /// The traces do not show it, because they end too early or have gaps.
+    /// We can't tell, because the traces end too early or have gaps.
     case notRecorded
 }
 
-/// A message whose sending was recorded. Numbers are positions of events in the history.
+/// A message that appears in its sender's trace.
 package struct SentMessage: Sendable {
     package let content: TraceMessage
-    /// The event that reports the sending.
     package let sendEvent: Int
-    /// The event at which the message left: the sending itself, or the sync that it waited for. Nil if it never left.
+    /// The event at which the message left: `sendEvent`, or the fsync it waited for. Nil if it never left.
     package let departure: Int?
-    /// The event that reports the first receipt.
+    /// The event at which it was first received, or nil if there's none.
     package let receiveEvent: Int?
     package let delivery: DeliveryStatus
 
-    /// Whether the message waited for a disk.
     package var waitedForFsync: Bool { departure != sendEvent }
 }
 
 extension CausalHistory {
-    /// The message whose sending this event reports. Nil for all other events.
+    /// The message sent at `event` and its delivery status. Nil if `event` isn't a send event.
     package func message(sentAt event: Int) -> SentMessage? {
         guard let sent = payload(RaftMessageSent.self, at: event) else { return nil }
         let received = receiveEvent(ofMessageSentAt: event)
@@ -58,7 +58,7 @@ extension CausalHistory {
             delivery: received == nil ? statusOfUnreceived(sent, at: event) : .received)
     }
 
-    /// The message that an event sends or receives.
+    /// The message that `event` sends or receives. Nil for other kinds of events.
     package func content(_ event: Int) -> TraceMessage? {
         payload(RaftMessageSent.self, at: event)?.message ?? payload(RaftMessageReceived.self, at: event)?.message
     }
@@ -129,15 +129,16 @@ extension CausalHistory {
         return unrecordedSends.contains(sent.message) ? .notRecorded : failure
     }
 
+    // MARK: - Process exits
 
-    /// Whether this run of a member is over.
+    /// Whether a lane's process is known to have exited, because it recorded that or the member has booted again.
     func hasEnded(_ lane: Int) -> Bool {
         if lane + 1 < lanes.count, lanes[lane + 1].member == lanes[lane].member { return true }
         guard let lastEvent = lanes[lane].events.last else { return false }
         return isProcessExit(lastEvent)
     }
 
-    /// Whether the member stopped or was killed with this event.
+    /// Whether `event` reports that its member stopped or was killed.
     func isProcessExit(_ event: Int) -> Bool {
         payload(MemberStopped.self, at: event) != nil
             || payload(FaultInjected.self, at: event)?.fault.isCrash == true

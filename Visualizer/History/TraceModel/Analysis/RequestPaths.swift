@@ -1,26 +1,24 @@
-// RequestPaths.swift: finding the events of one request, from its arrival to its response.
+// RequestPaths.swift: how we pick out one client request's events from a trace.
 //
-// A trace may contain a million events, and a request causes only a few dozen of them. Most of these do not contain
-// the number of the request. But each event that has been found contains a value that leads to others. For a write:
+// A request's path is the events that it caused, from its arrival to its response. That's a few dozen events out of
+// perhaps a million, and most of them don't mention the request. But each event we find holds a value that identifies
+// the next ones. For a write:
 //
-//     event               value in it                                leads to
+//     event               value                                      leads to
 //     request-received    its sequence number (the request number)   request-proposed, request-completed
 //     request-proposed    the index of the request's log entry       entries-appended, write-issued, commit-advanced,
 //                                                                    apply-issued, entry-applied
-//     write-issued        the ticket, the number of a log write      log-synced
+//     write-issued        the ticket, which numbers a WAL write      log-synced
 //     entry-applied       the store's revision after the entry       revision-written
 //
-// The response is sent with the first `responses-sent` after `request-completed`.
+// The response goes out with the first `responses-sent` after `request-completed`.
 //
-// These events are all in the lane of the member that received the request, and one forward pass finds them. The work
-// of the other members is found through the messages that were sent to them (`FollowerPath`).
+// All of these are recorded by the member that the client contacted, so one forward pass over its events finds them
+// (WritePath.swift, ReadPath.swift). We then follow its messages to see what the other members did
+// (FollowerPath.swift, ReadIndexMessages.swift). This file holds what those searches share.
 //
-// AN ENTRY CAN BE LOST. If a leader cannot reach a majority, another leader may replace it and overwrite the entries
-// that were not committed. The same index then contains a different entry, and later events about that index do not
-// belong to this request.
-//
-// RULES    TraceModel-H2: no sequence of events can make this code trap. A step that is not in the trace is nil.
-// READ NEXT  EntryOutcomes.swift
+// RULES    TraceModel-H2: no sequence of events can make these searches trap. A step that's not in the trace is nil.
+// READ NEXT  WritePath.swift
 
 package import Trace
 
@@ -36,7 +34,7 @@ enum PathSearchLimit {
 }
 
 extension CausalHistory {
-    /// The arrivals of all requests with the given methods, in causal order.
+    /// The `request-received` events of all requests with one of these methods, in causal order.
     package func requests(_ methods: Set<TraceMethod>) -> [Int] {
         order.map(Int.init).filter { event in
             guard let request = payload(RequestReceived.self, at: event) else { return false }
@@ -44,7 +42,7 @@ extension CausalHistory {
         }
     }
 
-    /// The event, if its kind can be part of a request's path. Other kinds are not decoded.
+    /// Decodes `event` if its kind can be part of a request's path. Returns nil for other kinds, without decoding them.
     func requestPathEvent(at event: Int) -> Event? {
         isAny(of: requestPathKinds, event) ? record(at: event).event : nil
     }

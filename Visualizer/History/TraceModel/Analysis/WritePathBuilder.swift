@@ -1,23 +1,24 @@
-// WritePathBuilder.swift: following one write through the events of the member that received it.
+// WritePathBuilder.swift: picks out the steps of one write from a member's trace events.
 //
-// The walk sees each event of the lane once, in order. Whether an event belongs to the write depends on how far the
-// write has come. For example, the entry becomes durable at the first sync that covers its ticket. Three things
-// complicate this:
+// The builder is fed the member's events in order, and records the ones that belong to the write in a `WritePath`. Most
+// events don't name a request, so each step is recognized by something an earlier step revealed. For example, the
+// proposal gives the index of the log entry, the write-ahead log (WAL) write containing that index gives a ticket
+// number, and the first fsync to reach that ticket makes the entry durable. There are three complications:
 //
-//     TOO EARLY   Raft appends an entry and passes it to the log before `request-proposed` reports its index, so
-//                 appends and log writes are stored until the index is known.
-//     GROUPED     Entries are applied in groups. A `revision-written` belongs to the next `entry-applied`. If that
-//                 one is about another entry, the revision is discarded.
-//     LOST        When another leader has overwritten the entry, later events about its index belong to a different
-//                 entry.
+//   - Raft can append the entry and start writing it before `request-proposed` tells us its index, so we buffer those
+//     events until we know it.
+//   - The state machine reports an entry's effects first, and only then says which entry it applied. We buffer the
+//     effects too, and discard them if it turns out to be another entry.
+//   - A new leader can overwrite an uncommitted entry. If that index is committed and applied later, it holds a
+//     different entry, and mustn't be mistaken for this write.
 //
-// RULES    TraceModel-H2: no sequence of events can make this code trap. A step that is not in the trace is nil.
+// RULES    TraceModel-H2: no sequence of events can make this code trap. A step that's not in the trace is nil.
 // READ NEXT  HistoryCursor.swift
 
 import Identifiers
 import Trace
 
-/// A write that is being followed.
+/// Fills in a `WritePath`, one event at a time.
 struct WritePathBuilder {
     /// An event that may turn out to belong to the write.
     private struct Buffered<Payload> {
@@ -172,7 +173,7 @@ struct WritePathBuilder {
 }
 
 extension WriteIssued {
-    /// Whether this log write contains an entry.
+    /// Whether this WAL write contains the entry at `index`.
     func covers(_ index: LogIndex) -> Bool { index != .zero && first <= index && index <= last }
 }
 
