@@ -12,33 +12,21 @@
 //
 // READ NEXT  Grammar.swift
 
-struct CommandSyntax: Sendable {
-    let name: String
-    let arguments: [String]
-    let helpText: String
-    let example: String
-    /// Such as `--prefix` or `--rev=NUMBER`.
-    var flags: [String]
-    /// Nil if both prompts have the command.
-    let onlyAt: Grammar.Prompt?
-
-    init(_ usage: String, _ about: String, _ example: String, flags: String? = nil, only: Grammar.Prompt? = nil) {
-        let words = usage.split(separator: " ").map { String($0) }
-        name = words[0]
-        arguments = Array(words.dropFirst())
-        self.helpText = about
-        self.example = example
-        self.flags = flags.map { "--endpoints=MEMBER \($0)".split(separator: " ").map { String($0) } } ?? []
-        self.onlyAt = only
+extension CommandSyntax {
+    /// A section of the help.
+    struct Group: Sendable {
+        let title: String
+        let commands: [CommandSyntax]
     }
 
     /// The only commands that the live page may send. None of them runs another program or takes a path, except for `draw`,
     /// which refuses to save a file there. A new command stays off the page until someone adds it here.
     static let allowedOnPage: Set<String> = [
-        "status", "endpoint", "draw", "logs", "help", "put", "get", "del", "watch", "txn", "lease", "compact", "data",
-        "load",
+        "status", "endpoint", "draw", "logs", "help",
+        "put", "get", "del", "watch", "txn", "lease", "compact", "data", "load",
         "kill", "pause", "resume", "cut", "isolate", "partition", "delay", "slow-disk", "hang-disk", "heal",
-        "fill", "defrag", "start", "stop", "restart", "transfer", "add", "remove", "member",
+        "fill", "defrag",
+        "start", "stop", "restart", "transfer", "add", "remove", "member",
     ]
 
     /// Former command names. They still work in scripts and saved URLs, but help and completion don't list them.
@@ -46,102 +34,132 @@ struct CommandSyntax: Sendable {
 
     /// What to use on the real cluster instead of a command that only the sandbox has.
     static let alternatives = [
-        "drop": "`cut` and `heal`", "timeout": "`transfer` or `pause leader`", "power-cut": "`kill`",
+        "drop": "`cut` and `heal`",
+        "timeout": "`transfer` or `pause leader`",
+        "power-cut": "`kill`",
         "disk": "`etcdutl wal dump n1` in the terminal",
         "snapshot": "`etcdctl snapshot` and `etcdutl snapshot` in the terminal",
     ]
 
     /// The arguments that are numbers. `Int` has 32 bits in a browser.
     static let numberRanges: [String: ClosedRange<Int64>] = [
-        "SECONDS": 1...1_000_000, "MILLISECONDS": 1...60_000, "TIME": 0...Int64(Int32.max), "NUMBER": 0...Int64.max,
-        "SIZE": 1...4000, "BYTE": 0...100_000_000, "SECTOR": 0...200_000,
+        "SECONDS": 1...1_000_000,
+        "MILLISECONDS": 1...60_000,
+        "TIME": 0...Int64(Int32.max),
+        "NUMBER": 0...Int64.max,
+        "SIZE": 1...4000,
+        "BYTE": 0...100_000_000,
+        "SECTOR": 0...200_000,
     ]
 
-    static let groups = [("Look", look), ("Use", use), ("Break", destroy), ("Disks", disks), ("Operate", operate)]
-
-    private static let look = [
-        CommandSyntax("status", "show all members", "status"),
-        CommandSyntax(
-            "endpoint status|health", "query each member, as with etcdctl", "endpoint status -w table",
-            flags: "--cluster --write-out=simple|table"),
-        CommandSyntax(
-            "draw [ARGUMENT]...", "show the timeline; `draw 3` opens an episode, and a FILE saves it", "draw"),
-        CommandSyntax("replay [ARGUMENT]...", "write a web page that steps through what happened", "replay run.html"),
-        CommandSyntax("logs [MEMBER] [follow]", "show the last lines of the logs, or follow them", "logs n1"),
-        CommandSyntax("commands", "show how to start these members by hand", "commands", only: .playground),
-        CommandSyntax("help [COMMAND]", "show a command's arguments", "help get"),
+    static let groups = [
+        Group(title: "Look", commands: inspectionCommands),
+        Group(title: "Use", commands: clientCommands),
+        Group(title: "Break", commands: faultCommands),
+        Group(title: "Disks", commands: diskCommands),
+        Group(title: "Operate", commands: operatorCommands),
     ]
 
-    private static let use = [
-        CommandSyntax("put KEY VALUE...", "write a key", "put color blue", flags: "--lease=ID --prev-kv"),
+    static var all: [CommandSyntax] { groups.flatMap(\.commands) }
+
+    private static let inspectionCommands = [
+        CommandSyntax("status", "show all members", example: "status"),
         CommandSyntax(
-            "get KEY [END]", "read a key, or all keys with a prefix", "get /config/*",
-            flags: "--prefix --rev=NUMBER --limit=NUMBER --keys-only --consistency=l|s"),
+            "endpoint status|health", "query each member, as with etcdctl", example: "endpoint status -w table",
+            requestFlags: "--cluster --write-out=simple|table"),
         CommandSyntax(
-            "del KEY [END]", "delete a key, or all keys with a prefix", "del color", flags: "--prefix --prev-kv"),
+            "draw [ARGUMENT]...", "show the timeline; `draw 3` opens an episode, and a FILE saves it", example: "draw"),
         CommandSyntax(
-            "watch KEY [END]", "print each change, until `watch stop`", "watch /config/*",
-            flags: "--prefix --rev=NUMBER"),
+            "replay [ARGUMENT]...", "write a web page that steps through what happened", example: "replay run.html"),
+        CommandSyntax("logs [MEMBER] [follow]", "show the last lines of the logs, or follow them", example: "logs n1"),
+        CommandSyntax("commands", "show how to start these members by hand", example: "commands", onlyAt: .playground),
+        CommandSyntax("help [COMMAND]", "show a command's arguments", example: "help get"),
+    ]
+
+    private static let clientCommands = [
         CommandSyntax(
-            "txn CLAUSE...", "compare keys, and `then` or `else` change them", "txn mod(x) = 0 then put x 1", flags: ""),
+            "put KEY VALUE...", "write a key", example: "put color blue", requestFlags: "--lease=ID --prev-kv"),
+        CommandSyntax(
+            "get KEY [END]", "read a key, or all keys with a prefix", example: "get /config/*",
+            requestFlags: "--prefix --rev=NUMBER --limit=NUMBER --keys-only --consistency=l|s"),
+        CommandSyntax(
+            "del KEY [END]", "delete a key, or all keys with a prefix", example: "del color",
+            requestFlags: "--prefix --prev-kv"),
+        CommandSyntax(
+            "watch KEY [END]", "print each change, until `watch stop`", example: "watch /config/*",
+            requestFlags: "--prefix --rev=NUMBER"),
+        CommandSyntax(
+            "txn CLAUSE...", "compare keys, and `then` or `else` change them", example: "txn mod(x) = 0 then put x 1",
+            requestFlags: ""),
         CommandSyntax(
             "lease grant|keep-alive|timetolive|revoke|list [TTL|ID]", "use leases; the ID `last` is the newest one",
-            "lease grant 5", flags: "--keys --once"),
-        CommandSyntax("compact NUMBER", "discard earlier revisions", "compact 1", flags: ""),
-        CommandSyntax("data kubernetes|config", "write realistic example keys", "data kubernetes"),
-        CommandSyntax("load [SECONDS|stop]", "write and read steadily, and check that no write is lost", "load 10"),
-        CommandSyntax("etcdctl ARGUMENT...", "run etcdctl on this cluster", "etcdctl member list", only: .playground),
+            example: "lease grant 5", requestFlags: "--keys --once"),
+        CommandSyntax("compact NUMBER", "discard earlier revisions", example: "compact 1", requestFlags: ""),
+        CommandSyntax("data kubernetes|config", "write realistic example keys", example: "data kubernetes"),
         CommandSyntax(
-            "etcdutl ARGUMENT...", "run etcdutl on a member's files", "etcdutl wal dump n1", only: .playground),
+            "load [SECONDS|stop]", "write and read steadily, and check that no write is lost", example: "load 10"),
         CommandSyntax(
-            "kubectl ARGUMENT...", "run kubectl; needs `--kubernetes`", "kubectl get pods", only: .playground),
+            "etcdctl ARGUMENT...", "run etcdctl on this cluster", example: "etcdctl member list", onlyAt: .playground),
+        CommandSyntax(
+            "etcdutl ARGUMENT...", "run etcdutl on a member's files", example: "etcdutl wal dump n1",
+            onlyAt: .playground),
+        CommandSyntax(
+            "kubectl ARGUMENT...", "run kubectl; needs `--kubernetes`", example: "kubectl get pods", onlyAt: .playground
+        ),
     ]
 
-    private static let destroy = [
-        CommandSyntax("kill MEMBER", "crash a member (kill -9)", "kill leader"),
-        CommandSyntax("pause MEMBER", "pause a member, like a long GC pause", "pause leader"),
-        CommandSyntax("resume MEMBER", "resume a paused member", "resume n1"),
-        CommandSyntax("cut MEMBER MEMBER", "cut a network link, until `heal n1 n2`", "cut n1 n2"),
-        CommandSyntax("isolate MEMBER", "partition a member from the rest", "isolate leader"),
-        CommandSyntax("partition MEMBER...", "split the network into groups", "partition n1 | n2 n3"),
-        CommandSyntax("delay MEMBER MILLISECONDS|0", "delay its messages (ms each way); 0 ends it", "delay n3 200"),
-        CommandSyntax("drop MEMBER MEMBER [TIME]", "drop the next message on this link", "drop n1 n2", only: .sandbox),
-        CommandSyntax("timeout MEMBER", "make a member start an election now", "timeout n2", only: .sandbox),
-        CommandSyntax("slow-disk MEMBER [MILLISECONDS]", "make each fsync take longer", "slow-disk n1 200"),
-        CommandSyntax("hang-disk MEMBER", "make every fsync hang", "hang-disk follower"),
-        CommandSyntax("heal [MEMBER] [MEMBER]", "end all faults except `kill`, or one member's or link's", "heal"),
+    private static let faultCommands = [
+        CommandSyntax("kill MEMBER", "crash a member (kill -9)", example: "kill leader"),
+        CommandSyntax("pause MEMBER", "pause a member, like a long GC pause", example: "pause leader"),
+        CommandSyntax("resume MEMBER", "resume a paused member", example: "resume n1"),
+        CommandSyntax("cut MEMBER MEMBER", "cut a network link, until `heal n1 n2`", example: "cut n1 n2"),
+        CommandSyntax("isolate MEMBER", "partition a member from the rest", example: "isolate leader"),
+        CommandSyntax("partition MEMBER...", "split the network into groups", example: "partition n1 | n2 n3"),
+        CommandSyntax(
+            "delay MEMBER MILLISECONDS|0", "delay its messages (ms each way); 0 ends it", example: "delay n3 200"),
+        CommandSyntax(
+            "drop MEMBER MEMBER [TIME]", "drop the next message on this link", example: "drop n1 n2", onlyAt: .sandbox),
+        CommandSyntax("timeout MEMBER", "make a member start an election now", example: "timeout n2", onlyAt: .sandbox),
+        CommandSyntax("slow-disk MEMBER [MILLISECONDS]", "make each fsync take longer", example: "slow-disk n1 200"),
+        CommandSyntax("hang-disk MEMBER", "make every fsync hang", example: "hang-disk follower"),
+        CommandSyntax(
+            "heal [MEMBER] [MEMBER]", "end all faults except `kill`, or one member's or link's", example: "heal"),
     ]
 
-    private static let disks = [
-        CommandSyntax("disk MEMBER|close", "show a member's WAL and database", "disk n1", only: .sandbox),
-        CommandSyntax("fill KEY SIZE", "write a value of this many bytes", "fill photo 1200", flags: ""),
-        CommandSyntax("defrag", "release a database's free pages", "defrag", flags: ""),
+    private static let diskCommands = [
+        CommandSyntax("disk MEMBER|close", "show a member's WAL and database", example: "disk n1", onlyAt: .sandbox),
         CommandSyntax(
-            "power-cut MEMBER [log|db] [BYTE]", "lose unsynced data: at random, or from an offset", "power-cut n1",
-            only: .sandbox),
-        CommandSyntax("flip MEMBER log|db BYTE", "stop a member and flip a bit", "flip n1 log 100", only: .sandbox),
-        CommandSyntax("zero MEMBER log|db SECTOR", "stop a member and zero a sector", "zero n1 db 0", only: .sandbox),
-        CommandSyntax("wipe MEMBER", "kill a member and delete all its files", "wipe n3"),
+            "fill KEY SIZE", "write a value of this many bytes", example: "fill photo 1200", requestFlags: ""),
+        CommandSyntax("defrag", "release a database's free pages", example: "defrag", requestFlags: ""),
+        CommandSyntax(
+            "power-cut MEMBER [log|db] [BYTE]", "lose unsynced data: at random, or from an offset",
+            example: "power-cut n1",
+            onlyAt: .sandbox),
+        CommandSyntax(
+            "flip MEMBER log|db BYTE", "stop a member and flip a bit", example: "flip n1 log 100", onlyAt: .sandbox),
+        CommandSyntax(
+            "zero MEMBER log|db SECTOR", "stop a member and zero a sector", example: "zero n1 db 0", onlyAt: .sandbox),
+        CommandSyntax("wipe MEMBER", "kill a member and delete all its files", example: "wipe n3"),
     ]
 
-    private static let operate = [
+    private static let operatorCommands = [
         CommandSyntax(
-            "start [MEMBER] [--force-new-cluster]", "start a member, or all that are not running", "start n1"),
-        CommandSyntax("stop [MEMBER]", "gracefully stop a member, or all of them", "stop n1"),
-        CommandSyntax("restart MEMBER", "stop a member and start it again", "restart n1"),
-        CommandSyntax("transfer [MEMBER]", "make another member the leader", "transfer n2"),
-        CommandSyntax("add", "add a member: first a learner, then a voter", "add"),
-        CommandSyntax("remove MEMBER", "remove a member from the cluster", "remove n3"),
+            "start [MEMBER] [--force-new-cluster]", "start a member, or all that are not running", example: "start n1"),
+        CommandSyntax("stop [MEMBER]", "gracefully stop a member, or all of them", example: "stop n1"),
+        CommandSyntax("restart MEMBER", "stop a member and start it again", example: "restart n1"),
+        CommandSyntax("transfer [MEMBER]", "make another member the leader", example: "transfer n2"),
+        CommandSyntax("add", "add a member: first a learner, then a voter", example: "add"),
+        CommandSyntax("remove MEMBER", "remove a member from the cluster", example: "remove n3"),
         CommandSyntax(
             "member add|promote|remove|list [NAME|ID]", "change membership step by step, as with etcdctl",
-            "member list",
-            flags: "--learner --peer-urls=URL --write-out=simple|table"),
+            example: "member list",
+            requestFlags: "--learner --peer-urls=URL --write-out=simple|table"),
         CommandSyntax(
             "snapshot save|status|restore FILE", "save, check or restore a backup; $CLUSTER lists all machines",
-            "snapshot save backup.db",
-            flags: "--name=NAME --initial-cluster=LIST --initial-cluster-token=WORD --data-dir=DIRECTORY "
-                + "--bump-revision=NUMBER --mark-compacted --write-out=simple|table", only: .sandbox),
-        CommandSyntax("exit", "leave the prompt", "exit"),
+            example: "snapshot save backup.db",
+            requestFlags: "--name=NAME --initial-cluster=LIST --initial-cluster-token=WORD --data-dir=DIRECTORY "
+                + "--bump-revision=NUMBER --mark-compacted --write-out=simple|table", onlyAt: .sandbox),
+        CommandSyntax("exit", "leave the prompt", example: "exit"),
     ]
 }
 
@@ -149,7 +167,7 @@ extension PromptCommand {
     /// What both prompts print once a fault has begun or ended. Nil for commands with output of their own.
     package var confirmation: String? {
         let member = words.first ?? ""
-        let all = words.joined(separator: " ")
+        let arguments = words.joined(separator: " ")
         return switch name {
         case "kill": "\(member) was killed."
         case "wipe": "\(member) was killed, and its data was deleted."
@@ -157,9 +175,9 @@ extension PromptCommand {
             words.isEmpty ? "All members stopped. `start` restarts them with the same data." : "\(member) stopped."
         case "pause": "\(member) is paused until `resume \(member)`."
         case "resume": "\(member) is not paused now."
-        case "cut": "\(member) and \(words[1]) can't reach each other until `heal \(all)`."
+        case "cut": "\(member) and \(words[1]) can't reach each other until `heal \(arguments)`."
         case "isolate": "\(member) is isolated from the others until `heal`."
-        case "partition": "The network is split into \(all) until `heal`."
+        case "partition": "The network is split into \(arguments) until `heal`."
         case "delay" where words[1] == "0": "\(member) adds no delay now."
         case "delay": "Messages to and from \(member) take \(words[1]) ms longer."
         case "slow-disk": "Each fsync on \(member) takes at least \(words[1]) ms, until `heal \(member)`."

@@ -33,53 +33,64 @@ package struct EtcdctlCall {
 
     package init(
         path: String, request: ByteSlice, label: String = "",
-        printout: @escaping (ByteSlice) throws(WireError) -> String
+        formatResponse: @escaping (ByteSlice) throws(WireError) -> String
     ) {
         self.path = path
         self.request = request
         self.label = label
-        self.formatResponse = printout
+        self.formatResponse = formatResponse
     }
 
     /// The new lease, if this call asked for one.
     package func grantedLease(in response: ByteSlice) -> LeaseID? {
-        path == LeaseGrantRequest.path ? (try? LeaseGrantResponse(decoding: response))?.id : nil
+        guard path == LeaseGrantRequest.path else { return nil }
+        return try? LeaseGrantResponse(decoding: response).id
     }
 }
 
+// MARK: - Building calls
+
 extension EtcdctlCall {
+    /// The lease lifetimes that `lease grant` accepts, in seconds.
+    private static let leaseTTLRange: ClosedRange<Int64> = 1...100_000
+
     package init<Request: UnaryRequest>(
-        _ request: Request, _ label: String, _ lines: @escaping (Request.Response) -> [String]
+        _ request: Request, label: String = "", formatLines: @escaping (Request.Response) -> [String]
     ) {
         self.init(path: Request.path, request: request.encoded(), label: label) { bytes throws(WireError) in
-            lines(try Request.Response(decoding: bytes)).joined(separator: "\n")
+            formatLines(try Request.Response(decoding: bytes)).joined(separator: "\n")
         }
     }
 
     package init(_ command: PromptCommand, lastLease: LeaseID) throws(PromptError) {
         switch command.name {
         case "put":
-            let put = try command.put(lastLease)
-            self.init(put, "\(put.key.lossyText)=\(put.value.lossyText)") { (reply: PutResponse) in reply.lines }
+            let put = try command.putRequest(lastLease: lastLease)
+            self.init(put, label: "\(put.key.lossyText)=\(put.value.lossyText)") { (reply: PutResponse) in reply.lines }
         case "fill":
+            let key = command.words[0]
             let value = String(repeating: "z", count: Int(command.words[1])!)
-            let put = PutRequest(key: ByteSlice(utf8: command.words[0]), value: ByteSlice(utf8: value))
-            self.init(put, command.words[0]) { (reply: PutResponse) in reply.lines }
+            let put = PutRequest(key: ByteSlice(utf8: key), value: ByteSlice(utf8: value))
+            self.init(put, label: key) { (reply: PutResponse) in reply.lines }
         case "defrag":
-            self.init(DefragmentRequest(), "") { (_: DefragmentResponse) in ["Finished defragmenting"] }
-        case "get": self.init(command.get, "") { (reply: RangeResponse) in reply.lines }
+            self.init(DefragmentRequest()) { (_: DefragmentResponse) in ["Finished defragmenting"] }
+        case "get":
+            self.init(command.rangeRequest) { (reply: RangeResponse) in reply.lines }
         case "del":
-            let delete = command.delete
-            let label = "del \(delete.key.lossyText)"
-            self.init(delete, label) { (reply: DeleteRangeResponse) in reply.lines }
-        case "txn": self.init(try command.transaction(lastLease), "txn") { (reply: TxnResponse) in reply.lines }
+            let delete = command.deleteRequest
+            self.init(delete, label: "del \(delete.key.lossyText)") { (reply: DeleteRangeResponse) in reply.lines }
+        case "txn":
+            let transaction = try command.transactionRequest(lastLease: lastLease)
+            self.init(transaction, label: "txn") { (reply: TxnResponse) in reply.lines }
         case "compact":
             let revision = Revision(rawValue: try Grammar.number(command.words[0], in: 0...Int64.max))
-            self.init(CompactionRequest(revision: revision), "compact") { (_: CompactionResponse) in
+            self.init(CompactionRequest(revision: revision), label: "compact") { (_: CompactionResponse) in
                 ["compacted revision \(revision)"]
             }
-        case "lease": self = try Self.lease(command, lastLease)
-        default: preconditionFailure("the table has a command that this prompt cannot execute")
+        case "lease":
+            self = try Self.lease(command, lastLease: lastLease)
+        default:
+            preconditionFailure("the table has a command that this prompt cannot execute")
         }
     }
 
@@ -96,157 +107,109 @@ extension EtcdctlCall {
         return call
     }
 
-    private static func lease(_ command: PromptCommand, _ last: LeaseID) throws(PromptError) -> EtcdctlCall {
-        let word = command.words.dropFirst().joined()
-        let wantsKeys = command.flags["--keys"] != nil
-        guard word.isEmpty == (command.words[0] == "list") else {
+    private static func lease(_ command: PromptCommand, lastLease: LeaseID) throws(PromptError) -> EtcdctlCall {
+        let subcommand = command.words[0]
+        let argument = command.words.dropFirst().joined()
+        let hasArgument = !argument.isEmpty
+        let needsArgument = subcommand != "list"
+        guard hasArgument == needsArgument else {
             throw PromptError("usage: lease grant 5, lease list, or lease keep-alive|timetolive|revoke ID")
         }
-        switch command.words[0] {
-        case "grant":
-            let ttl = try Grammar.number(word, in: 1...100_000)
-            let request = LeaseGrantRequest(ttl: ttl).encoded()
-            return leaseCall(path: LeaseGrantRequest.path, request: request, label: "lease") {
-                bytes throws(WireError) in
-                let reply = try LeaseGrantResponse(decoding: bytes)
-                return (reply.id, "granted with TTL(\(reply.ttl)s)")
-            }
-        case "list":
-            return EtcdctlCall(LeaseLeasesRequest(), "") { (reply: LeaseLeasesResponse) in
-                ["found \(reply.leases.count) leases"] + reply.leases.map { $0.id.padded }
-            }
-        case "keep-alive":
-            let id = try LeaseID(word, last: last)
-            return leaseCall(path: keepAlivePath, request: LeaseKeepAliveRequest(id: id).encoded()) {
-                bytes throws(WireError) in
-                let ttl = try LeaseKeepAliveResponse(decoding: bytes).ttl
-                return (id, ttl > 0 ? "keepalived with TTL(\(ttl))" : "expired or revoked.")
-            }
+
+        return switch subcommand {
+        case "grant": grantLease(ttl: try Grammar.number(argument, in: leaseTTLRange))
+        case "list": listLeases()
+        case "keep-alive": keepAlive(try LeaseID(argument, last: lastLease))
         case "timetolive":
-            let request = LeaseTimeToLiveRequest(id: try LeaseID(word, last: last), keys: wantsKeys)
-            return leaseCall(path: LeaseTimeToLiveRequest.path, request: request.encoded()) { bytes throws(WireError) in
-                let reply = try LeaseTimeToLiveResponse(decoding: bytes)
-                guard reply.ttl >= 0 else { return (reply.id, "already expired") }
-                let keys = wantsKeys ? ", attached keys([\(reply.keys.map(\.shown).joined(separator: " "))])" : ""
-                return (reply.id, "granted with TTL(\(reply.grantedTTL)s), remaining(\(reply.ttl)s)\(keys)")
-            }
-        default:
-            let id = try LeaseID(word, last: last)
-            let request = LeaseRevokeRequest(id: id).encoded()
-            return leaseCall(path: LeaseRevokeRequest.path, request: request, label: "revoke") { _ in (id, "revoked")
-            }
+            timeToLive(of: try LeaseID(argument, last: lastLease), listsKeys: command.flags["--keys"] != nil)
+        default: revoke(try LeaseID(argument, last: lastLease))
         }
+    }
+
+    private static func grantLease(ttl: Int64) -> EtcdctlCall {
+        let request = LeaseGrantRequest(ttl: ttl).encoded()
+        return leaseCall(path: LeaseGrantRequest.path, request: request, label: "lease") { bytes throws(WireError) in
+            let reply = try LeaseGrantResponse(decoding: bytes)
+            return (reply.id, "granted with TTL(\(reply.ttl)s)")
+        }
+    }
+
+    private static func listLeases() -> EtcdctlCall {
+        EtcdctlCall(LeaseLeasesRequest()) { (reply: LeaseLeasesResponse) in
+            ["found \(reply.leases.count) leases"] + reply.leases.map { $0.id.padded }
+        }
+    }
+
+    private static func keepAlive(_ id: LeaseID) -> EtcdctlCall {
+        leaseCall(path: keepAlivePath, request: LeaseKeepAliveRequest(id: id).encoded()) { bytes throws(WireError) in
+            let ttl = try LeaseKeepAliveResponse(decoding: bytes).ttl
+            return (id, ttl > 0 ? "keepalived with TTL(\(ttl))" : "expired or revoked.")
+        }
+    }
+
+    private static func timeToLive(of id: LeaseID, listsKeys: Bool) -> EtcdctlCall {
+        let request = LeaseTimeToLiveRequest(id: id, keys: listsKeys).encoded()
+        return leaseCall(path: LeaseTimeToLiveRequest.path, request: request) { bytes throws(WireError) in
+            let reply = try LeaseTimeToLiveResponse(decoding: bytes)
+            guard reply.ttl >= 0 else { return (reply.id, "already expired") }
+
+            var status = "granted with TTL(\(reply.grantedTTL)s), remaining(\(reply.ttl)s)"
+            if listsKeys { status += ", attached keys([\(reply.keys.map(\.displayText).joined(separator: " "))])" }
+            return (reply.id, status)
+        }
+    }
+
+    private static func revoke(_ id: LeaseID) -> EtcdctlCall {
+        let request = LeaseRevokeRequest(id: id).encoded()
+        return leaseCall(path: LeaseRevokeRequest.path, request: request, label: "revoke") { _ in (id, "revoked") }
     }
 }
 
 // MARK: - Requests
 
-extension PromptCommand {
+/// The number of hex digits in a 64-bit ID. etcdctl pads lease, member and cluster IDs to this width.
+let hexIDWidth = 16
 
-    fileprivate func put(_ lastLease: LeaseID) throws(PromptError) -> PutRequest {
-        PutRequest(
-            key: ByteSlice(utf8: words[0]), value: ByteSlice(utf8: words.dropFirst().joined(separator: " ")),
-            lease: try LeaseID(flags["--lease"] ?? "0", last: lastLease), prevKV: flags["--prev-kv"] != nil)
-    }
-
-    fileprivate var get: RangeRequest {
-        RangeRequest(
-            key: keys.key, rangeEnd: keys.end, limit: Int64(flags["--limit"] ?? "") ?? 0, revision: revision,
-            serializable: flags["--consistency"] == "s", keysOnly: flags["--keys-only"] != nil)
-    }
-
-    fileprivate var delete: DeleteRangeRequest {
-        DeleteRangeRequest(key: keys.key, rangeEnd: keys.end, prevKV: flags["--prev-kv"] != nil)
-    }
-
-    fileprivate func transaction(_ lastLease: LeaseID) throws(PromptError) -> TxnRequest {
-        guard words.contains("then") else {
-            throw PromptError("usage: txn value(\"x\") = \"1\" then put y 2 else get x")
-        }
-        var request = TxnRequest()
-        var part = "if"
-        var clause = [String]()
-        for word in words + [";"] {
-            let isKeyword = word == "then" || word == "else"
-            if !isKeyword, word != ";" { clause.append(word.hasSuffix(";") ? String(word.dropLast()) : word) }
-            if isKeyword || word.hasSuffix(";"), !clause.isEmpty {
-                switch part {
-                case "if": request.compare.append(try Self.comparison(clause))
-                case "then": request.success.append(try Self.operation(clause, lastLease))
-                default: request.failure.append(try Self.operation(clause, lastLease))
-                }
-                clause = []
-            }
-            if isKeyword { part = word }
-        }
-        return request
-    }
-
-    private static func operation(_ words: [String], _ lastLease: LeaseID) throws(PromptError) -> RequestOp {
-        let parse = { () throws(PromptError) in try Grammar(of: .sandbox).parse(words) }
-        return switch words[0] {
-        case "put": RequestOp(request: .requestPut(try parse().put(lastLease)))
-        case "get": RequestOp(request: .requestRange(try parse().get))
-        case "del": RequestOp(request: .requestDeleteRange(try parse().delete))
-        default: throw PromptError("a transaction can put, get and del, but not `\(words[0])`")
-        }
-    }
-
-    private static func comparison(_ words: [String]) throws(PromptError) -> Compare {
-        let results: [String: Compare.CompareResult] = ["=": .equal, "!=": .notEqual, "<": .less, ">": .greater]
-        guard words.count == 3, words[0].hasSuffix(")"), let open = words[0].firstIndex(of: "("),
-            let result = results[words[1]], !words.contains(where: Grammar.isFlag)
-        else { throw PromptError("a comparison looks like this: value(\"x\") = \"1\"") }
-        var compare = Compare(result: result, key: ByteSlice(utf8: String(words[0][open...].dropFirst().dropLast())))
-        // The trace has this number as an `Int`, which has 32 bits in the browser.
-        func number() throws(PromptError) -> Int64 { try Grammar.number(words[2], in: 0...Int64(Int32.max)) }
-        (compare.target, compare.targetUnion) =
-            switch String(words[0][..<open]) {
-            case "value", "val": (.value, .value(ByteSlice(utf8: words[2])))
-            case "version", "ver": (.version, .version(try number()))
-            case "create", "c": (.create, .createRevision(Revision(rawValue: try number())))
-            case "mod", "m": (.mod, .modRevision(Revision(rawValue: try number())))
-            default: throw PromptError("a transaction can compare value, version, create and mod")
-            }
-        return compare
+extension String {
+    /// Right-aligns the string in `width` characters. A longer string is unchanged.
+    func leftPadded(to width: Int, with padding: String = " ") -> String {
+        String(repeating: padding, count: Swift.max(0, width - count)) + self
     }
 }
 
 extension LeaseID {
-    /// A number in hexadecimal, or `last`.
-    fileprivate init(_ word: String, last: LeaseID) throws(PromptError) {
-        if word == "last", last == .none { throw PromptError("there is no lease yet; try `lease grant 5`") }
-        guard let number = word == "last" ? last.rawValue : Int64(word, radix: 16) else {
-            throw PromptError("`\(word)` is not a lease ID; use `last` for the newest one")
-        }
-        self.init(rawValue: number)
-    }
-
-    fileprivate var padded: String { String(repeating: "0", count: max(0, 16 - description.count)) + description }
+    fileprivate var padded: String { description.leftPadded(to: hexIDWidth, with: "0") }
 }
 
-// MARK: - Output
-
 extension ByteSlice {
-    /// Text as it is. Unlike etcdctl, we escape binary data so that it can't garble the terminal.
-    fileprivate var shown: String {
+    /// The bytes as text. Unlike etcdctl, we escape binary data so that it can't garble the terminal.
+    fileprivate var displayText: String {
         let text = lossyText
-        let isPlain = text.unicodeScalars.allSatisfy {
-            $0 == "\n" || $0 == "\t" || $0.value >= 32 && !(127..<160).contains($0.value) && $0.value != 0xFFFD
+        let isPlainText = text.unicodeScalars.allSatisfy { scalar in
+            if scalar == "\n" || scalar == "\t" { return true }
+            let isControlCharacter = scalar.value < 0x20 || (0x7F...0x9F).contains(scalar.value)
+            let replacesInvalidUTF8 = scalar.value == 0xFFFD
+            return !isControlCharacter && !replacesInvalidUTF8
         }
-        return isPlain ? text : Typography.printable(self, limit: .max)
+        return isPlainText ? text : Typography.printable(self, limit: .max)
     }
 }
 
 extension KeyValue {
     fileprivate var lines: [String] {
-        [key.shown, KubernetesFormatter.value(value).map { "(Kubernetes: \($0))" } ?? value.shown]
+        guard let summary = KubernetesFormatter.value(value) else { return [key.displayText, value.displayText] }
+        return [key.displayText, "(Kubernetes: \(summary))"]
     }
 }
 
 extension WatchResponse {
     package var formatted: String {
-        events.flatMap { [$0.type == .put ? "PUT" : "DELETE"] + ($0.kv?.lines ?? []) }.joined(separator: "\n")
+        var lines: [String] = []
+        for event in events {
+            lines.append(event.type == .put ? "PUT" : "DELETE")
+            if let keyValue = event.kv { lines += keyValue.lines }
+        }
+        return lines.joined(separator: "\n")
     }
 }
 
@@ -264,14 +227,16 @@ extension DeleteRangeResponse {
 
 extension TxnResponse {
     fileprivate var lines: [String] {
-        [succeeded ? "SUCCESS" : "FAILURE"]
-            + responses.flatMap { operation in
-                switch operation.response {
-                case .responsePut(let reply): [""] + reply.lines
-                case .responseRange(let reply): [""] + reply.lines
-                case .responseDeleteRange(let reply): [""] + reply.lines
-                default: [""]
-                }
+        var lines = [succeeded ? "SUCCESS" : "FAILURE"]
+        for operation in responses {
+            lines.append("")
+            switch operation.response {
+            case .responsePut(let reply): lines += reply.lines
+            case .responseRange(let reply): lines += reply.lines
+            case .responseDeleteRange(let reply): lines += reply.lines
+            default: break
             }
+        }
+        return lines
     }
 }

@@ -13,24 +13,28 @@ package struct InputLine {
     private let hasOpenQuote: Bool
 
     package init(_ line: String) {
-        var word: String?
-        var quote: Character?
+        // The word being read, or nil between words. An empty word is different: you get one by typing "".
+        var currentWord: String?
+        var openQuote: Character?
+
         for character in line {
-            if character == quote {
-                quote = nil
-            } else if quote == nil, character == "'" || character == "\"" {
-                quote = character
-                word = word ?? ""
-            } else if quote == nil, character == " " || character == "\t" {
-                if let ended = word.take() { words.append(ended) }
-            } else if quote == nil, character == "#", word == nil {
+            let isQuoted = openQuote != nil
+            if character == openQuote {
+                openQuote = nil
+            } else if !isQuoted, character == "'" || character == "\"" {
+                openQuote = character
+                if currentWord == nil { currentWord = "" }
+            } else if !isQuoted, character == " " || character == "\t" {
+                if let word = currentWord.take() { words.append(word) }
+            } else if !isQuoted, character == "#", currentWord == nil {
                 break
             } else {
-                word = (word ?? "") + String(character)
+                currentWord = (currentWord ?? "") + String(character)
             }
         }
-        if let word { words.append(word) }
-        hasOpenQuote = quote != nil
+
+        if let currentWord { words.append(currentWord) }
+        hasOpenQuote = openQuote != nil
     }
 
     /// The words of a line that is about to be executed.
@@ -47,17 +51,37 @@ package struct PromptCommand {
     /// A flag without a value has an empty one.
     package var flags: [String: String] = [:]
 
-    package var revision: Revision { Revision(rawValue: Int64(flags["--rev"] ?? "") ?? 0) }
+    /// The revision given with `--rev`, or 0 if there is none.
+    package var revision: Revision { Revision(rawValue: number(for: "--rev")) }
+
     /// The members named by `--endpoints`.
     package var endpoints: [String]? { flags["--endpoints"]?.split(separator: ",").map { String($0) } }
+
     var isPrefix: Bool { flags["--prefix"] != nil || words[0].hasSuffix("*") }
+
+    /// Returns the value of a numeric flag, or 0 if it wasn't given.
+    package func number(for flag: String) -> Int64 {
+        guard let text = flags[flag] else { return 0 }
+        return Int64(text) ?? 0
+    }
 
     /// For `get`, `del` and `watch`: one key, the keys from one word to the other, or a prefix such as `a*`.
     package var keys: (key: ByteSlice, end: ByteSlice) {
-        guard isPrefix else { return (ByteSlice(utf8: words[0]), ByteSlice(utf8: words.count > 1 ? words[1] : "")) }
-        let key = Array(words[0].utf8.dropLast(flags["--prefix"] == nil ? 1 : 0))
-        guard let last = key.last else { return (ByteSlice([0]), ByteSlice([0])) }
-        // UTF-8 does not contain the byte 255.
-        return (ByteSlice(key), ByteSlice(Array(key.dropLast()) + [last + 1]))
+        guard isPrefix else {
+            let end = words.count > 1 ? words[1] : ""
+            return (ByteSlice(utf8: words[0]), ByteSlice(utf8: end))
+        }
+
+        var prefix = Array(words[0].utf8)
+        let endsInWildcard = flags["--prefix"] == nil
+        if endsInWildcard { prefix.removeLast() }
+
+        // The empty prefix matches every key, which etcd's API expresses as a zero byte at both ends.
+        guard !prefix.isEmpty else { return (ByteSlice([0]), ByteSlice([0])) }
+
+        // The keys that start with "ab" run up to "ac". This can't overflow, since UTF-8 never uses the byte 255.
+        var end = prefix
+        end[end.count - 1] += 1
+        return (ByteSlice(prefix), ByteSlice(end))
     }
 }

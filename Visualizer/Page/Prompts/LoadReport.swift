@@ -9,9 +9,10 @@ package struct LoadReport: Sendable {
     package private(set) var writes = 0
     package var reads = 0
     package var errors = 0
-    /// In nanoseconds.
-    var longestPause: UInt64 = 0
-    var lastWrite: UInt64?
+    /// The longest interval between two consecutive acknowledged writes, in nanoseconds.
+    private var longestPause: UInt64 = 0
+    /// When the latest write was acknowledged, in nanoseconds. Nil before the first one.
+    private var lastWriteTime: UInt64?
     /// Confirmed writes that were missing at the end.
     package var lostWrites: Int?
 
@@ -20,7 +21,8 @@ package struct LoadReport: Sendable {
     package var statusLine: String {
         "load: \(writes) writes, \(reads) reads, \(errors) failed; longest pause \(longestPauseText)"
     }
-    var longestPauseText: String { Waterfall.formatDuration(Int64(longestPause)) }
+
+    private var longestPauseText: String { Waterfall.formatDuration(Int64(longestPause)) }
 
     package var summary: String {
         let result =
@@ -38,7 +40,7 @@ package struct LoadReport: Sendable {
 
     package mutating func recordWrite(at now: UInt64) {
         writes += 1
-        if let lastWrite { longestPause = max(longestPause, now - lastWrite) }
-        lastWrite = now
+        if let lastWriteTime { longestPause = max(longestPause, now - lastWriteTime) }
+        lastWriteTime = now
     }
 }

@@ -16,53 +16,71 @@ extension EtcdctlCall {
     package static func member(
         _ command: PromptCommand, ids: [String: MemberID], peerURL: (String) throws(PromptError) -> String
     ) throws(PromptError) -> EtcdctlCall {
-        if command.words[0] == "list" {
-            return EtcdctlCall(MemberListRequest(linearizable: true), "") { (reply: MemberListResponse) in
+        let subcommand = command.words[0]
+        if subcommand == "list" {
+            return EtcdctlCall(MemberListRequest(linearizable: true)) { (reply: MemberListResponse) in
                 reply.members.map { $0.row }
             }
         }
-        guard let word = command.words.dropFirst().first else { throw PromptError("name a member, such as n3") }
-        if command.words[0] == "add" { return try addition(of: word, at: peerURL(word), command) }
-        guard let id = ids[word] ?? UInt64(word, radix: 16).map({ MemberID(rawValue: $0) }) else {
-            throw PromptError("the cluster has no member `\(word)`; `member list` shows the names and IDs")
-        }
-        guard command.words[0] == "remove" else {
-            return EtcdctlCall(MemberPromoteRequest(id: id), "") { (reply: MemberPromoteResponse) in
-                [sentence(id, "promoted in", reply.header)]
+
+        guard let member = command.words.dropFirst().first else { throw PromptError("name a member, such as n3") }
+        if subcommand == "add" { return try addMember(named: member, at: peerURL(member), flags: command.flags) }
+
+        let id = try memberID(for: member, in: ids)
+        if subcommand == "remove" {
+            return EtcdctlCall(MemberRemoveRequest(id: id)) { (reply: MemberRemoveResponse) in
+                [confirmation(that: id, was: "removed from", header: reply.header)]
             }
         }
-        return EtcdctlCall(MemberRemoveRequest(id: id), "") { (reply: MemberRemoveResponse) in
-            [sentence(id, "removed from", reply.header)]
+        return EtcdctlCall(MemberPromoteRequest(id: id)) { (reply: MemberPromoteResponse) in
+            [confirmation(that: id, was: "promoted in", header: reply.header)]
         }
     }
 
-    private static func addition(of name: String, at url: String, _ command: PromptCommand) throws(PromptError)
-        -> EtcdctlCall
-    {
-        guard command.flags["--peer-urls"] ?? url == url else {
+    private static func memberID(for nameOrID: String, in ids: [String: MemberID]) throws(PromptError) -> MemberID {
+        if let id = ids[nameOrID] { return id }
+        if let number = UInt64(nameOrID, radix: 16) { return MemberID(rawValue: number) }
+        throw PromptError("the cluster has no member `\(nameOrID)`; `member list` shows the names and IDs")
+    }
+
+    /// Builds a call that adds a member, and prints the environment variables to start it with.
+    private static func addMember(
+        named name: String, at url: String, flags: [String: String]
+    ) throws(PromptError) -> EtcdctlCall {
+        if let requestedURL = flags["--peer-urls"], requestedURL != url {
             throw PromptError("\(name)'s peer URL must be \(url) here")
         }
-        let request = MemberAddRequest(peerURLs: [url], isLearner: command.flags["--learner"] != nil)
-        return EtcdctlCall(request, "") { (reply: MemberAddResponse) in
-            let id = reply.member?.id ?? .none
-            let list = reply.members.map { "\($0.id == id ? name : $0.name)=\($0.peerURLs.joined())" }
+
+        let request = MemberAddRequest(peerURLs: [url], isLearner: flags["--learner"] != nil)
+        return EtcdctlCall(request) { (reply: MemberAddResponse) in
+            // The cluster only learns a member's name once it starts, so we fill in the new one ourselves.
+            let newID = reply.member?.id ?? .none
+            let initialCluster = reply.members.map { member in
+                let memberName = member.id == newID ? name : member.name
+                return "\(memberName)=\(member.peerURLs.joined())"
+            }
             return [
-                sentence(id, "added to", reply.header), "", "ETCD_NAME=\"\(name)\"",
-                "ETCD_INITIAL_CLUSTER=\"\(list.joined(separator: ","))\"",
-                "ETCD_INITIAL_ADVERTISE_PEER_URLS=\"\(url)\"", "ETCD_INITIAL_CLUSTER_STATE=\"existing\"",
+                confirmation(that: newID, was: "added to", header: reply.header),
+                "",
+                "ETCD_NAME=\"\(name)\"",
+                "ETCD_INITIAL_CLUSTER=\"\(initialCluster.joined(separator: ","))\"",
+                "ETCD_INITIAL_ADVERTISE_PEER_URLS=\"\(url)\"",
+                "ETCD_INITIAL_CLUSTER_STATE=\"existing\"",
             ]
         }
     }
 
-    private static func sentence(_ id: MemberID, _ verb: String, _ header: ResponseHeader?) -> String {
-        func column(_ text: String) -> String { String(repeating: " ", count: 16 - text.count) + text }
-        return "Member \(column("\(id)")) \(verb) cluster \(column("\(header?.clusterID ?? .none)"))"
+    private static func confirmation(that id: MemberID, was change: String, header: ResponseHeader?) -> String {
+        let member = "\(id)".leftPadded(to: hexIDWidth)
+        let cluster = "\(header?.clusterID ?? .none)".leftPadded(to: hexIDWidth)
+        return "Member \(member) \(change) cluster \(cluster)"
     }
 }
 
 extension ClusterMember {
     fileprivate var row: String {
-        "\(id), \(name.isEmpty ? "unstarted" : "started"), \(name), \(peerURLs.joined()), \(clientURLs.joined()), \(isLearner)"
+        let status = name.isEmpty ? "unstarted" : "started"
+        return "\(id), \(status), \(name), \(peerURLs.joined()), \(clientURLs.joined()), \(isLearner)"
     }
 }
 
@@ -78,21 +96,28 @@ package struct EndpointReport {
 
     /// What to ask each member. A linearizable read needs a quorum, so its reply proves that the member can reach one.
     package var call: EtcdctlCall {
-        isStatus
-            ? EtcdctlCall(StatusRequest(), "") { [$0.row] }
-            : EtcdctlCall(RangeRequest(key: "health"), "") { _ in ["healthy"] }
+        if isStatus { return EtcdctlCall(StatusRequest()) { [$0.row] } }
+
+        // A linearizable read needs a quorum, so a successful one shows that the member is part of a working cluster.
+        return EtcdctlCall(RangeRequest(key: "health")) { _ in ["healthy"] }
     }
 
     /// `text` is the call's output, or its error message.
     package mutating func add(_ text: String, isError: Bool, from name: String, after nanoseconds: Int64) {
-        let took = GoText.duration(nanoseconds)
-        switch (isStatus, isError) {
-        case (true, false): rows.append("\(name), \(text)")
-        case (true, true): errors.append("Failed to get the status of endpoint \(name) (\(text))")
-        case _ where !command.tableHeader.isEmpty: rows.append("\(name), \(!isError), \(took), \(isError ? text : "")")
-        case (false, false): rows.append("\(name) is healthy: successfully committed proposal: took = \(took)")
-        case (false, true): errors.append("\(name) is unhealthy: failed to commit proposal: \(text)")
+        let latency = GoText.duration(nanoseconds)
+        if isStatus, isError {
+            errors.append("Failed to get the status of endpoint \(name) (\(text))")
+        } else if isStatus {
+            rows.append("\(name), \(text)")
+        } else if !command.tableHeader.isEmpty {
+            // The health table has an error column, so unhealthy members get a row too.
+            rows.append("\(name), \(!isError), \(latency), \(isError ? text : "")")
+        } else if isError {
+            errors.append("\(name) is unhealthy: failed to commit proposal: \(text)")
+        } else {
+            rows.append("\(name) is healthy: successfully committed proposal: took = \(latency)")
         }
+
         rows.sort()
         errors.sort()
     }
@@ -124,13 +149,24 @@ extension PromptCommand {
 /// Draws lines of the format `simple` as a table, if there are titles. Columns that some line lacks are left out.
 package func table(of text: String, titles: String) -> String {
     if titles.isEmpty || text.isEmpty { return text }
-    let rows = "\(titles)\n\(text)".split(separator: "\n").map {
-        " \($0)".split(separator: ",", maxSplits: titles.count { $0 == "," })
+
+    // The last column can hold an error message with commas of its own, so limit the number of splits. Each cell keeps
+    // the space after the comma as its left margin, and we add one to the first cell to match.
+    let separatorCount = titles.count { $0 == "," }
+    let rows = "\(titles)\n\(text)".split(separator: "\n").map { line in
+        " \(line)".split(separator: ",", maxSplits: separatorCount)
     }
-    let widths = (0..<(rows.map(\.count).min() ?? 0)).map { column in rows.map { $0[column].count }.max() ?? 0 }
+
+    let columnCount = rows.map(\.count).min() ?? 0
+    let widths = (0..<columnCount).map { column in
+        rows.map { $0[column].count }.max() ?? 0
+    }
+
     let border = "+" + widths.map { String(repeating: "-", count: $0 + 1) + "+" }.joined()
     let lines = rows.map { row in
-        "|" + zip(row, widths).map { String(repeating: " ", count: $1 - $0.count) + String($0) + " |" }.joined()
+        let cells = zip(row, widths).map { cell, width in String(cell).leftPadded(to: width) + " |" }
+        return "|" + cells.joined()
     }
-    return ([border, lines[0], border] + Array(lines.dropFirst()) + [border]).joined(separator: "\n")
+    let header = [border, lines[0], border]
+    return (header + Array(lines.dropFirst()) + [border]).joined(separator: "\n")
 }

@@ -11,6 +11,9 @@
 /// The directory that holds every playground, each in a subdirectory named after its `--tag`.
 package func playgroundRoot(environment: [(name: String, value: String)]) -> String {
     func variable(_ name: String) -> String? { environment.first { $0.name == name }?.value }
+    if let directory = variable("PLAYGROUND_DIR") { return directory }
+
     let home = variable("HOME") ?? "/tmp"
-    return variable("PLAYGROUND_DIR") ?? home + (home.hasSuffix("/") ? "" : "/") + ".etcd-playground"
+    let separator = home.hasSuffix("/") ? "" : "/"
+    return home + separator + ".etcd-playground"
 }

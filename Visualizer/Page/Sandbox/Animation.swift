@@ -17,8 +17,17 @@ import Trace
 import TraceModel
 
 extension Sandbox {
-    /// For how many milliseconds all events are kept.
-    static let fullTraceMilliseconds = 12_000
+    /// The Raft log entry that a client request turned into.
+    struct RequestEntry {
+        /// The request's index in `lines`.
+        let line: Int
+        let position: Raft.Position
+    }
+
+    private struct EntryLabel {
+        let position: Raft.Position
+        let text: String
+    }
 
     var history: CausalHistory {
         var loader = HistoryLoader()
@@ -29,21 +38,35 @@ extension Sandbox {
     }
 
     package var animation: String {
-        var json = JSONWriter(escaping: .asGo)
-        json.beginObject()
-        json.key("replay")
         var request = DiagramRequest(history, title: "The cluster in this tab")
-        request.history.promptRequests = typedRequests
-        request.history.detailedRange = Int64(cluster.now - Self.fullTraceMilliseconds) * 1_000_000...Int64.max
-        json.raw(json: Replay(request).json)
-        json.list("columns", request.names.members) { json, id in
-            json.field("id", "\(id)")
-            json.field("name", cluster.name(of: id))
+        request.history.promptRequests = promptRequests
+        request.history.detailedRange = fullTraceStart...Int64.max
+        let losses = lostWriteDetector.loss.map { [$0] } ?? []
+
+        return jsonObject { json in
+            json.key("replay")
+            json.raw(json: Replay(request).json)
+            json.list("columns", request.names.members) { json, id in
+                json.field("id", "\(id)")
+                json.field("name", cluster.name(of: id))
+            }
+            inventoryRecorder.write(to: &json)
+            json.field("end", cluster.now)
+            json.field("latency", Self.latency)
+            diskAnimation.write(to: &json)
+            writeLines(to: &json)
+            json.list("labels", entryLabels) { json, label in
+                json.field("entry", "\(label.position.term)/\(label.position.index)")
+                json.field("text", label.text)
+            }
+            json.list("losses", losses) { json, loss in
+                json.field("time", loss.time)
+                json.field("text", loss.message)
+            }
         }
-        inventoryRecorder.write(to: &json)
-        json.field("end", cluster.now)
-        json.field("latency", Self.latency)
-        diskAnimation.write(to: &json)
+    }
+
+    private func writeLines(to json: inout JSONWriter) {
         json.list("lines", lines) { json, line in
             json.field("text", line.text)
             json.field("time", line.time)
@@ -58,79 +81,65 @@ extension Sandbox {
                 json.field("isError", output.isError ? 1 : 0)
             }
         }
-        json.list("labels", labels) { json, label in
-            json.field("entry", "\(label.position.term)/\(label.position.index)")
-            json.field("text", label.text)
-        }
-        json.list("losses", lostWriteDetector.loss.map { [$0] } ?? []) { json, loss in
-            json.field("time", loss.time)
-            json.field("text", loss.message)
-        }
-        json.endObject()
-        let buffer = json.finish()
-        return buffer.view.lossyText
     }
 
-    /// An entry about a lease that no client has asked for is the leader's revocation of an expired one.
-    private var labels: [(position: Raft.Position, text: String)] {
-        let asked = entries.map { (position: $0.position, text: lines[$0.line].label) }
-        let leases = trace.records.compactMap { EntryApplied.payload(of: $0.event) }.filter { $0.method == .lease }
-        let positions = Set(leases.map { Raft.Position(index: $0.index, term: $0.term) }).subtracting(
-            asked.map(\.position))
-        return asked + positions.sorted { $0.index < $1.index }.map { ($0, "revoke") }
+    /// The text to show on each log entry, such as "x=1".
+    private var entryLabels: [EntryLabel] {
+        let requested = requestEntries.map { EntryLabel(position: $0.position, text: lines[$0.line].label) }
+
+        // If no client asked for a lease entry, it's the leader revoking a lease that has expired.
+        var leasePositions: Set<Raft.Position> = []
+        for record in trace.records {
+            guard let entry = EntryApplied.payload(of: record.event), entry.method == .lease else { continue }
+            leasePositions.insert(Raft.Position(index: entry.index, term: entry.term))
+        }
+        let revocations = leasePositions.subtracting(requested.map(\.position)).sorted { $0.index < $1.index }
+        return requested + revocations.map { EntryLabel(position: $0, text: "revoke") }
     }
 
-    /// The entry that each request has become. A follower that forwards a request learns this when it applies the entry.
-    var entries: [(line: Int, position: Raft.Position)] {
-        var asked: [MemberID: [EventSequence: Int]] = [:]
-        var proposed: [UInt64: Int] = [:]
-        var positions: [Int: Raft.Position] = [:]
+    /// Finds each request's log entry by following it through the trace: received, proposed, applied. Sorted by line.
+    var requestEntries: [RequestEntry] {
+        var lineByReceiveEvent: [MemberID: [EventSequence: Int]] = [:]
+        var lineByProposalID: [UInt64: Int] = [:]
+        var positionByLine: [Int: Raft.Position] = [:]
+
         for record in trace.records {
             switch record.event {
             case .requestReceived(let request):
-                asked[record.member, default: [:]][record.sequence] = requests[request.call]
+                lineByReceiveEvent[record.member, default: [:]][record.sequence] = lineByRequestID[request.call]
             case .requestProposed(let proposal):
-                guard let line = asked[record.member]?[proposal.request] else { continue }
-                proposed[proposal.id] = line
+                guard let line = lineByReceiveEvent[record.member]?[proposal.request] else { continue }
+                lineByProposalID[proposal.id] = line
+
                 if proposal.index > .zero {
-                    positions[line] = Raft.Position(index: proposal.index, term: proposal.term)
+                    positionByLine[line] = Raft.Position(index: proposal.index, term: proposal.term)
                 }
             case .entryApplied(let entry):
-                if let line = proposed[entry.id] {
-                    positions[line] = Raft.Position(index: entry.index, term: entry.term)
-                }
+                guard let line = lineByProposalID[entry.id] else { continue }
+                positionByLine[line] = Raft.Position(index: entry.index, term: entry.term)
             default: break
             }
         }
-        return positions.sorted { $0.key < $1.key }.map { ($0.key, $0.value) }
+        return positionByLine.sorted { $0.key < $1.key }.map { RequestEntry(line: $0.key, position: $0.value) }
     }
+}
 
-    func pruneOldEvents() {
-        let limit = Int64(cluster.now - Self.fullTraceMilliseconds) * 1_000_000
-        var newest: [MemberID: Set<UInt8>] = [:]
-        var followed: Set<Link> = []
-        // The timeline needs every change of role, but not each new attempt of a member that keeps campaigning.
-        var roles: [MemberID: TraceRole] = [:]
-        let isNewRole = trace.records.map { record in
-            if case .raftStarted = record.event { roles[record.member] = nil }
-            guard case .roleChanged(let change) = record.event else { return false }
-            return roles.updateValue(change.role, forKey: record.member) != change.role || change.role == .follower
-        }
-        let isKept = zip(trace.records, isNewRole).reversed().map { record, isNewRole in
-            guard let time = record.time, time.wall < limit, !isNewRole else { return true }
-            switch record.event {
-            case .raftMessageSent, .raftMessageReceived, .timeoutFired, .voteCounted, .voteIgnored, .writeIssued,
-                .applyIssued, .readIndexRequested, .readRoundStarted, .proposalRejected, .quorumLost:
-                return false
-            case .progressChanged(let change):
-                return followed.insert(Link(from: record.member, to: change.peer)).inserted
-            // Each of these replaces the earlier ones of its kind.
-            case .roleChanged, .timeoutDrawn, .voteDecided, .commitAdvanced, .writeDurable,
-                .logSynced, .entriesApplied, .pagesIssued, .pagesDurable, .diskOverdue:
-                return newest[record.member, default: []].insert(record.event.kind.number).inserted
-            default: return true
-            }
-        }
-        trace.filterRecords(isKept.reversed())
+/// Returns the text of a JSON object with the fields that the closure writes.
+func jsonObject(_ writeFields: (inout JSONWriter) -> Void) -> String {
+    var json = JSONWriter(escaping: .asGo)
+    json.beginObject()
+    writeFields(&json)
+    json.endObject()
+    let buffer = json.finish()
+    return buffer.view.lossyText
+}
+
+extension JSONWriter {
+    /// Writes a field whose value is an array of numbers.
+    mutating func numbers(_ name: StaticString, _ numbers: [Int]) {
+        key(name)
+        beginArray()
+        for value in numbers { number(value) }
+        endArray()
     }
 }

@@ -14,72 +14,94 @@ import TraceModel
 final class RunningLoad {
     /// The line that prints the result.
     var line: Int
-    /// The time at which it sends no more requests.
-    var end: Int
+    /// When to stop writing, in simulated milliseconds.
+    var endTime: Int
     var report = LoadReport()
-    var confirmed: Set<String> = []
-    var openRequests = 0
+    var acknowledgedKeys: Set<String> = []
+    /// The number of requests that are scheduled or waiting for a reply.
+    var pendingRequests = 0
 
-    init(line: Int, end: Int) {
+    init(line: Int, endTime: Int) {
         self.line = line
-        self.end = end
+        self.endTime = endTime
     }
 }
 
 extension Sandbox {
-    private static let mostAutomaticWrites = 120
+    /// Every write adds to the Raft logs and the animation, so `load` and `data` share this budget for the whole run.
+    private static let maxAutomaticWrites = 120
+    /// The longest that a load can run, which is also the default.
+    private static let maxLoadSeconds: Int64 = 60
     /// The milliseconds between two writes of a load.
     private static let loadInterval = 500
+    private static let exampleInterval = 40
 
-    /// `load` and `load stop`, or `load 10` for ten seconds.
-    func changeLoad(_ word: String?) throws(PromptError) {
-        if word == "stop" {
+    /// Executes `load`. The argument is "stop", a duration in seconds, or nil for the default duration.
+    func startOrStopLoad(_ argument: String?) throws(PromptError) {
+        if argument == "stop" {
             guard let load else { throw PromptError("no load is running") }
-            load.line = lines.count - 1
-            load.end = cluster.now
+            load.line = lastLineIndex
+            load.endTime = cluster.now
             return
         }
+
         guard load == nil else { throw PromptError("a load is already running; stop it with `load stop`") }
-        let seconds = try Grammar.number(word ?? "60", in: 1...60)
-        try checkLimit(for: 1)
+        var seconds = Self.maxLoadSeconds
+        if let argument { seconds = try Grammar.number(argument, in: 1...Self.maxLoadSeconds) }
+        try requireBudget(forWrites: 1)
+
         print("2 writes and 2 reads per second, for \(seconds) s. `load stop` stops early and shows the result.")
-        let load = RunningLoad(line: lines.count - 1, end: cluster.now + 1000 * Int(seconds))
+        let load = RunningLoad(line: lastLineIndex, endTime: cluster.now + 1000 * Int(seconds))
         self.load = load
-        sendNext(of: load)
+        tick(load)
     }
 
-    private func checkLimit(for writes: Int) throws(PromptError) {
-        guard automaticWrites + writes > Self.mostAutomaticWrites else { return }
-        throw PromptError("`load` and `data` are limited to \(Self.mostAutomaticWrites) writes per run; start again")
+    private func requireBudget(forWrites writes: Int) throws(PromptError) {
+        guard automaticWrites + writes > Self.maxAutomaticWrites else { return }
+        throw PromptError("`load` and `data` are limited to \(Self.maxAutomaticWrites) writes per run; start again")
     }
 
-    private func sendNext(of load: RunningLoad) {
-        if automaticWrites == Self.mostAutomaticWrites { load.end = cluster.now }
-        if cluster.now >= load.end, load.openRequests == 0 { return checkKeys(of: load) }
-        cluster.schedule(after: Self.loadInterval) { [unowned self] in sendNext(of: load) }
-        guard cluster.now < load.end else { return }
+    /// Runs once per `loadInterval`, until the load has ended and all its requests have completed.
+    private func tick(_ load: RunningLoad) {
+        if automaticWrites == Self.maxAutomaticWrites { load.endTime = cluster.now }
+        let hasEnded = cluster.now >= load.endTime
+        if hasEnded, load.pendingRequests == 0 { return verifyAndReport(load) }
+
+        cluster.schedule(after: Self.loadInterval) { [unowned self] in tick(load) }
+        if !hasEnded { writeAndReadNextKey(for: load) }
+    }
+
+    /// Writes a new key now, and reads it halfway to the next tick.
+    private func writeAndReadNextKey(for load: RunningLoad) {
         automaticWrites += 1
-        load.openRequests += 2
         let key = "\(LoadRequest.prefix)\(automaticWrites)"
+
+        load.pendingRequests += 1
         sendAutomatic(["put", key, "x"]) { [unowned self] output in
-            load.openRequests -= 1
-            guard output != nil else { return load.report.errors += 1 }
-            load.report.recordWrite(at: UInt64(cluster.now) * 1_000_000)
-            load.confirmed.insert(key)
+            load.pendingRequests -= 1
+            if output == nil {
+                load.report.errors += 1
+            } else {
+                load.report.recordWrite(at: UInt64(nanoseconds(fromMilliseconds: cluster.now)))
+                load.acknowledgedKeys.insert(key)
+            }
         }
+
+        load.pendingRequests += 1
         cluster.schedule(after: Self.loadInterval / 2) { [unowned self] in
             sendAutomatic(["get", key]) { output in
-                load.openRequests -= 1
+                load.pendingRequests -= 1
                 if output == nil { load.report.errors += 1 } else { load.report.reads += 1 }
             }
         }
     }
 
-    private func checkKeys(of load: RunningLoad) {
+    /// Checks that every acknowledged key is still stored, and prints the load's report.
+    private func verifyAndReport(_ load: RunningLoad) {
         sendAutomatic(["get", LoadRequest.prefix, "--prefix", "--keys-only"]) { [unowned self] output in
             if let output {
-                load.report.lostWrites =
-                    load.confirmed.subtracting(output.split(separator: "\n").map { String($0) }).count
+                let storedKeys = output.split(separator: "\n").map { String($0) }
+                load.report.lostWrites = load.acknowledgedKeys.subtracting(storedKeys).count
             }
             print(load.report.summary, for: load.line)
             self.load = nil
@@ -89,18 +111,19 @@ extension Sandbox {
     /// `data config` or `data kubernetes`.
     func writeExamples(_ name: String) throws(PromptError) {
         let (entries, summary) = ExampleData.named(name)
-        try checkLimit(for: entries.count)
+        try requireBudget(forWrites: entries.count)
         automaticWrites += entries.count
-        let line = lines.count - 1
-        var answered = 0
+
+        let line = lastLineIndex
+        var completed = 0
         var failed = 0
-        for (number, (key, value)) in entries.enumerated() {
-            cluster.schedule(after: 40 * number) { [unowned self] in
-                sendAutomatic(["put", key, value]) { [unowned self] output in
-                    answered += 1
+        for (index, entry) in entries.enumerated() {
+            cluster.schedule(after: Self.exampleInterval * index) { [unowned self] in
+                sendAutomatic(["put", entry.key, entry.value]) { [unowned self] output in
+                    completed += 1
                     if output == nil { failed += 1 }
-                    guard answered == entries.count else { return }
-                    let text = failed == 0 ? summary : "\(failed) of \(answered) writes were not acknowledged"
+                    guard completed == entries.count else { return }
+                    let text = failed == 0 ? summary : "\(failed) of \(completed) writes were not acknowledged"
                     print(text, as: failed > 0 ? .error : .text, for: line)
                 }
             }

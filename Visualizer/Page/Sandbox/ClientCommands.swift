@@ -16,80 +16,97 @@ import Simulation
 import Watch
 
 extension Sandbox {
-    func request(_ command: PromptCommand) throws(PromptError) {
-        let named = members(in: command.endpoints ?? [])
-        let id = named.first { cluster.member($0).isUp } ?? named.first ?? usualEndpoint
+    /// The default of etcdctl's `--command-timeout`, in milliseconds.
+    static let commandTimeout = 5000
+    private static let maxWatches = 4
+
+    /// Executes a command that makes a client request, such as `put`, `watch` or `member list`.
+    func sendRequest(_ command: PromptCommand) throws(PromptError) {
+        let id = endpoint(for: command)
         if command.name == "watch" { return try watch(command, at: id) }
         if ["member", "snapshot"].contains(command.name) { inventoryRecorder.isEnabled = true }
+
         let call =
             switch command.name {
             case "member": try memberCall(command, at: id)
             case "snapshot": try snapshotSaveCall(to: command.words[1])
             default: try EtcdctlCall(command, lastLease: lastLease)
             }
-        // The simulator cannot forward this call.
-        send(call, to: call.method == .leaseTimeToLive ? try member(inRole: "leader") : id)
+
+        // Only the leader knows a lease's remaining time. A real member would forward this call, but ours can't.
+        let destination = call.method == .leaseTimeToLive ? try member(inRole: "leader") : id
+        send(call, to: destination)
     }
 
-    private var usualEndpoint: MemberID {
-        cluster.leader ?? currentMembers.first { cluster.member($0).isRunning } ?? currentMembers.first
-            ?? cluster.ids[0]
+    /// Chooses one of the command's `--endpoints`, preferring a member that's up.
+    private func endpoint(for command: PromptCommand) -> MemberID {
+        let endpoints = members(in: command.endpoints ?? [])
+        guard let first = endpoints.first else { return defaultEndpoint }
+        return endpoints.first { cluster.member($0).isUp } ?? first
     }
 
-    /// Sends a `put` or a `get` for `load` or `data`. `done` receives its output, or nil after an error.
-    func sendAutomatic(_ parts: [String], done: @escaping (String?) -> Void) {
-        guard let call = try? EtcdctlCall(grammar.parse(parts), lastLease: .none) else {
+    /// The member that's most likely to respond.
+    private var defaultEndpoint: MemberID {
+        if let leader = cluster.leader { return leader }
+        if let running = currentMembers.first(where: { cluster.member($0).isRunning }) { return running }
+        return currentMembers.first ?? cluster.ids[0]
+    }
+
+    /// Sends a `put` or `get` on behalf of `load` or `data`. `completion` receives its output, or nil if it failed.
+    func sendAutomatic(_ words: [String], completion: @escaping (String?) -> Void) {
+        guard let call = try? EtcdctlCall(grammar.parse(words), lastLease: .none) else {
             preconditionFailure("a wrong request")
         }
-        lines.append(Line(text: parts.joined(separator: " "), time: cluster.now, isAutomatic: true))
-        send(call, to: usualEndpoint) { done($0.isError ? nil : $0.text) }
+        lines.append(Line(text: words.joined(separator: " "), time: cluster.now, isAutomatic: true))
+        send(call, to: defaultEndpoint) { completion($0.isError ? nil : $0.text) }
     }
 
-    func send(_ call: EtcdctlCall, to id: MemberID, done: @escaping (CommandOutput) -> Void = { _ in }) {
-        let line = lines.count - 1
+    /// Sends a call for the newest line. Prints the response, error or timeout, then passes it to `completion`.
+    func send(_ call: EtcdctlCall, to id: MemberID, completion: @escaping (CommandOutput) -> Void = { _ in }) {
+        let line = lastLineIndex
         lines[line].member = id
         lines[line].label = call.label
-        let end: (ExternalClientReply) -> Void = { [unowned self] reply in
+
+        // The reply races against the timeout, and whichever comes second is ignored.
+        let finish: (ExternalClientReply) -> Void = { [unowned self] reply in
             guard lines[line].outputs.isEmpty else { return }
             receive(reply, to: call, for: line)
-            done(lines[line].outputs[0])
+            completion(lines[line].outputs[0])
         }
         cluster.schedule(after: Self.latency) { [unowned self] in
             let request = cluster.call(call.method, call.request, at: id) { [unowned self] reply in
-                cluster.schedule(after: Self.latency) { end(reply) }
+                cluster.schedule(after: Self.latency) { finish(reply) }
             }
-            requests[request.rawValue] = line
+            lineByRequestID[request.rawValue] = line
         }
+
         guard setup.style != .manual || lines[line].isAutomatic else { return }
-        cluster.schedule(after: Self.commandTimeout) { end(.error(Self.timeoutMessage)) }
+        cluster.schedule(after: Self.commandTimeout) { finish(.error(APIError.contextDeadline.text)) }
     }
 
     private func receive(_ reply: ExternalClientReply, to call: EtcdctlCall, for line: Int) {
         switch reply {
-        case .error(let why):
-            let rule = why == APIError.unhealthy.text ? "\n" + Self.healthRule : ""
-            printError(why + rule, as: why == Self.timeoutMessage ? .timeout : .error, for: line)
+        case .error(let reason):
+            let hint = reason == APIError.unhealthy.text ? "\n" + Self.unhealthyHint : ""
+            printError(reason + hint, as: reason == APIError.contextDeadline.text ? .timeout : .error, for: line)
         case .response(let bytes):
-            notePromise(for: line)
+            recordAcknowledgedWrite(for: line)
             defer { recordInventory() }
             lastLease = call.grantedLease(in: bytes) ?? lastLease
             do {
-                print(
-                    try call.formatResponse(bytes), as: call.outputKind(for: bytes),
-                    detail: try call.leaseStatus?(bytes),
-                    for: line)
+                let text = try call.formatResponse(bytes)
+                print(text, as: call.outputKind(for: bytes), detail: try call.leaseStatus?(bytes), for: line)
             } catch {
                 printError("\(error)", for: line)
             }
         }
     }
 
-    /// Tells the referee which entry a confirmed request has become. A read makes no entry.
-    private func notePromise(for line: Int) {
-        guard !lines[line].label.isEmpty, let position = entries.first(where: { $0.line == line })?.position else {
-            return
-        }
-        lostWriteDetector.recordAcknowledged(position, label: lines[line].label)
+    /// Has the lost-write detector track a successful request's log entry. Reads have no label and are skipped.
+    private func recordAcknowledgedWrite(for line: Int) {
+        let label = lines[line].label
+        guard !label.isEmpty, let entry = requestEntries.first(where: { $0.line == line }) else { return }
+        lostWriteDetector.recordAcknowledged(entry.position, label: label)
     }
 
     /// A watch ends with its member. Unlike etcdctl, this client does not connect again.
@@ -97,12 +114,16 @@ extension Sandbox {
         if command.words == ["stop"] {
             for watch in watches { cluster.endWatch(watch.stream, at: watch.member) }
             print("All watches have stopped.")
-            return watches.removeAll()
+            watches.removeAll()
+            return
         }
-        guard watches.count < 4 else { throw PromptError("the limit is four watches; cancel them with `watch stop`") }
+        guard watches.count < Self.maxWatches else {
+            throw PromptError("the limit is four watches; cancel them with `watch stop`")
+        }
+
         let create = WatchCreateRequest(
             key: command.keys.key, rangeEnd: command.keys.end, startRevision: command.revision)
-        let line = lines.count - 1
+        let line = lastLineIndex
         lines[line].member = id
         cluster.schedule(after: Self.latency) { [unowned self] in
             let request = WatchRequest(requestUnion: .createRequest(create)).encoded()
@@ -117,9 +138,10 @@ extension Sandbox {
         guard let response = try? WatchResponse(decoding: bytes) else { return }
         if response.canceled {
             let isCompacted = response.compactRevision > .zero
-            let why = isCompacted ? APIError.compacted.text : response.cancelReason
+            let reason = isCompacted ? APIError.compacted.text : response.cancelReason
             print(
-                "watch was canceled (\(why))", as: isCompacted ? .watchCompacted : .error, detail: "canceled: \(why)",
+                "watch was canceled (\(reason))", as: isCompacted ? .watchCompacted : .error,
+                detail: "canceled: \(reason)",
                 for: line)
         }
         if let first = response.events.first {
@@ -143,14 +165,21 @@ extension EtcdctlCall {
     /// A simulated member has no gRPC server to route its requests.
     fileprivate var method: Member.Method {
         let methods: [String: Member.Method] = [
-            PutRequest.path: .put, RangeRequest.path: .range, DeleteRangeRequest.path: .deleteRange,
+            PutRequest.path: .put,
+            RangeRequest.path: .range,
+            DeleteRangeRequest.path: .deleteRange,
             TxnRequest.path: .txn,
-            CompactionRequest.path: .compact, DefragmentRequest.path: .defragment, StatusRequest.path: .status,
-            LeaseGrantRequest.path: .leaseGrant, LeaseRevokeRequest.path: .leaseRevoke,
+            CompactionRequest.path: .compact,
+            DefragmentRequest.path: .defragment,
+            StatusRequest.path: .status,
+            LeaseGrantRequest.path: .leaseGrant,
+            LeaseRevokeRequest.path: .leaseRevoke,
             LeaseLeasesRequest.path: .leaseLeases,
-            LeaseTimeToLiveRequest.path: .leaseTimeToLive, Self.keepAlivePath: .leaseKeepAlive,
+            LeaseTimeToLiveRequest.path: .leaseTimeToLive,
+            Self.keepAlivePath: .leaseKeepAlive,
             Self.snapshotPath: .snapshot,
-            MemberListRequest.path: .memberList, MemberAddRequest.path: .memberAdd,
+            MemberListRequest.path: .memberList,
+            MemberAddRequest.path: .memberAdd,
             MemberRemoveRequest.path: .memberRemove,
             MemberPromoteRequest.path: .memberPromote,
         ]

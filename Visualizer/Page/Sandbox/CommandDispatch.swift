@@ -10,14 +10,22 @@ import RaftMessages
 import Simulation
 
 extension Sandbox {
+    private static let roleColumnWidth = 10
+
     func dispatch(_ command: PromptCommand) throws(PromptError) {
         let words = command.words
-        let ids = members(in: command.words)
+        let ids = members(in: words)
         switch command.name {
         case "help": print(grammar.help(words.first))
-        case "status":
-            print((currentMembers.map(status) + (load.map { [$0.report.statusLine] } ?? [])).joined(separator: "\n"))
-        case "start" where words.count > 1: try forceNewCluster(on: ids[0])
+        case "status": printStatus()
+        case "endpoint": queryEndpoints(command)
+        case "draw": try draw(words)
+        case "logs": try showEvents(of: ids)
+        case "disk": diskAnimation.member = ids.first
+        case "replay": print("Click Details to see the replay.")
+
+        // Starting and stopping processes.
+        case "start" where words.contains("--force-new-cluster"): try forceNewCluster(on: ids[0])
         case "start": start(all: ids.isEmpty ? currentMembers : ids)
         case "stop": for id in ids.isEmpty ? currentMembers : ids { cluster.stop(id) }
         case "kill" where !cluster.member(ids[0]).isUp, "pause" where !cluster.member(ids[0]).isUp:
@@ -29,41 +37,68 @@ extension Sandbox {
             start(all: ids)
         case "pause": cluster.pause(ids[0])
         case "resume": cluster.resume(ids[0])
-        case "timeout": cluster.operate(ids[0], .campaign)
-        case "slow-disk": if let time = Int(words[1]) { cluster.setSyncTime(of: ids[0], time...time) }
-        case "delay": cluster.setDelay(of: ids[0], Int(words[1])!)
+        case "exit": print("To stop this cluster, close the tab. Its URL reproduces the run.")
+
+        // Disk faults.
+        case "slow-disk":
+            let milliseconds = Int(words[1])!
+            cluster.setSyncTime(of: ids[0], milliseconds...milliseconds)
         case "hang-disk": cluster.setSyncTime(of: ids[0], SimulatedMember.infiniteSyncTime)
-        case "disk": diskAnimation.member = ids.first
-        case "power-cut": try cutPower(of: ids[0], words)
-        case "flip", "zero", "wipe": try corruptDisk(of: ids[0], command)
+        case "power-cut": try cutPower(of: ids[0], arguments: words)
+        case "flip": try flipBit(on: ids[0], file: words[1], offset: Int(words[2])!)
+        case "zero": try zeroSector(on: ids[0], file: words[1], sector: Int(words[2])!)
+        case "wipe": try wipeDisk(of: ids[0])
+
+        // Network faults.
+        case "delay": cluster.setDelay(of: ids[0], Int(words[1])!)
         case "cut": setLink(ids[0], ids[1], isCut: true)
-        case "isolate": for other in currentMembers where other != ids[0] { setLink(ids[0], other, isCut: true) }
+        case "isolate": setAllLinks(of: ids[0], isCut: true)
         case "partition": cluster.network.partition(words.split(separator: "|").map { members(in: $0) })
-        // A click on a message adds the time of its arrival.
-        case "drop": drops.append((Link(from: ids[0], to: ids[1]), words.last.flatMap { Int($0) }))
+        case "drop":
+            // When the user clicks on a message, the page identifies it by appending its arrival time.
+            let arrivalTime = words.count > 2 ? Int(words[2]) : nil
+            pendingDrops.append(PendingDrop(link: Link(from: ids[0], to: ids[1]), time: arrivalTime))
         case "heal": heal(ids)
+
+        case "timeout": cluster.operate(ids[0], .campaign)
         case "transfer": try transferLeadership(to: ids.first)
         case "add": try addMember()
         case "remove": try removeMember(ids[0])
         case "snapshot" where words[0] != "save": try runSnapshotCommand(command)
-        case "endpoint": queryEndpoints(command)
-        case "load": try changeLoad(words.first)
+
+        // Client requests.
+        case "load": try startOrStopLoad(words.first)
         case "data": try writeExamples(words[0])
-        case "draw": try draw(words)
-        case "logs": try showEvents(of: ids)
-        case "replay": print("Click Details to see the replay.")
-        case "exit": print("To stop this cluster, close the tab. Its URL reproduces the run.")
-        default: try request(command)
+        default: try sendRequest(command)
         }
+    }
+
+    // MARK: - Status
+
+    private func printStatus() {
+        var rows = currentMembers.map(status)
+        if let load { rows.append(load.report.statusLine) }
+        print(rows.joined(separator: "\n"))
     }
 
     private func status(of id: MemberID) -> String {
         guard let raft = cluster.member(id).raft else { return "\(cluster.name(of: id))  down" }
-        let role = raft.role == .leader ? "leader" : raft.role == .follower ? "follower" : "candidate"
-        let part = cluster.member(id).isPaused ? "paused" : raft.configuration.learners.contains(id) ? "learner" : role
-        return "\(cluster.name(of: id))  \(TextPage.fitted(part, 10))"
+        let role =
+            if cluster.member(id).isPaused {
+                "paused"
+            } else if raft.configuration.learners.contains(id) {
+                "learner"
+            } else {
+                switch raft.role {
+                case .leader: "leader"
+                case .follower: "follower"
+                case .preCandidate, .candidate: "candidate"
+                }
+            }
+        return "\(cluster.name(of: id))  \(TextPage.fitted(role, Self.roleColumnWidth))"
             + "term \(raft.term), log up to \(raft.log.last.index), committed \(raft.log.committed)"
     }
+
 
     private func start(all ids: [MemberID]) {
         let stopped = ids.filter { !cluster.member($0).isUp }
@@ -71,7 +106,9 @@ extension Sandbox {
             return print(ids.count == 1 ? "\(cluster.name(of: ids[0])) is running." : "All members are running.")
         }
         for id in stopped { start(id) }
-        if lines[lines.count - 1].outputs.isEmpty {
+
+        // Confirm, unless a member has already reported a failure or a repair.
+        if lines[lastLineIndex].outputs.isEmpty {
             print("Started \(stopped.map(cluster.name).joined(separator: ", ")).")
         }
     }
@@ -82,16 +119,19 @@ extension Sandbox {
         let member = cluster.member(id)
         let name = cluster.name(of: id)
         let isWiped = !member.hasData && !inventoryRecorder.unstarted.contains(id)
+
         cluster.startUnlessDataIsLost(id)
         diskAnimation.refresh()
         guard member.isUp else { return print("\(name) cannot start: \(member.failure ?? "")", as: .error) }
         if isWiped { inventoryRecorder.reusesIndexes = true }
         if let repair = member.repairMessage { print("\(name): \(repair)") }
         cluster.traceElectionTimeout(of: id)
+
         cluster.traceLinkChanges()
         cluster.setDelay(of: id, cluster.network.extraDelays[id] ?? 0)
         if hasFaultyDisk(id) { cluster.setSyncTime(of: id, cluster.member(id).syncTime) }
     }
+
 
     private func hasFaultyDisk(_ id: MemberID) -> Bool { cluster.member(id).syncTime.upperBound != Self.syncTime }
 
@@ -102,7 +142,7 @@ extension Sandbox {
             cluster.network.heal()
             for id in currentMembers { endLocalFaults(of: id) }
         case 1:
-            for other in currentMembers where other != ids[0] { setLink(ids[0], other, isCut: false) }
+            setAllLinks(of: ids[0], isCut: false)
             endLocalFaults(of: ids[0])
         default:
             setLink(ids[0], ids[1], isCut: false)
@@ -114,6 +154,10 @@ extension Sandbox {
         cluster.resume(id)
         cluster.setDelay(of: id, 0)
         if hasFaultyDisk(id) { cluster.setSyncTime(of: id, Self.syncTime...Self.syncTime) }
+    }
+
+    private func setAllLinks(of id: MemberID, isCut: Bool) {
+        for other in currentMembers where other != id { setLink(id, other, isCut: isCut) }
     }
 
     private func setLink(_ one: MemberID, _ other: MemberID, isCut: Bool) {

@@ -28,11 +28,31 @@ struct DiskAnimation {
         let bytes: ByteSlice
         let json: String
 
-        init(_ id: Int, _ bytes: ByteSlice, json: String) {
+        init(id: Int, bytes: ByteSlice, json: String) {
             self.id = id
             self.bytes = bytes
             self.json = json
         }
+    }
+
+    private struct Frame {
+        /// In simulated milliseconds.
+        let time: Int
+        let json: String
+        let pieces: [Piece]
+    }
+
+    private struct Page {
+        let pieceID: Int
+        let number: Int
+        /// Whether the page holds a B+tree node, whether or not the current tree uses it.
+        let isNode: Bool
+    }
+
+    /// The database's piece IDs at the time a meta page became current.
+    private struct Commit {
+        let allPages: Set<Int>
+        let treePages: Set<Int>
     }
 
     /// A file as programs see it, and as it is on the disk for certain.
@@ -45,107 +65,126 @@ struct DiskAnimation {
         }
     }
 
+    /// The database starts with this many meta pages.
+    private static let metaPageCount = 2
+    /// How far past the last valid WAL record we show unread bytes. This keeps the JSON small.
+    private static let maxUnreadBytes = 4096
+
     /// The member whose disk is open.
     var member: MemberID? {
         didSet {
-            if member != oldValue {
-                isStale = true
-                pieces = [:]
-                commits = [:]
-            }
+            guard member != oldValue else { return }
+            isStale = true
+            previousPieces = [:]
+            commits = [:]
         }
     }
 
-    private var stills: [(time: Int, json: String, pieces: [Piece])] = []
-    private var inspected: (disk: SimulatedDisk, changes: Int)?
+    private var frames: [Frame] = []
+    /// The disk that was last captured, and how many changes it had seen by then.
+    private var lastCapture: (disk: SimulatedDisk, changes: Int)?
     private var isStale = false
-    /// The pieces of the last still and of the one in progress, by their kind and offset.
-    private var pieces: [String: Piece] = [:]
-    private var taken: [String: Piece] = [:]
-    private var unsynced: [Int] = []
-    private var pieceCount = 0
-    /// By the piece of a meta page: the pieces of all pages when it became current, and those of its tree.
-    private var commits: [Int: (all: Set<Int>, tree: Set<Int>)] = [:]
+    /// The pieces of the previous frame and of the one being built, keyed by their type and offset.
+    private var previousPieces: [String: Piece] = [:]
+    private var currentPieces: [String: Piece] = [:]
+    /// The pieces in the frame being built that a power cut could lose.
+    private var unsyncedPieceIDs: [Int] = []
+    private var lastPieceID = 0
+    /// Keyed by the piece ID of the commit's meta page.
+    private var commits: [Int: Commit] = [:]
+
 
     /// Takes a still if the disk has changed.
     mutating func captureFrame(_ cluster: Cluster) {
-        let open = member.flatMap { cluster.members[$0] }
-        guard isStale || open?.disk !== inspected?.disk || open?.disk.crashPoints.total != inspected?.changes else {
-            return
-        }
-        inspected = open.map { ($0.disk, $0.disk.crashPoints.total) }
+        // The simulated disk counts each change as a point where it could crash, which gives us a cheap version number.
+        let viewed = member.flatMap { cluster.members[$0] }
+        let disk = viewed?.disk
+        let hasChanged = disk !== lastCapture?.disk || disk?.crashPoints.total != lastCapture?.changes
+        guard isStale || hasChanged else { return }
+        lastCapture = disk.map { (disk: $0, changes: $0.crashPoints.total) }
         isStale = false
-        let json = Self.object { json in
-            json.field("member", open.map { cluster.name(of: $0.id) } ?? "")
-            if let open { write(open, to: &json) }
+
+        let json = jsonObject { json in
+            guard let viewed else { return json.field("member", "") }
+            json.field("member", cluster.name(of: viewed.id))
+            writeFiles(of: viewed, to: &json)
         }
-        pieces = taken
-        taken = [:]
-        unsynced = []
-        if json != stills.last?.json { stills.append((cluster.now, json, Array(pieces.values))) }
-        while stills.count > 1, stills[1].time < cluster.now - Sandbox.fullTraceMilliseconds { stills.removeFirst() }
+        if json != frames.last?.json {
+            frames.append(Frame(time: cluster.now, json: json, pieces: Array(currentPieces.values)))
+        }
+        previousPieces = currentPieces
+        currentPieces = [:]
+        unsyncedPieceIDs = []
+
+        // Discard old frames along with the old trace events, but keep the one that was showing at the cutoff.
+        let cutoff = cluster.now - Sandbox.fullTraceMilliseconds
+        while frames.count > 1, frames[1].time < cutoff { frames.removeFirst() }
     }
 
     /// A refused start of a wiped member changes nothing on its disk, but it has words to show.
     mutating func refresh() { isStale = member != nil }
 
     func write(to json: inout JSONWriter) {
-        var all: [Int: Piece] = [:]
-        for still in stills { for piece in still.pieces { all[piece.id] = piece } }
-        json.list("frames", stills) { json, still in
-            json.field("time", still.time)
+        json.list("frames", frames) { json, frame in
+            json.field("time", frame.time)
             json.key("disk")
-            json.raw(json: still.json)
+            json.raw(json: frame.json)
         }
+
+        var piecesByID: [Int: Piece] = [:]
+        for frame in frames {
+            for piece in frame.pieces { piecesByID[piece.id] = piece }
+        }
+        let pieces = piecesByID.values.sorted { $0.id < $1.id }
         json.key("pieces")
-        json.raw(json: "[" + all.sorted { $0.key < $1.key }.map { $0.value.json }.joined(separator: ",") + "]")
+        json.raw(json: "[" + pieces.map(\.json).joined(separator: ",") + "]")
     }
 
-    private static func object(_ write: (inout JSONWriter) -> Void) -> String {
-        var json = JSONWriter(escaping: .asGo)
-        json.beginObject()
-        write(&json)
-        json.endObject()
-        let buffer = json.finish()
-        return buffer.view.lossyText
-    }
-
-    private mutating func write(_ member: SimulatedMember, to json: inout JSONWriter) {
+    private mutating func writeFiles(of member: SimulatedMember, to json: inout JSONWriter) {
+        // To see what's durable, ask for a copy of the disk after a crash that only keeps fsynced data.
         var random = RandomGenerator(seed: 0)
         let disk = member.disk
-        let durable = member.disk.afterCrash(.synced, random: &random)
-        func file(_ path: String) -> File? {
+        let durableDisk = disk.afterCrash(.synced, random: &random)
+        func readFile(_ path: String) -> File? {
             guard let bytes = try? disk.contents(of: path, limit: .max) else { return nil }
-            return File(bytes: bytes, durable: (try? durable.contents(of: path, limit: .max)) ?? ByteSlice())
+            return File(bytes: bytes, durable: (try? durableDisk.contents(of: path, limit: .max)) ?? ByteSlice())
         }
+
+        let repairMessage = member.isUp ? member.repairMessage : nil
         json.field("failure", member.failure ?? "")
-        json.field("repair", member.isUp ? member.repairMessage ?? "" : "")
-        let log = WALMap(SimulatedMember.logPath, on: disk)
-        if let name = log.files.last?.name, let file = file(joinPath(SimulatedMember.logPath, name)) {
+        json.field("repair", repairMessage ?? "")
+
+        let wal = WALMap(SimulatedMember.logPath, on: disk)
+        if let name = wal.files.last?.name, let file = readFile(joinPath(SimulatedMember.logPath, name)) {
             json.field("log", name)
-            json.numbers("records", records(of: log, in: file))
+            json.numbers("records", addRecords(of: wal, in: file))
         }
-        if let file = file(SimulatedMember.databasePath) {
+        if let file = readFile(SimulatedMember.databasePath) {
             withExtendedLifetime(file) { write(database: file, to: &json) }
         }
-        json.numbers("unsynced", unsynced)
+        json.numbers("unsynced", unsyncedPieceIDs)
     }
 
-    /// Returns the piece with these bytes. `describe` writes what a new one needs, except for its bytes.
-    private mutating func piece(
-        _ kind: String, _ range: Range<Int>, of file: File, describe: (inout JSONWriter) -> AnnotatedBytes?
+
+    /// Adds a byte range to the frame being built and returns its piece ID, reusing the previous frame's piece if the
+    /// bytes are the same. Otherwise, it calls `describe` to write the type's own JSON fields and annotate the bytes.
+    private mutating func addPiece(
+        type: String, range: Range<Int>, of file: File, describe: (inout JSONWriter) -> AnnotatedBytes?
     ) -> Int {
-        let cacheKey = "\(kind) \(range.lowerBound)"
+        let cacheKey = "\(type) \(range.lowerBound)"
         let bytes = file.bytes.view[range]
-        var piece = pieces[cacheKey]
-        if piece?.bytes.view != bytes {
-            pieceCount += 1
-            let json = Self.object { json in
-                json.field("id", pieceCount)
-                json.field("type", kind)
+
+        let piece: Piece
+        if let previous = previousPieces[cacheKey], previous.bytes.view == bytes {
+            piece = previous
+        } else {
+            lastPieceID += 1
+            let json = jsonObject { json in
+                json.field("id", lastPieceID)
+                json.field("type", type)
                 json.field("start", range.lowerBound)
                 json.field("end", range.upperBound)
-                json.field("hex", bytes.withoutLastZeros.hex)
+                json.field("hex", bytes.withoutTrailingZeros.hex)
                 let fields = describe(&json)?.all ?? []
                 json.list("fields", fields) { json, field in
                     json.numbers("range", [field.range.lowerBound, field.range.upperBound])
@@ -155,80 +194,122 @@ struct DiskAnimation {
                     json.field("revision", field.revision)
                 }
             }
-            piece = Piece(pieceCount, ByteSlice(copying: bytes), json: json)
+            piece = Piece(id: lastPieceID, bytes: ByteSlice(copying: bytes), json: json)
         }
-        taken[cacheKey] = piece
-        if !file.isSynced(range) { unsynced.append(piece!.id) }
-        return piece!.id
+
+        currentPieces[cacheKey] = piece
+        if !file.isSynced(range) { unsyncedPieceIDs.append(piece.id) }
+        return piece.id
     }
 
-    /// After the valid records come the one at which the server stops, and the bytes that it does not read.
-    private mutating func records(of log: WALMap, in file: File) -> [Int] {
-        var ids = log.records.map { record in
-            piece(record.isEntry ? "entry" : "record", record.range, of: file) { json in
+    // MARK: - The WAL
+
+    /// Adds a WAL segment's records to the frame, and returns their piece IDs in file order.
+    private mutating func addRecords(of wal: WALMap, in file: File) -> [Int] {
+        var ids = wal.records.map { record in
+            addPiece(type: record.isEntry ? "entry" : "record", range: record.range, of: file) { json in
                 json.field("title", record.label.title)
                 json.field("kind", record.label.kind)
                 json.field("isSyncMark", record.isSyncMark ? 1 : 0)
                 return AnnotatedBytes(record: file.bytes.view[record.range])
             }
         }
-        guard log.isTorn || log.isCorrupt else { return ids }
-        let start = log.records.last?.range.upperBound ?? 0
-        let rest = file.bytes.view.dropFirst(start)
-        let written = start + min(4096, rest.withoutLastZeros.count)
-        let end =
-            start
-            + min(
-                rest.count,
-                WALMap.frameBytes(of: rest) ?? min(written - start, WALMap.sectorBytes - start % WALMap.sectorBytes))
-        for (kind, range) in [(log.isTorn ? "torn" : "damaged", start..<end), ("unread", end..<max(end, written))]
-        where !range.isEmpty {
-            let fields = kind == "unread" ? nil : AnnotatedBytes(record: file.bytes.view[range])
-            ids.append(piece(kind, range, of: file) { _ in fields })
+        guard wal.isTorn || wal.isCorrupt else { return ids }
+
+        // The server would stop reading here. Segments are preallocated, so trailing zeros don't count as data.
+        let start = wal.records.last?.range.upperBound ?? 0
+        let tail = file.bytes.view.dropFirst(start)
+        let dataBytes = min(Self.maxUnreadBytes, tail.withoutTrailingZeros.count)
+
+        // Show the bad record with the length its header claims. Without a usable header, stop at the sector's end.
+        let bytesLeftInSector = WALMap.sectorBytes - start % WALMap.sectorBytes
+        let recordBytes = WALMap.frameBytes(of: tail) ?? min(dataBytes, bytesLeftInSector)
+        let badRecord = start..<start + min(tail.count, recordBytes)
+        if !badRecord.isEmpty {
+            let fields = AnnotatedBytes(record: file.bytes.view[badRecord])
+            ids.append(addPiece(type: wal.isTorn ? "torn" : "damaged", range: badRecord, of: file) { _ in fields })
+        }
+
+        // Whatever follows it becomes a single piece without annotations.
+        let dataEnd = start + dataBytes
+        if badRecord.upperBound < dataEnd {
+            ids.append(addPiece(type: "unread", range: badRecord.upperBound..<dataEnd, of: file) { _ in nil })
         }
         return ids
     }
 
+    // MARK: - The database
+
     private mutating func write(database file: File, to json: inout JSONWriter) {
         let tree = TreeMap(file.bytes.view)
-        var page = 0
-        var pages = [(id: Int, number: Int, isNode: Bool)]()
-        while page * tree.pageSize < file.bytes.count {
-            // A free node may have lost its further pages to the tree.
-            var node = tree.content(of: page)
-            if let count = node?.pages, (page + 1..<page + count).contains(where: { tree.nodes[$0] != nil }) {
-                node = nil
-            }
-            let end = page + (node?.pages ?? 1)
-            let range = page * tree.pageSize..<min(end * tree.pageSize, file.bytes.count)
-            let id = piece(page < 2 ? "meta" : node?.kind.rawValue ?? "unused", range, of: file) { json in
-                Self.describe(page: page, node, in: tree, to: &json)
-                return AnnotatedBytes(page: page, file.bytes.view[range], in: tree)
-            }
-            pages.append((id, page, node != nil))
-            page = end
-        }
-        let current = pages.filter { tree.nodes[$0.number] != nil }.map(\.id)
-        commits = commits.filter { commit in pages.prefix(2).contains { $0.id == commit.key } }
-        json.numbers("pages", pages.map(\.id))
-        json.numbers("current", current)
+        let pages = addPages(of: tree, in: file)
+        let allIDs = pages.map(\.pieceID)
+        let currentIDs = pages.filter { tree.nodes[$0.number] != nil }.map(\.pieceID)
+        json.numbers("pages", allIDs)
+        json.numbers("current", currentIDs)
         json.field("problem", tree.problems.first ?? "")
-        guard let meta = tree.currentMeta, pages.count > 1 else { return }
-        let commit = commits[pages[meta].id] ?? (all: Set(pages.map(\.id)), tree: Set(current))
-        commits[pages[meta].id] = commit
-        let others = pages.filter { $0.isNode && tree.nodes[$0.number] == nil }.map(\.id)
-        let new = tree.problems.isEmpty ? others.filter { !commit.all.contains($0) } : []
-        json.field("meta", meta)
-        json.numbers("new", new)
-        json.numbers(
-            "replaced", new.isEmpty ? others.filter { commits[pages[1 - meta].id]?.tree.contains($0) == true } : [])
+
+        // Forget commits whose meta page has been overwritten, and remember the current one the first time we see it.
+        let metaIDs = Array(allIDs.prefix(Self.metaPageCount))
+        commits = commits.filter { metaIDs.contains($0.key) }
+        guard let currentMeta = tree.currentMeta, metaIDs.count == Self.metaPageCount else { return }
+        let commit = commits[metaIDs[currentMeta]] ?? Commit(allPages: Set(allIDs), treePages: Set(currentIDs))
+        commits[metaIDs[currentMeta]] = commit
+
+        // A node outside the tree is new if it has changed since that commit. That doesn't hold for a corrupt tree.
+        let unreachableIDs = pages.filter { $0.isNode && tree.nodes[$0.number] == nil }.map(\.pieceID)
+        let newIDs = tree.problems.isEmpty ? unreachableIDs.filter { !commit.allPages.contains($0) } : []
+
+        // Until the next commit starts writing, point out the nodes that the last one replaced.
+        let olderMeta = 1 - currentMeta
+        var replacedIDs: [Int] = []
+        if newIDs.isEmpty, let olderCommit = commits[metaIDs[olderMeta]] {
+            replacedIDs = unreachableIDs.filter { olderCommit.treePages.contains($0) }
+        }
+
+        json.field("meta", currentMeta)
+        json.numbers("new", newIDs)
+        json.numbers("replaced", replacedIDs)
     }
 
-    private static func describe(page: Int, _ node: PageContent?, in tree: TreeMap, to json: inout JSONWriter) {
+    /// Adds the database's pages to the frame. A node that overflows into further pages becomes a single piece.
+    private mutating func addPages(of tree: TreeMap, in file: File) -> [Page] {
+        var pages: [Page] = []
+        var number = 0
+        while number * tree.pageSize < file.bytes.count {
+            let node = Self.intactNode(at: number, in: tree)
+            let nextNumber = number + (node?.pages ?? 1)
+            let range = number * tree.pageSize..<min(nextNumber * tree.pageSize, file.bytes.count)
+            let nodeType = node?.kind.rawValue ?? "unused"
+            let type = number < Self.metaPageCount ? "meta" : nodeType
+
+            let id = addPiece(type: type, range: range, of: file) { json in
+                Self.describe(page: number, node: node, in: tree, to: &json)
+                return AnnotatedBytes(page: number, file.bytes.view[range], in: tree)
+            }
+            pages.append(Page(pieceID: id, number: number, isNode: node != nil))
+            number = nextNumber
+        }
+        return pages
+    }
+
+    /// Returns the node that starts at a page. Nil if there is none, or if it was freed and the tree has since reused
+    /// one of its overflow pages.
+    private static func intactNode(at page: Int, in tree: TreeMap) -> PageContent? {
+        guard let node = tree.content(of: page) else { return nil }
+        let overflowPages = page + 1..<page + node.pages
+        let isPartlyReused = overflowPages.contains { tree.nodes[$0] != nil }
+        return isPartlyReused ? nil : node
+    }
+
+    private static func describe(page: Int, node: PageContent?, in tree: TreeMap, to json: inout JSONWriter) {
         json.field("page", page)
-        let meta = page < 2 ? tree.metas[page] : nil
-        if let meta { json.field("transaction", Int(clamping: meta.transaction)) }
-        json.numbers("children", meta.map { [$0.root] } ?? node?.children.map(\.page) ?? [])
+        if page < metaPageCount, let meta = tree.metas[page] {
+            json.field("transaction", Int(clamping: meta.transaction))
+            json.numbers("children", [meta.root])
+        } else {
+            json.numbers("children", node?.children.map(\.page) ?? [])
+        }
         json.list("rows", node?.rows ?? []) { json, row in
             json.field("key", Typography.printable(row.key))
             json.field("revision", Int(clamping: row.revision))
@@ -238,18 +319,9 @@ struct DiskAnimation {
 }
 
 extension ByteView {
-    fileprivate var withoutLastZeros: ByteView {
+    fileprivate var withoutTrailingZeros: ByteView {
         var end = count
         while end > 0, self[end - 1] == 0 { end -= 1 }
         return prefix(end)
-    }
-}
-
-extension JSONWriter {
-    mutating func numbers(_ name: StaticString, _ numbers: [Int]) {
-        key(name)
-        beginArray()
-        for value in numbers { number(value) }
-        endArray()
     }
 }

@@ -15,55 +15,81 @@ extension SimulatedMember {
 }
 
 extension Sandbox {
-    /// `power-cut n1` keeps random sectors. `power-cut n1 db 72` keeps what was written to the first 72 bytes of that
-    /// file, and loses everything else that was not synced.
-    func cutPower(of id: MemberID, _ words: [String]) throws(PromptError) {
-        guard words.count > 1 else { return cluster.crash(id, .anySectors) }
-        guard words.count == 3 else { throw PromptError("give a byte offset too, as in `power-cut n1 db 72`") }
-        let (path, kept) = try read(0..<Int(words[2])!, of: words[1], at: id)
+    /// Executes `power-cut`. On its own, it keeps a random selection of the unsynced sectors. `power-cut n1 db 72`
+    /// instead keeps what was written to the first 72 bytes of that file, and loses all other unsynced data.
+    func cutPower(of id: MemberID, arguments: [String]) throws(PromptError) {
+        guard arguments.count > 1 else { return cluster.crash(id, .anySectors) }
+        guard arguments.count == 3 else { throw PromptError("give a byte offset too, as in `power-cut n1 db 72`") }
+
+        // To tear a write at an exact offset, save the bytes before it and put them back after the crash.
+        let path = path(of: arguments[1], on: id)
+        let tearOffset = Int(arguments[2])!
+        let survivingBytes = try read(0..<tearOffset, of: path, on: id)
         cluster.crash(id)
-        try write(kept, at: 0, of: path, at: id)
+        try write(survivingBytes, at: 0, of: path, on: id)
     }
 
-    /// A challenge promises that no write is lost while all rules of Raft are on.
-    func checkRaftMayBeBypassed() throws(PromptError) {
+    /// Throws in the manual style. Its challenges claim that no write can be lost while all of Raft's rules are on, and
+    /// that's only true if fsynced data survives.
+    func requireDataLossAllowed() throws(PromptError) {
         guard setup.style != .manual else { throw PromptError("fsynced data can't be lost here, as Raft assumes") }
     }
 
-    /// `flip`, `zero` and `wipe`.
-    func corruptDisk(of id: MemberID, _ command: PromptCommand) throws(PromptError) {
-        try checkRaftMayBeBypassed()
-        guard command.name != "wipe" else {
-            cluster.crash(id)
-            return try changeDisk(of: id) { disk throws(DiskError) in
-                let path = SimulatedMember.dataPath
-                if try disk.status(of: path) != nil { try disk.removeTree(path) }
-                try disk.syncDirectory("/")
-            }
+    /// Kills a member and deletes its data directory.
+    func wipeDisk(of id: MemberID) throws(PromptError) {
+        try requireDataLossAllowed()
+        cluster.crash(id)
+        try changeDisk(of: id) { disk throws(DiskError) in
+            let path = SimulatedMember.dataPath
+            if try disk.status(of: path) != nil { try disk.removeTree(path) }
+            try disk.syncDirectory("/")
         }
-        let isFlip = command.name == "flip"
-        let number = Int(command.words[2])!
-        let unit = isFlip ? 1 : WALMap.sectorBytes
-        let (path, old) = try read(number * unit..<(number + 1) * unit, of: command.words[1], at: id)
-        cluster.stop(id)
-        try write(ByteSlice(old.array.map { isFlip ? $0 ^ 1 : 0 }), at: number * unit, of: path, at: id)
     }
 
-    /// `file` is `db`, or `log` for the newest file of the log.
-    private func read(_ range: Range<Int>, of file: String, at id: MemberID) throws(PromptError) -> (String, ByteSlice)
-    {
+    /// Stops a member and flips the lowest bit of the byte at `offset`.
+    func flipBit(on id: MemberID, file: String, offset: Int) throws(PromptError) {
+        try corrupt(offset..<offset + 1, of: file, on: id) { byte in byte ^ 1 }
+    }
+
+    /// Stops a member and fills one sector with zeros.
+    func zeroSector(on id: MemberID, file: String, sector: Int) throws(PromptError) {
+        let start = sector * WALMap.sectorBytes
+        try corrupt(start..<start + WALMap.sectorBytes, of: file, on: id) { _ in 0 }
+    }
+
+    private func corrupt(
+        _ range: Range<Int>, of file: String, on id: MemberID, transform: (UInt8) -> UInt8
+    ) throws(PromptError) {
+        try requireDataLossAllowed()
+
+        // Read first, so that an invalid range leaves the member running.
+        let path = path(of: file, on: id)
+        let original = try read(range, of: path, on: id)
+        cluster.stop(id)
+        try write(ByteSlice(original.array.map(transform)), at: range.lowerBound, of: path, on: id)
+    }
+
+    // MARK: - File access
+
+    /// Resolves a command's file argument, "log" or "db".
+    private func path(of file: String, on id: MemberID) -> String {
+        guard file == "log" else { return SimulatedMember.databasePath }
+        let names = (try? cluster.member(id).disk.list(SimulatedMember.logPath)) ?? []
+        let newestSegment = names.last { $0.hasSuffix(".wal") }
+        return joinPath(SimulatedMember.logPath, newestSegment ?? "")
+    }
+
+    /// Reads part of a file, including unsynced data. A missing file counts as empty.
+    private func read(_ range: Range<Int>, of path: String, on id: MemberID) throws(PromptError) -> ByteSlice {
         let disk = cluster.member(id).disk
-        let directory = SimulatedMember.logPath
-        let newest = (try? disk.list(directory))?.last { $0.hasSuffix(".wal") } ?? ""
-        let path = file == "log" ? joinPath(directory, newest) : SimulatedMember.databasePath
         let bytes = (try? disk.contents(of: path, limit: .max)) ?? ByteSlice()
         guard range.upperBound <= bytes.count else {
             throw PromptError("this file has only \(bytes.count) bytes, or \(bytes.count / WALMap.sectorBytes) sectors")
         }
-        return (path, bytes[range])
+        return bytes[range]
     }
 
-    private func write(_ bytes: ByteSlice, at offset: Int, of path: String, at id: MemberID) throws(PromptError) {
+    private func write(_ bytes: ByteSlice, at offset: Int, of path: String, on id: MemberID) throws(PromptError) {
         try changeDisk(of: id) { disk throws(DiskError) in
             let file = try disk.open(path, .writing)
             try file.write(bytes.view, at: offset)

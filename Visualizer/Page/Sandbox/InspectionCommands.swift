@@ -13,7 +13,9 @@ import Trace
 import TraceModel
 
 extension Sandbox {
-    private static let columns = 80
+    private static let defaultColumns = 80
+    /// How much of the trace `logs` shows.
+    private static let logWindowNanoseconds: Int64 = 2_000_000_000
 
     func draw(_ arguments: [String]) throws(PromptError) {
         switch try DrawGrammar(of: .draw).parse(arguments) {
@@ -23,35 +25,45 @@ extension Sandbox {
     }
 
     private func draw(_ command: DrawCommand) throws(PromptError) {
-        let isPlainText = command.output == nil && command.format ?? .txt == .txt && !command.has(.color)
+        let format = command.format ?? .txt
+        let isPlainText = format == .txt && command.output == nil && !command.has(.color)
         guard command.diagram != nil, isPlainText, !command.has(.tag) else {
             throw PromptError("only `playground` can draw this; this page has plain text, no files and no Kubernetes")
         }
+
         var history = history
-        history.promptRequests = typedRequests
+        history.promptRequests = promptRequests
         var (kind, request) = try command.request(in: history)
 
-        let limit = Int64(cluster.now - Self.fullTraceMilliseconds) * 1_000_000
-        if kind == .timeline, request.level == .details, limit > 0 {
-            request.filter.time = request.filter.time ?? limit...Int64.max
+        // A detailed timeline lists individual events, so by default it only covers the part that hasn't been pruned.
+        let isDetailedTimeline = kind == .timeline && request.level == .details
+        if isDetailedTimeline, fullTraceStart > 0, request.filter.time == nil {
+            request.filter.time = fullTraceStart...Int64.max
         }
-        if kind != .mvcc, kind != .timeline, request.focus(of: kind).time.lowerBound < limit {
-            throw PromptError(
-                "that episode is too old. This page keeps \(Self.fullTraceMilliseconds / 1000) s of messages; rewind to see it"
-            )
+
+        let needsMessages = kind != .mvcc && kind != .timeline
+        if needsMessages, request.focus(of: kind).time.lowerBound < fullTraceStart {
+            let seconds = Self.fullTraceMilliseconds / 1000
+            throw PromptError("that episode is too old. This page keeps \(seconds) s of messages; rewind to see it")
         }
-        print(try text(of: kind, request, width: command.width))
+        print(try render(request, as: kind, width: command.width))
     }
 
-    var typedRequests: [PromptRequest] {
-        lines.filter { $0.member != nil && !$0.isAutomatic }.compactMap { line in
-            let output = line.outputs.first
-            let reply: ClientReply? = output.map {
-                $0.isError ? .failure($0.detail) : .success
+    /// The requests that the user entered, with their timing and outcome as the client saw them. The members' traces
+    /// can't provide that: a request to a dead member, for example, leaves no event.
+    var promptRequests: [PromptRequest] {
+        lines.compactMap { line in
+            guard line.member != nil, !line.isAutomatic else { return nil }
+
+            var reply = ClientReply.missing
+            var endTime = cluster.now
+            if let output = line.outputs.first {
+                reply = output.isError ? .failure(output.detail) : .success
+                endTime = output.time
             }
-            let end = Int64(output?.time ?? cluster.now) * 1_000_000
             return PromptRequest(
-                InputLine(line.text).words, from: Int64(line.time) * 1_000_000, to: end, reply: reply ?? .missing)
+                InputLine(line.text).words, from: nanoseconds(fromMilliseconds: line.time),
+                to: nanoseconds(fromMilliseconds: endTime), reply: reply)
         }
     }
 
@@ -60,20 +72,22 @@ extension Sandbox {
         let history = history
         var request = DiagramRequest(history, title: "A simulated member has no log file. These are the last events.")
         request.filter.members = members.map(cluster.name)
-        let own = history.displayOrder().filter {
+        let events = history.displayOrder().filter {
             members.isEmpty || members.contains(history.record(at: $0.event).member)
         }
-        // The last event of a member that is down or paused can be old.
-        let limit = (own.last?.moment ?? 0) - 2_000_000_000
-        let start = own.filter { $0.moment >= limit }.map(\.position).min()
-        request.filter.window = start.map { $0...history.count }
-        print(try text(of: .timeline, request))
+
+        // Count back from the last event rather than from now, so there's something to show for a stopped member.
+        let cutoff = (events.last?.moment ?? 0) - Self.logWindowNanoseconds
+        let recentEvents = events.filter { $0.moment >= cutoff }
+        if let start = recentEvents.map(\.position).min() { request.filter.window = start...history.count }
+        print(try render(request, as: .timeline))
     }
 
-    private func text(of kind: DiagramKind, _ request: DiagramRequest, width: Int? = nil) throws(PromptError) -> String
-    {
+    private func render(
+        _ request: DiagramRequest, as kind: DiagramKind, width: Int? = nil
+    ) throws(PromptError) -> String {
         do throws(DiagramError) {
-            return try kind.draw(request, width: width ?? Self.columns).text.plain
+            return try kind.draw(request, width: width ?? Self.defaultColumns).text.plain
         } catch {
             throw PromptError(error.reason)
         }

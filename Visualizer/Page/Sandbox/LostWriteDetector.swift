@@ -16,22 +16,34 @@ struct LostWriteDetector {
         let message: String
     }
 
-    private var promised: [(position: Raft.Position, label: String)] = []
+    private struct AcknowledgedWrite {
+        let position: Raft.Position
+        /// A short description, such as "x=1".
+        let label: String
+    }
+
+    private var writes: [AcknowledgedWrite] = []
     private(set) var loss: Loss?
 
-    /// A member has confirmed a write, which has this index and term.
-    mutating func recordAcknowledged(_ position: Raft.Position, label: String) { promised.append((position, label)) }
+    mutating func recordAcknowledged(_ position: Raft.Position, label: String) {
+        writes.append(AcknowledgedWrite(position: position, label: label))
+    }
 
     mutating func check(_ cluster: Cluster) {
-        guard loss == nil, !promised.isEmpty else { return }
+        guard loss == nil, !writes.isEmpty else { return }
         for id in cluster.ids {
             guard let log = cluster.member(id).raft?.log else { continue }
-            for (position, label) in promised where log.first <= position.index && position.index <= log.committed {
-                guard !log.contains(position) else { continue }
-                let words =
-                    "The write `\(label)` was acknowledged as entry \(position.index), "
+            for write in writes {
+                // We can't check a compacted entry, and an uncommitted one may still be replaced with the right one.
+                let index = write.position.index
+                guard log.first <= index, index <= log.committed else { continue }
+                if log.contains(write.position) { continue }
+
+                let message =
+                    "The write `\(write.label)` was acknowledged as entry \(index), "
                     + "but \(cluster.name(of: id)) committed a different entry at that index."
-                return loss = Loss(time: cluster.now, message: words)
+                loss = Loss(time: cluster.now, message: message)
+                return
             }
         }
     }

@@ -18,78 +18,104 @@ import Raft
 import Simulation
 
 extension Sandbox {
-    func transferLeadership(to named: MemberID?) throws(PromptError) {
+    /// Asks the leader to hand over to the given member, or to any follower if that's nil.
+    func transferLeadership(to requested: MemberID?) throws(PromptError) {
         let leader = try member(inRole: "leader")
-        let target = if let named { named } else { try member(inRole: "follower") }
-        let old = cluster.name(of: leader)
-        let new = cluster.name(of: target)
-        guard target != leader else { throw PromptError("\(new) is already the leader") }
-        askOnce(.moveLeader, MoveLeaderRequest(targetID: target).encoded(), "\(old) has made \(new) the leader.")
+        let target = if let requested { requested } else { try member(inRole: "follower") }
+        let targetName = cluster.name(of: target)
+        guard target != leader else { throw PromptError("\(targetName) is already the leader") }
+
+        let message = "\(cluster.name(of: leader)) has made \(targetName) the leader."
+        callLeader(.moveLeader, MoveLeaderRequest(targetID: target).encoded(), successMessage: message)
     }
 
     func removeMember(_ id: MemberID) throws(PromptError) {
-        _ = try member(inRole: "leader")
-        let words = "\(cluster.name(of: id)) was removed from the cluster. It will stop once it finds out."
-        askOnce(.memberRemove, MemberRemoveRequest(id: id).encoded(), words)
+        try requireLeader()
+        let message = "\(cluster.name(of: id)) was removed from the cluster. It will stop once it finds out."
+        callLeader(.memberRemove, MemberRemoveRequest(id: id).encoded(), successMessage: message)
     }
 
-    private func askOnce(_ method: Member.Method, _ request: ByteSlice, _ success: String) {
-        let line = lines.count - 1
-        askLeader(method, request) { [unowned self] reply in
-            guard case .error(let why) = reply else { return print(success, for: line) }
-            printError(why, for: line)
+    private func requireLeader() throws(PromptError) { _ = try member(inRole: "leader") }
+
+    /// Sends a request to the leader, and prints either `successMessage` or the error.
+    private func callLeader(_ method: Member.Method, _ request: ByteSlice, successMessage: String) {
+        let line = lastLineIndex
+        callLeader(method, request) { [unowned self] reply in
+            switch reply {
+            case .response: print(successMessage, for: line)
+            case .error(let reason): printError(reason, for: line)
+            }
         }
     }
 
-    /// Calls `done` once, also if the leader never replies.
-    private func askLeader(_ method: Member.Method, _ request: ByteSlice, done: @escaping (ExternalClientReply) -> Void)
-    {
-        guard let leader = cluster.leader else { return done(.error(APIError.noLeader.text)) }
-        var isOpen = true
-        let end: (ExternalClientReply) -> Void = { reply in
-            guard isOpen else { return }
-            isOpen = false
-            done(reply)
+    /// Sends a request to the leader. Calls `completion` exactly once, with an error if there's no reply in time.
+    private func callLeader(
+        _ method: Member.Method, _ request: ByteSlice, completion: @escaping (ExternalClientReply) -> Void
+    ) {
+        guard let leader = cluster.leader else { return completion(.error(APIError.noLeader.text)) }
+
+        var isPending = true
+        let finish: (ExternalClientReply) -> Void = { reply in
+            guard isPending else { return }
+            isPending = false
+            completion(reply)
         }
         _ = cluster.call(method, request, at: leader) { [unowned self] reply in
-            cluster.schedule(after: 0) { end(reply) }
+            cluster.schedule(after: 0) { finish(reply) }
         }
-        cluster.schedule(after: Self.commandTimeout) { end(.error(Self.timeoutMessage)) }
+        cluster.schedule(after: Self.commandTimeout) { finish(.error(APIError.contextDeadline.text)) }
     }
 
     // MARK: Adding a member
 
-    /// For how many seconds `addMember` repeats a request that is rejected as unhealthy.
-    private static let additionSeconds = 10
-    static let healthRule = "The leader must have been connected to enough voters for 5 s."
+    /// How often to retry adding a learner while the cluster is unhealthy, and the milliseconds between attempts.
+    /// Together they outlast the 5 s that the leader requires after a member connects.
+    private static let maxAddRetries = 10
+    private static let addRetryInterval = 1000
+    /// How often to try promoting the learner, and the milliseconds that it gets to catch up before each attempt.
+    private static let maxPromotionAttempts = 20
+    private static let promotionInterval = 1500
 
-    private var nextName: String? { Machine.names.first { !cluster.ids.map(cluster.name).contains($0) } }
+    /// Explains etcd's "unhealthy cluster" error.
+    static let unhealthyHint = "The leader must have been connected to enough voters for 5 s."
+
+    private var unusedName: String? {
+        let usedNames = cluster.ids.map(cluster.name)
+        return Machine.names.first { !usedNames.contains($0) }
+    }
 
     func addMember() throws(PromptError) {
-        _ = try member(inRole: "leader")
-        addLearner(for: lines.count - 1, attempt: 0)
+        try requireLeader()
+        addLearner(for: lastLineIndex, attempt: 0)
     }
 
     private func addLearner(for line: Int, attempt: Int) {
-        guard currentMembers.count < Setup.sizes.upperBound, let name = nextName else {
-            let limit = "this page supports up to seven members at a time, named n1 to n9"
-            return print(limit, as: .invalidCommand, for: line)
+        guard currentMembers.count < Setup.sizes.upperBound, let name = unusedName else {
+            let message = "this page supports up to seven members at a time, named n1 to n9"
+            return print(message, as: .invalidCommand, for: line)
         }
+
         // An earlier request may have been committed after its timeout.
         let learners = cluster.leader.flatMap { cluster.member($0).raft?.configuration.learners.members } ?? []
         if let id = learners.first(where: { cluster.members[$0]?.hasData != true }) {
             return startLearner(id, for: line)
         }
+
         let request = MemberAddRequest(peerURLs: [Machine.url(of: name)], isLearner: true)
-        askLeader(.memberAdd, request.encoded()) { [unowned self] reply in
+        callLeader(.memberAdd, request.encoded()) { [unowned self] reply in
             switch reply {
             case .response(let bytes):
-                if let new = try? MemberAddResponse(decoding: bytes).member { startLearner(new.id, for: line) }
-            case .error(let why) where why == APIError.unhealthy.text && attempt < Self.additionSeconds:
-                let words = "\(why). \(Self.healthRule) Trying again for \(Self.additionSeconds) s."
-                if attempt == 0 { print(words, for: line) }
-                cluster.schedule(after: 1000) { [unowned self] in addLearner(for: line, attempt: attempt + 1) }
-            case .error(let why): printError(why, for: line)
+                guard let learner = try? MemberAddResponse(decoding: bytes).member else { return }
+                startLearner(learner.id, for: line)
+            case .error(let reason) where reason == APIError.unhealthy.text && attempt < Self.maxAddRetries:
+                if attempt == 0 {
+                    let seconds = Self.maxAddRetries * Self.addRetryInterval / 1000
+                    print("\(reason). \(Self.unhealthyHint) Trying again for \(seconds) s.", for: line)
+                }
+                cluster.schedule(after: Self.addRetryInterval) { [unowned self] in
+                    addLearner(for: line, attempt: attempt + 1)
+                }
+            case .error(let reason): printError(reason, for: line)
             }
         }
     }
@@ -102,22 +128,22 @@ extension Sandbox {
         start(id)
         cluster.reportConnections()
         print("\(cluster.name(of: id)) has joined as a learner: it receives the log, but does not vote.", for: line)
-        promote(id, for: line, attempts: 20)
+        promote(id, for: line, attemptsLeft: Self.maxPromotionAttempts)
     }
 
-    /// The leader rejects the promotion until the learner has nearly all entries.
-    private func promote(_ id: MemberID, for line: Int, attempts: Int) {
+    /// Makes the learner a voter. The leader rejects this until the learner has nearly caught up, so we keep trying.
+    private func promote(_ id: MemberID, for line: Int, attemptsLeft: Int) {
         let name = cluster.name(of: id)
-        cluster.schedule(after: 1500) { [unowned self] in
-            askLeader(.memberPromote, MemberPromoteRequest(id: id).encoded()) { [unowned self] reply in
-                // After a timeout, the learner may be a voter already.
-                guard case .error(let why) = reply, why != APIError.memberNotLearner.text else {
+        cluster.schedule(after: Self.promotionInterval) { [unowned self] in
+            callLeader(.memberPromote, MemberPromoteRequest(id: id).encoded()) { [unowned self] reply in
+                // "Not a learner" counts as success, since an attempt that timed out may have gone through after all.
+                guard case .error(let reason) = reply, reason != APIError.memberNotLearner.text else {
                     return print("\(name) has caught up and is now a voter.", for: line)
                 }
-                guard attempts > 1, why != APIError.memberNotFound.text else {
-                    return printError("\(name) was not promoted: \(why)", for: line)
+                guard attemptsLeft > 1, reason != APIError.memberNotFound.text else {
+                    return printError("\(name) was not promoted: \(reason)", for: line)
                 }
-                promote(id, for: line, attempts: attempts - 1)
+                promote(id, for: line, attemptsLeft: attemptsLeft - 1)
             }
         }
     }

@@ -40,12 +40,21 @@ package final class Sandbox {
         var outputs: [CommandOutput] = []
     }
 
+    /// A `drop` command that's waiting for its message.
+    struct PendingDrop {
+        let link: Link
+        /// Drops every message that arrives in this millisecond. If nil, drops just the next message.
+        let time: Int?
+    }
+
     /// One-way network latency in milliseconds, both between members and between the client and a member.
     static let latency = 80
     static let syncTime = 60
-    /// The default of etcdctl's `--command-timeout`.
-    static let commandTimeout = 5000
-    static let timeoutMessage = "context deadline exceeded"
+    /// The milliseconds between two checks for lost writes. It's also the longest step that `run` takes.
+    private static let checkInterval = 10
+    /// The milliseconds between two prunings of the trace. Must be a multiple of `checkInterval`.
+    private static let pruneInterval = 2000
+    private static let maxLineBytes = 200
     /// What to suggest when someone types a real command that the sandbox doesn't have.
     private static let missingCommands = [
         "etcd": "use `start n1`, or `start n1 --force-new-cluster`",
@@ -57,8 +66,8 @@ package final class Sandbox {
     let trace = ClusterTrace()
     let cluster: Cluster
     var lines: [Line] = []
-    /// The line of each request that has reached its member, by the ID in the trace.
-    var requests: [UInt64: Int] = [:]
+    /// Maps the ID that a request has in the trace to its index in `lines`, once it has reached its member.
+    var lineByRequestID: [UInt64: Int] = [:]
     var load: RunningLoad?
     /// How many writes `load` and `data` have made.
     var automaticWrites = 0
@@ -68,13 +77,12 @@ package final class Sandbox {
     var inventoryRecorder = InventoryRecorder()
     var backups: [String: Backup] = [:]
     var lastLease = LeaseID.none
-    /// The messages to drop on each link: those that arrive at `time`, or just the next one if `time` is nil.
-    var drops: [(link: Link, time: Int?)] = []
+    var pendingDrops: [PendingDrop] = []
 
     package init(_ setup: Setup) {
         self.setup = setup
         cluster = trace.cluster(setup.settings, seed: setup.seed)
-        cluster.dropsOnDelivery = { [unowned self] link in isDropped(on: link) || isRefused(on: link) }
+        cluster.dropsOnDelivery = { [unowned self] link in consumeDrop(on: link) || rejectIfUnsafe(on: link) }
         inventoryRecorder.isEnabled = setup.style == .operated
         for id in cluster.ids { cluster.traceElectionTimeout(of: id) }
         cluster.reportConnections()
@@ -83,13 +91,16 @@ package final class Sandbox {
     /// Lets the simulated time pass until `time`, in milliseconds.
     package func run(until time: Int) {
         while cluster.now < time {
-            let next = min(time, diskAnimation.member == nil ? (cluster.now / 10 + 1) * 10 : cluster.now + 1)
-            let recorded = trace.records.count
-            cluster.run(until: next)
-            if trace.records.count != recorded { recordInventory() }
+            let nextCheck = (cluster.now / Self.checkInterval + 1) * Self.checkInterval
+            let isViewingDisk = diskAnimation.member != nil
+            let stepEnd = min(time, isViewingDisk ? cluster.now + 1 : nextCheck)
+            let previousRecordCount = trace.records.count
+            cluster.run(until: stepEnd)
+
+            if trace.records.count != previousRecordCount { recordInventory() }
             diskAnimation.captureFrame(cluster)
-            if next % 10 == 0 { lostWriteDetector.check(cluster) }
-            if next % 2000 == 0 { pruneOldEvents() }
+            if stepEnd % Self.checkInterval == 0 { lostWriteDetector.check(cluster) }
+            if stepEnd % Self.pruneInterval == 0 { pruneOldEvents() }
         }
     }
 
@@ -97,30 +108,40 @@ package final class Sandbox {
     package func perform(_ text: String) {
         lines.append(Line(text: text, time: cluster.now))
         do throws(PromptError) {
-            guard text.utf8.count <= 200 else { throw PromptError("a line can be at most 200 bytes here") }
-
-            // The server's advice mentions this flag, so accept and ignore it. `start` does the equivalent
-            // automatically.
-            let words = try InputLine(text).completeWords().drop { $0 == "etcdctl" || $0 == "etcdutl" }
-                .filter { $0 != "--initial-cluster-state=existing" }
-            if let name = words.first, let advice = Self.missingCommands[name] {
-                throw PromptError("this page has no `\(name)`; \(advice)")
-            }
-            let command = try grammar.parse(words)
-            lines[lines.count - 1].tableHeader = command.tableHeader
+            let command = try parse(text)
+            lines[lastLineIndex].tableHeader = command.tableHeader
             try dispatch(command)
-            if let words = command.confirmation { print(words) }
-        } catch { printError(error.description, as: .invalidCommand) }
+            if let confirmation = command.confirmation { print(confirmation) }
+        } catch {
+            printError(error.description, as: .invalidCommand)
+        }
+
         cluster.traceLinkChanges()
         cluster.reportConnections()
         cluster.run(for: 0)
         recordInventory()
 
         // A restore or replacement changes the member's ID, so look up the disk being displayed by member name.
-        if let open = diskAnimation.member {
-            diskAnimation.member = members(in: [cluster.name(of: open)]).first ?? open
+        if let viewedMember = diskAnimation.member {
+            diskAnimation.member = members(in: [cluster.name(of: viewedMember)]).first ?? viewedMember
         }
         diskAnimation.captureFrame(cluster)
+    }
+
+    private func parse(_ text: String) throws(PromptError) -> PromptCommand {
+        guard text.utf8.count <= Self.maxLineBytes else {
+            throw PromptError("a line can be at most \(Self.maxLineBytes) bytes here")
+        }
+
+        // Accept commands copied from the server's advice: skip the tool's name, and ignore a flag whose effect `start`
+        // provides automatically.
+        let words = try InputLine(text).completeWords()
+            .drop { $0 == "etcdctl" || $0 == "etcdutl" }
+            .filter { $0 != "--initial-cluster-state=existing" }
+        if let name = words.first, let advice = Self.missingCommands[name] {
+            throw PromptError("this page has no `\(name)`; \(advice)")
+        }
+        return try grammar.parse(words)
     }
 
     /// What Tab could turn the last word into.
@@ -128,9 +149,12 @@ package final class Sandbox {
         grammar.completions(of: line)
     }
 
+    /// The index of the newest line. A command that finishes later saves this, so it can print under its own line.
+    var lastLineIndex: Int { lines.count - 1 }
+
     /// Adds to the output of a line, by default of the last one.
     func print(_ text: String, as kind: CommandOutput.Kind = .text, detail: String? = nil, for line: Int? = nil) {
-        let line = line ?? lines.count - 1
+        let line = line ?? lastLineIndex
         let isTable = !kind.isError && !text.isEmpty && !lines[line].tableHeader.isEmpty
         let text = isTable ? table(of: text, titles: lines[line].tableHeader) : text
         lines[line].outputs.append(
@@ -168,11 +192,20 @@ package final class Sandbox {
         return id
     }
 
-    private func isDropped(on link: Link) -> Bool {
+    /// Decides whether a `drop` command applies to the message now arriving on `link`, and discards spent drops.
+    private func consumeDrop(on link: Link) -> Bool {
         let now = cluster.now
-        drops.removeAll { $0.time ?? now < now }
-        guard let position = drops.firstIndex(where: { $0.link == link && $0.time ?? now == now }) else { return false }
-        if drops[position].time == nil { drops.remove(at: position) }
+        pendingDrops.removeAll { drop in
+            guard let time = drop.time else { return false }
+            return time < now
+        }
+
+        let index = pendingDrops.firstIndex { $0.link == link && ($0.time == nil || $0.time == now) }
+        guard let index else { return false }
+        if pendingDrops[index].time == nil { pendingDrops.remove(at: index) }
         return true
     }
 }
+
+/// Converts the simulator's unit of time to the trace's.
+func nanoseconds(fromMilliseconds milliseconds: Int) -> Int64 { Int64(milliseconds) * 1_000_000 }

@@ -29,7 +29,15 @@ package struct Setup {
 
     static let sizes = 1...7
     /// The default of `--initial-cluster-token`.
-    static let token = "etcd-cluster"
+    static let defaultToken = "etcd-cluster"
+
+    /// Heartbeats are spaced out more than etcd's one per tick, so there are fewer messages to follow.
+    private static let heartbeatTicks = 3
+    /// Thresholds so high that, in practice, no election timer expires and no snapshot is taken.
+    private static let unreachableElectionTicks = 1_000_000
+    private static let unreachableSnapshotCount = 100_000
+    /// A member takes a snapshot when it has applied more than this many entries since the last one.
+    private static let forgetfulSnapshotCount = 6
 
     let size: Int
     let seed: UInt64
@@ -48,8 +56,12 @@ package struct Setup {
         guard let style = Style(rawValue: words[2]) else {
             throw PromptError("the style must be etcd, operated, legacy, paper, manual, stepwise or forgetful")
         }
-        disabledRule = SafetyRule.all.first { $0.name == words.dropFirst(3).first && !$0.raftFlaws.isEmpty }
-        if disabledRule == nil, words.count > 3 { throw PromptError("Raft has no rule `\(words[3])`") }
+
+        // Only rules that Raft itself enforces can be disabled here.
+        let ruleName = words.dropFirst(3).first
+        disabledRule = SafetyRule.all.first { $0.name == ruleName && !$0.raftFlaws.isEmpty }
+        if let ruleName, disabledRule == nil { throw PromptError("Raft has no rule `\(ruleName)`") }
+
         self.size = size
         self.seed = seed
         self.style = style
@@ -61,31 +73,44 @@ package struct Setup {
         settings.conditions.delay = Sandbox.latency...Sandbox.latency
         settings.syncTime = Sandbox.syncTime...Sandbox.syncTime
         settings.announces = false
-        settings.checksRules = false
-        settings.member.snapshotCount = 100_000
-        settings.member.shortensFirstElection = false
+        settings.member.snapshotCount = Self.unreachableSnapshotCount
         settings.member.checksReconfiguration = true
+
+        settings.checksRules = false
+        settings.member.raft.flaws = disabledRule?.raftFlaws ?? []
+
+        settings.member.shortensFirstElection = false
         // A reader should see the election timers run out.
         settings.member.electsEarly = false
-        settings.member.raft.heartbeatTicks = 3
-        settings.member.raft.preVote = style == .etcd || style == .operated
-        settings.member.raft.checkQuorum = settings.member.raft.preVote || style == .legacy
-        settings.member.raft.flaws = disabledRule?.raftFlaws ?? []
-        if style == .manual || style == .stepwise { settings.member.raft.electionTicks = 1_000_000 }
-        if style == .stepwise { settings.member.raft.maxMessageBytes = 1 }
-        if style == .forgetful {
-            settings.member.snapshotCount = 6
+        settings.member.raft.heartbeatTicks = Self.heartbeatTicks
+
+        let usesPreVote = style == .etcd || style == .operated
+        settings.member.raft.preVote = usesPreVote
+        settings.member.raft.checkQuorum = usesPreVote || style == .legacy
+        switch style {
+        case .etcd, .legacy, .paper:
+            break
+        case .manual:
+            settings.member.raft.electionTicks = Self.unreachableElectionTicks
+        case .stepwise:
+            settings.member.raft.electionTicks = Self.unreachableElectionTicks
+            // Every entry exceeds this limit, so each gets a message to itself.
+            settings.member.raft.maxMessageBytes = 1
+        case .forgetful:
+            settings.member.snapshotCount = Self.forgetfulSnapshotCount
             settings.member.keptEntries = 0
-        }
-        if style == .operated {
-            settings.foundingMembers = founders
+        case .operated:
+            settings.foundingMembers = foundingMembers
             settings.announces = true
         }
         return settings
     }
 
-    private var founders: [Bootstrap] {
-        let all = Machine.names.prefix(size).map { Bootstrap.InitialMember(name: $0, peerURLs: [Machine.url(of: $0)]) }
-        return all.compactMap { Bootstrap(own: $0.name, cluster: all, token: Self.token, sha1: sha1) }
+    /// The initial members, with IDs derived from their peer URLs and the cluster token, as in etcd.
+    private var foundingMembers: [Bootstrap] {
+        let members = Machine.names.prefix(size).map { name in
+            Bootstrap.InitialMember(name: name, peerURLs: [Machine.url(of: name)])
+        }
+        return members.compactMap { Bootstrap(own: $0.name, cluster: members, token: Self.defaultToken, sha1: sha1) }
     }
 }

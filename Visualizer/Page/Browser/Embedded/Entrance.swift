@@ -25,33 +25,44 @@ private var sandbox: Sandbox?
 func reply() {
     var bytes: [UInt8] = []
     while let byte = UInt8(exactly: page_read()) { bytes.append(byte) }
-    for byte in reply(to: String(decoding: bytes, as: UTF8.self)).utf8 { page_write(Int32(byte)) }
+    let request = String(decoding: bytes, as: UTF8.self)
+
+    for byte in reply(to: request).utf8 { page_write(Int32(byte)) }
 }
 
 private func reply(to request: String) -> String {
     let words = request.split(separator: " ").map { String($0) }
-    switch words[0] {
+    let verb = words[0]
+    // Spaces matter in a prompt line, so take everything after the first one verbatim.
+    let promptLine = String(decoding: request.utf8.dropFirst(verb.utf8.count + 1), as: UTF8.self)
+
+    switch verb {
     case "start":
         sandbox = nil
-        do { sandbox = Sandbox(try Setup(Array(words.dropFirst()))) } catch { return error.description }
+        do {
+            sandbox = Sandbox(try Setup(Array(words.dropFirst())))
+        } catch {
+            return error.description
+        }
     case "run": sandbox!.run(until: Int(words[1])!)
-    case "do": sandbox!.perform(String(decoding: request.utf8.dropFirst(3), as: UTF8.self))
-    case "complete":
-        return sandbox!.completions(of: String(decoding: request.utf8.dropFirst(9), as: UTF8.self)).joined(
-            separator: "\n")
+    case "do": sandbox!.perform(promptLine)
+    case "complete": return sandbox!.completions(of: promptLine).joined(separator: "\n")
     case "animation": return sandbox!.animation
-    default: return demo(BuiltInScenario.named(words[1])!, seed: UInt64(words[2])!, asReplay: words[0] == "replay")
+    default: return runDemo(BuiltInScenario.named(words[1])!, seed: UInt64(words[2])!, asReplay: verb == "replay")
     }
     return ""
 }
 
-private func demo(_ demo: BuiltInScenario, seed: UInt64, asReplay: Bool) -> String {
+/// Runs a scenario and returns its trace or its replay data, or an error message if it fails.
+private func runDemo(_ demo: BuiltInScenario, seed: UInt64, asReplay: Bool) -> String {
     let trace = ClusterTrace()
     let scenario = Scenario(tracingTo: trace)
     do { _ = try scenario.run(demo.script(seed: seed)) } catch { return error.description }
     withExtendedLifetime(scenario) {}
+
     let lines = trace.lines()
     guard asReplay else { return lines.view.lossyText }
+
     var loader = HistoryLoader()
     loader.isComplete = true
     for record in trace.records { loader.add(record) }

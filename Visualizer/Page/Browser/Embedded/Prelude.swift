@@ -9,18 +9,19 @@ extension DefaultStringInterpolation {
 
 extension StringProtocol {
     public func firstRange(of part: String) -> Range<Index>? {
-        indices.first { self[$0...].starts(with: part) }.map { $0..<index($0, offsetBy: part.count) }
+        guard let start = indices.first(where: { self[$0...].starts(with: part) }) else { return nil }
+        return start..<index(start, offsetBy: part.count)
     }
 
     public func contains(_ part: some StringProtocol) -> Bool { part.isEmpty || firstRange(of: String(part)) != nil }
 
     public func replacing(_ old: String, with new: String) -> String {
-        var rest = self[...]
-        var done = ""
-        while let found = rest.firstRange(of: old) {
-            done += String(rest[..<found.lowerBound]) + new
-            rest = rest[found.upperBound...]
+        var remaining = self[...]
+        var result = ""
+        while let match = remaining.firstRange(of: old) {
+            result += String(remaining[..<match.lowerBound]) + new
+            remaining = remaining[match.upperBound...]
         }
-        return done + String(rest)
+        return result + String(remaining)
     }
 }

@@ -16,7 +16,8 @@ import Diagrams
 import TraceModel
 
 extension DrawGrammar {
-    func read(_ arguments: [String], into command: inout DrawCommand) throws(PromptError) {
+    /// Adds the positional arguments to a command whose options have already been set.
+    func parseArguments(_ arguments: [String], into command: inout DrawCommand) throws(PromptError) {
         let needsSources = tool == .visualizer && command.subcommand != .demo && !command.hasInput
         for word in arguments {
             if isOutputFile(word, of: command.subcommand) {
@@ -26,7 +27,7 @@ extension DrawGrammar {
             } else if needsSources, isPath(word) {
                 command.sources.append(word)
             } else {
-                try read(word, into: &command)
+                try parseArgument(word, into: &command)
             }
         }
 
@@ -38,6 +39,7 @@ extension DrawGrammar {
             }
             command.sources = [path]
         }
+
         if tool == .draw, command.subcommand == .replay, command.output == nil {
             try command.set(.output, to: "replay.html")
         }
@@ -46,12 +48,16 @@ extension DrawGrammar {
     /// `visualizer` also reads logs and traces, so it only writes such a file if `-o` names it.
     private func isOutputFile(_ word: String, of subcommand: DrawSubcommand) -> Bool {
         guard subcommand != .explain, let format = OutputFormat(ofFile: word) else { return false }
-        return tool == .draw || format.isDiagram && format != .txt
+        if tool == .draw { return true }
+
+        // A text file or a trace could just as well be input for `visualizer`, so writing one takes an explicit `-o`.
+        return format.isDiagram && format != .txt
     }
 
-    private func read(_ word: String, into command: inout DrawCommand) throws(PromptError) {
+    /// Interprets a word that wasn't recognized as the output file or as an existing source.
+    private func parseArgument(_ word: String, into command: inout DrawCommand) throws(PromptError) {
         switch command.subcommand {
-        case .diagram(let kind): try read(word, of: kind, into: &command)
+        case .diagram(let kind): try parseDiagramArgument(word, of: kind, into: &command)
         case .kubernetes where tool == .visualizer && isURL(word), .explain where isURL(word):
             try command.set(.endpoints, to: word)
         case .demo where Int(word) != nil: try command.set(.episode, to: word)
@@ -62,9 +68,14 @@ extension DrawGrammar {
         }
     }
 
-    private func read(_ word: String, of kind: DiagramKind, into command: inout DrawCommand) throws(PromptError) {
-        // A key can look like anything, so the first unknown word goes to the subject if the diagram takes keys.
-        let mayBeKey = [.write, .read, .mvcc].contains(kind) && command.subject == nil && command.episode == nil
+    /// Interprets an argument of a diagram subcommand as an episode, a time range, a source or the subject.
+    private func parseDiagramArgument(
+        _ word: String, of kind: DiagramKind, into command: inout DrawCommand
+    ) throws(PromptError) {
+        // A key can look like a time range or a file name, so it takes priority while the diagram still expects one.
+        let takesKey = [.write, .read, .mvcc].contains(kind)
+        let mayBeKey = takesKey && command.subject == nil && command.episode == nil
+
         if Int(word) != nil, kind != .mvcc {
             try command.set(.episode, to: word)
         } else if Filter.timeRange(word) != nil, !mayBeKey {
@@ -91,7 +102,10 @@ extension DrawGrammar {
 
     /// A timeline can be drawn for any key prefix, so it would silently accept a mistyped or misplaced source as one.
     private func looksLikeSource(_ word: String) -> Bool {
-        word.contains("." as Character) || word.dropFirst().contains("/" as Character) && isPath(word)
+        if word.contains("." as Character) { return true }
+
+        // Keys often contain slashes too, so the path has to exist, and a leading slash alone doesn't count.
+        return word.dropFirst().contains("/" as Character) && isPath(word)
     }
 
     private func isURL(_ word: String) -> Bool { word.drop { $0 != ":" }.starts(with: "://") }

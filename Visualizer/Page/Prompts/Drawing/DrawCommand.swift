@@ -11,6 +11,13 @@ package import TraceModel
 package struct DrawCommand {
     private enum ColorChoice: String { case auto, always, never }
 
+    /// One way to use `demo` or `explain`, which supports only some of the subcommand's options.
+    private struct Mode {
+        /// How error messages refer to this mode.
+        let usage: String
+        let options: [DrawOption]
+    }
+
     package let subcommand: DrawSubcommand
     package var sources: [String] = []
     /// The member, key, Kubernetes object or scenario to draw.
@@ -28,16 +35,17 @@ package struct DrawCommand {
     package private(set) var revisions: ClosedRange<Int>?
     package private(set) var staleVersion: Int?
     private var color = ColorChoice.auto
-    private var given: [DrawOption: String] = [:]
+    /// The unparsed value of each option that was given. If an option is repeated, this is its last value.
+    private var rawValues: [DrawOption: String] = [:]
 
     init(_ subcommand: DrawSubcommand) {
         self.subcommand = subcommand
         if case .diagram(let kind) = subcommand { diagram = kind }
     }
 
-    /// The value of an option that takes any text.
-    package subscript(option: DrawOption) -> String? { given[option] }
-    package func has(_ option: DrawOption) -> Bool { given[option] != nil }
+    /// An option's unparsed value, or nil if it wasn't given.
+    package subscript(option: DrawOption) -> String? { rawValues[option] }
+    package func has(_ option: DrawOption) -> Bool { rawValues[option] != nil }
 
     /// The file to write, whether it was named with `-o` or as an argument.
     package var output: String? { self[.output] }
@@ -46,8 +54,11 @@ package struct DrawCommand {
 
     /// The text of a diagram, in color if `--color` asks for it or it goes to a terminal that wants it.
     package func terminalText(_ page: TextPage, terminalWantsColor: Bool) -> String {
-        let isColored = color == .always || color == .auto && output == nil && terminalWantsColor
-        return isColored ? page.colored : page.plain
+        switch color {
+        case .always: page.colored
+        case .never: page.plain
+        case .auto: output == nil && terminalWantsColor ? page.colored : page.plain
+        }
     }
 
     // MARK: Values
@@ -56,7 +67,7 @@ package struct DrawCommand {
         if has(option), [.episode, .skipEvent, .output].contains(option) {
             throw PromptError("\(option.flag) can be given only once, and `\(text)` is a second value for it")
         }
-        given[option] = text
+        rawValues[option] = text
 
         let value = OptionValue(option: option, text: text)
         switch option {
@@ -69,18 +80,19 @@ package struct DrawCommand {
         case .width: width = try value.columns()
         case .lecture: level = .lecture
         case .details: level = .details
-        case .episode: episode = try value.require(Int(text), "a number")
-        case .seed: seed = try value.require(UInt64(text), "a number")
-        case .stale: staleVersion = try value.require(Int(text), "a number")
-        case .revisions: revisions = try value.positions()
+        case .episode: episode = try value.require(Int(text), expected: "a number")
+        case .seed: seed = try value.require(UInt64(text), expected: "a number")
+        case .stale: staleVersion = try value.require(Int(text), expected: "a number")
+        case .revisions: revisions = try value.intRange()
         case .time:
-            filter.time = try value.require(Filter.timeRange(text), "a range such as 10-20 or 07:51:40-07:52:00")
+            filter.time = try value.require(
+                Filter.timeRange(text), expected: "a range such as 10-20 or 07:51:40-07:52:00")
         case .members: filter.members += value.list
         case .keys: filter.keys += value.list.map { $0.hasSuffix("*") ? String($0.dropLast()) : $0 }
         case .request: filter.request = text
         case .terms: filter.terms = try value.range()
         case .indexes: filter.indexes = try value.range()
-        case .window: filter.window = try value.positions()
+        case .window: filter.window = try value.intRange()
         case .all: filter.showsAll = true
         default: break
         }
@@ -108,26 +120,30 @@ package struct DrawCommand {
         if has(.tag), !sources.isEmpty { throw PromptError("give either --tag or a source, not both") }
         if subcommand == .replay, let format, format != .html { throw PromptError("the file name must end in .html") }
         if subcommand == .demo, has(.predict), format != .html { throw PromptError("--predict needs --format html") }
-        if let mode, let other = DrawOption.allCases.first(where: { has($0) && !mode.options.contains($0) }) {
-            throw PromptError("`\(subcommand.name) \(mode.usage)` does not support \(other.flag)")
+
+        guard let mode else { return }
+        for option in DrawOption.allCases where has(option) && !mode.options.contains(option) {
+            throw PromptError("`\(subcommand.name) \(mode.usage)` does not support \(option.flag)")
         }
     }
 
-    /// `demo` and `explain` have several modes, each of which uses only some of the subcommand's options.
-    private var mode: (usage: String, options: [DrawOption])? {
-        if has(.list) { return ("--list", [.list]) }
-        if has(.listRules) { return ("--list-rules", [.listRules]) }
-        if has(.listEvents) { return ("--list-events", [.listEvents, .seed]) }
+    /// The mode that the options select, or nil if all of the subcommand's options apply.
+    private var mode: Mode? {
+        if has(.list) { return Mode(usage: "--list", options: [.list]) }
+        if has(.listRules) { return Mode(usage: "--list-rules", options: [.listRules]) }
+        if has(.listEvents) { return Mode(usage: "--list-events", options: [.listEvents, .seed]) }
         if has(.withoutRule) {
-            let run: [DrawOption] = has(.steps) ? [.steps] : [.seed, .saveSteps]
-            return ("--without-rule", run + [.withoutRule, .output, .format, format == .html ? .predict : .width])
+            // The run is either loaded from a file or searched for, and only a search takes a seed or can be saved.
+            let runOptions: [DrawOption] = has(.steps) ? [.steps] : [.seed, .saveSteps]
+            let formatOption: DrawOption = format == .html ? .predict : .width
+            return Mode(usage: "--without-rule", options: runOptions + [.withoutRule, .output, .format, formatOption])
         }
         guard subcommand == .demo else { return nil }
 
         // A replay has controls instead of filters.
         let common: [DrawOption] = [.output, .format, .seed, .skipEvent]
-        if format == .html { return ("--format html", common + [.title, .predict]) }
-        return ("SCENARIO", common + DrawOption.drawing + [.diagram, .width, .color])
+        if format == .html { return Mode(usage: "--format html", options: common + [.title, .predict]) }
+        return Mode(usage: "SCENARIO", options: common + DrawOption.drawing + [.diagram, .width, .color])
     }
 
     // MARK: The request
@@ -155,6 +171,7 @@ package struct DrawCommand {
     {
         var request = DiagramRequest(history, filter: filter, title: title)
         request.isAtPrompt = true
+
         if filter.request == nil { request.filter.hiddenKeys = [LoadRequest.prefix] }
 
         let kind: DiagramKind
@@ -166,35 +183,42 @@ package struct DrawCommand {
 
 /// The text given for an option, and its conversions.
 private struct OptionValue {
+    private static let allowedColumns = 40...500
+
     let option: DrawOption
     let text: String
 
     var list: [String] { text.split(separator: ",").map { String($0) } }
 
-    func require<Value>(_ value: Value?, _ expected: String) throws(PromptError) -> Value {
+    /// Unwraps the result of a conversion, or throws an error that says what was expected.
+    func require<Value>(_ value: Value?, expected: String) throws(PromptError) -> Value {
         guard let value else { throw PromptError("\(option.flag) needs \(expected), not `\(text)`") }
         return value
     }
 
     func choice<Value: RawRepresentable<String>>(among choices: [Value]) throws(PromptError) -> Value {
-        try require(Value(rawValue: text), "one of " + choices.map(\.rawValue).joined(separator: ", "))
+        try require(Value(rawValue: text), expected: "one of " + choices.map(\.rawValue).joined(separator: ", "))
     }
 
     func columns() throws(PromptError) -> Int {
-        try require(Int(text).flatMap { (40...500).contains($0) ? $0 : nil }, "a number of columns from 40 to 500")
+        let allowed = Self.allowedColumns
+        let columns = Int(text).flatMap { allowed.contains($0) ? $0 : nil }
+        return try require(columns, expected: "a number of columns from \(allowed.lowerBound) to \(allowed.upperBound)")
     }
 
     /// Parses `3`, `3-7`, or the open range `3-`.
     func range() throws(PromptError) -> ClosedRange<UInt64> {
         let parts = text.split(separator: "-", maxSplits: 1, omittingEmptySubsequences: false)
-        let end = parts[parts.count - 1]
-        guard let first = UInt64(parts[0]), let last = end.isEmpty ? UInt64.max : UInt64(end), first <= last else {
+        let lastText = parts[parts.count - 1]
+        let last = lastText.isEmpty ? UInt64.max : UInt64(lastText)
+        guard let first = UInt64(parts[0]), let last, first <= last else {
             throw PromptError("\(option.flag) needs a number or a range such as 3-7, not `\(text)`")
         }
         return first...last
     }
 
-    func positions() throws(PromptError) -> ClosedRange<Int> {
+    /// Like `range`, but clamps the bounds to fit an `Int`.
+    func intRange() throws(PromptError) -> ClosedRange<Int> {
         let range = try range()
         return Int(clamping: range.lowerBound)...Int(clamping: range.upperBound)
     }

@@ -45,22 +45,27 @@ package struct DrawGrammar {
     /// Parses the words that follow the tool's name.
     package func parse(_ words: [String]) throws(PromptError) -> Action {
         let line = try SplitLine(words)
-        if line.has(.help) || line.arguments.first == "help" || tool == .visualizer && words.isEmpty {
+        let isBareInvocation = tool == .visualizer && words.isEmpty
+        if line.has(.help) || line.arguments.first == "help" || isBareInvocation {
             guard let topic = line.arguments.first(where: { $0 != "help" }) else { return .help(overview) }
             return .help(help(for: try subcommand(startingWith: topic)))
         }
 
         // An unknown option's value looks like an argument, so we report the option before we interpret those.
-        let named = line.arguments.first.flatMap { DrawSubcommand(named: $0) }
-        if let flag = line.unknownFlags.first { throw unknown(flag, in: named ?? .diagram(.timeline)) }
+        let explicitSubcommand = line.arguments.first.flatMap { DrawSubcommand(named: $0) }
+        if let flag = line.unknownFlags.first {
+            throw unknownOptionError(flag, in: explicitSubcommand ?? .diagram(.timeline))
+        }
 
         var command = DrawCommand(try subcommand(startingWith: line.arguments.first))
         for (option, value) in line.options {
-            try require(option, in: command.subcommand)
+            try requireSupport(for: option, in: command.subcommand)
             try command.set(option, to: value)
         }
-        try read(Array(line.arguments.dropFirst(named == nil ? 0 : 1)), into: &command)
-        if line.arguments.first == "key", command.subject == nil {
+        let arguments = explicitSubcommand == nil ? line.arguments : Array(line.arguments.dropFirst())
+        try parseArguments(arguments, into: &command)
+
+        if line.arguments.first == DrawSubcommand.mvccAlias, command.subject == nil {
             throw PromptError("name a key, such as `\(tool.rawValue) key color`")
         }
         try command.inferFormat()
@@ -74,6 +79,7 @@ package struct DrawGrammar {
             if subcommands.contains(named) { return named }
             throw PromptError("`\(word)` isn't available here; run `visualizer \(word)` in a shell")
         }
+
         let isFile = isPath(word) || word.contains { $0 == "." || $0 == "/" }
         if isFile || Int(word) != nil || Filter.timeRange(word) != nil { return .diagram(.timeline) }
 
@@ -81,7 +87,8 @@ package struct DrawGrammar {
         throw PromptError("unknown command `\(word)`; \(question)`\(tool.rawValue) --help` lists them all")
     }
 
-    private func require(_ option: DrawOption, in subcommand: DrawSubcommand) throws(PromptError) {
+    /// Throws unless the subcommand accepts the option. The error names the subcommands that do.
+    private func requireSupport(for option: DrawOption, in subcommand: DrawSubcommand) throws(PromptError) {
         if options(of: subcommand).contains(option) { return }
         let owners = subcommands.filter { options(of: $0).contains(option) }.map { "`\($0.name)`" }
         guard !owners.isEmpty else {
@@ -92,7 +99,7 @@ package struct DrawGrammar {
                 + helpHint(for: subcommand))
     }
 
-    private func unknown(_ flag: String, in subcommand: DrawSubcommand) -> PromptError {
+    private func unknownOptionError(_ flag: String, in subcommand: DrawSubcommand) -> PromptError {
         let name = String(flag.drop { !$0.isLetter })
         let candidates = (options(of: subcommand) + [.help]).map(\.rawValue)
         let question = closestMatch(name, candidates).map { "did you mean `--\($0)`? " } ?? ""
@@ -110,33 +117,41 @@ private struct SplitLine {
     /// An option without a value has an empty one, and `--from` appears once for each source.
     var options: [(option: DrawOption, value: String)] = []
     var unknownFlags: [String] = []
-    private var rest: ArraySlice<String>
+    private var remaining: ArraySlice<String>
 
     init(_ words: [String]) throws(PromptError) {
-        rest = words[...]
-        while let word = rest.popFirst(), word != "--" {
-            let parts = Grammar.nameAndValue(of: word)
-            if let option = DrawOption(typed: parts[0]) {
-                options += try takeValues(of: option, attached: Array(parts.dropFirst())).map { (option, $0) }
-            } else if Grammar.isFlag(word) {
-                unknownFlags.append(parts[0])
+        remaining = words[...]
+        while let word = remaining.popFirst(), word != "--" {
+            let flag = FlagWord(word)
+            if let option = DrawOption(flag: flag.name) {
+                for value in try takeValues(of: option, attached: flag.value) { options.append((option, value)) }
+            } else if FlagWord.isFlag(word) {
+                unknownFlags.append(flag.name)
             } else {
                 arguments.append(word)
             }
         }
-        arguments += rest
+        arguments += remaining
     }
 
     func has(_ option: DrawOption) -> Bool { options.contains { $0.option == option } }
 
-    private mutating func takeValues(of option: DrawOption, attached: [String]) throws(PromptError) -> [String] {
-        guard let placeholder = option.syntax.value else {
-            guard attached.isEmpty else { throw PromptError("\(option.flag) takes no value") }
+    /// Consumes and returns an option's values. `attached` is the text after its equals sign, if it has one.
+    private mutating func takeValues(of option: DrawOption, attached: String?) throws(PromptError) -> [String] {
+        guard let placeholder = option.syntax.placeholder else {
+            guard attached == nil else { throw PromptError("\(option.flag) takes no value") }
             return [""]
         }
-        let following = option == .from ? rest.prefix { !Grammar.isFlag($0) } : rest.prefix(1 - attached.count)
-        rest.removeFirst(following.count)
-        let values = attached + Array(following)
+
+        var values: [String] = []
+        if let attached { values.append(attached) }
+        if option == .from {
+            // Take every word up to the next option, since the shell may have expanded a wildcard.
+            while let word = remaining.first, !FlagWord.isFlag(word) { values.append(remaining.removeFirst()) }
+        } else if attached == nil, let word = remaining.popFirst() {
+            values.append(word)
+        }
+
         guard !values.isEmpty else { throw PromptError("\(option.flag) needs a value: \(option.flag) \(placeholder)") }
         return values
     }

@@ -7,21 +7,34 @@
 import Diagrams
 
 extension DrawGrammar {
+    /// A subcommand or an option in a two-column list.
+    private struct HelpRow {
+        let term: String
+        let description: String
+    }
+
+    /// The number of spaces between the longest term and its description.
+    private static let columnGap = 2
+
     var overview: String {
-        let rows = subcommands.map { ($0.name, $0.helpText) } + [("EPISODE", "open a numbered episode of the timeline")]
-        let ending = "`\(tool.rawValue) COMMAND --help` lists a command's arguments and options."
+        var rows = subcommands.map { HelpRow(term: $0.name, description: $0.helpText) }
+        rows.append(HelpRow(term: "EPISODE", description: "open a numbered episode of the timeline"))
+
+        let footer = "`\(tool.rawValue) COMMAND --help` lists a command's arguments and options."
         let sections =
             switch tool {
-            case .draw: [Self.drawIntroduction, columns(rows), ending]
-            case .visualizer: [Self.visualizerIntroduction, columns(rows), Self.traceSources, ending, Self.exitCodes]
+            case .draw: [Self.drawIntroduction, columns(rows), footer]
+            case .visualizer: [Self.visualizerIntroduction, columns(rows), Self.traceSources, footer, Self.exitCodes]
             }
         return sections.joined(separator: "\n\n")
     }
 
     func help(for subcommand: DrawSubcommand) -> String {
-        let listed = options(of: subcommand).filter { subcommand != .demo || !DrawOption.drawing.contains($0) }
-        var sections = ["usage: \(usage(of: subcommand))\n    \(subcommand.helpText)"]
-        sections.append(columns(listed.map { (usage(of: $0), $0.helpText(in: subcommand)) }))
+        // `demo` accepts all the drawing options too, but its notes cover them in one sentence.
+        let listedOptions = options(of: subcommand).filter { subcommand != .demo || !DrawOption.drawing.contains($0) }
+        let rows = listedOptions.map { HelpRow(term: usage(of: $0), description: $0.helpText(in: subcommand)) }
+
+        var sections = ["usage: \(usage(of: subcommand))\n    \(subcommand.helpText)", columns(rows)]
         if tool == .visualizer { sections.append(notes(on: subcommand)) }
         if tool == .draw, subcommand == .replay { sections.append("example: replay run.html") }
         return sections.joined(separator: "\n\n")
@@ -30,14 +43,19 @@ extension DrawGrammar {
     /// The row that Tab completes from, given the words typed after `draw` so far.
     func syntax(after words: [String]) -> CommandSyntax {
         let subcommand = words.first.flatMap { DrawSubcommand(named: $0) } ?? .diagram(.timeline)
-        let names = (subcommands.map(\.name) + ["key"]).joined(separator: "|")
-        var syntax = CommandSyntax("draw \(names) \(subcommand.argument ?? "")", subcommand.helpText, "draw")
-        syntax.flags = options(of: subcommand).map { $0.flag + ($0.syntax.value.map { "=" + $0 } ?? "") }
+        let names = (subcommands.map(\.name) + [DrawSubcommand.mvccAlias]).joined(separator: "|")
+        var syntax = CommandSyntax("draw \(names) \(subcommand.argument ?? "")", subcommand.helpText, example: "draw")
+        syntax.flags = options(of: subcommand).map { option in
+            guard let placeholder = option.syntax.placeholder else { return FlagWord(option.flag) }
+            return FlagWord("\(option.flag)=\(placeholder)")
+        }
         return syntax
     }
 
     private func usage(of subcommand: DrawSubcommand) -> String {
-        var words = tool == .draw && subcommand == .replay ? [subcommand.name] : [tool.rawValue, subcommand.name]
+        // At a prompt, the user types `replay` without `draw` in front.
+        let isStandalone = tool == .draw && subcommand == .replay
+        var words = isStandalone ? [subcommand.name] : [tool.rawValue, subcommand.name]
         if let argument = subcommand.argument { words.append(argument) }
         switch (tool, subcommand) {
         case (.draw, _): words.append("[FILE]")
@@ -49,14 +67,16 @@ extension DrawGrammar {
     }
 
     private func usage(of option: DrawOption) -> String {
-        let short = option.shortFlag.map { $0 + ", " } ?? ""
-        let value = option.syntax.value.map { " " + $0 } ?? ""
-        return short + option.flag + value
+        var text = option.flag
+        if let shortFlag = option.shortFlag { text = "\(shortFlag), \(text)" }
+        if let placeholder = option.syntax.placeholder { text += " \(placeholder)" }
+        return text
     }
 
-    private func columns(_ rows: [(String, String)]) -> String {
-        let width = (rows.map { $0.0.count }.max() ?? 0) + 2
-        return rows.map { "  " + TextPage.fitted($0.0, width) + $0.1 }.joined(separator: "\n")
+    private func columns(_ rows: [HelpRow]) -> String {
+        let longestTerm = rows.map(\.term.count).max() ?? 0
+        let width = longestTerm + Self.columnGap
+        return rows.map { "  " + TextPage.fitted($0.term, width) + $0.description }.joined(separator: "\n")
     }
 
     private func notes(on subcommand: DrawSubcommand) -> String {

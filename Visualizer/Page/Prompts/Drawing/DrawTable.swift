@@ -18,8 +18,11 @@ package enum DrawSubcommand: Equatable, Sendable {
     static let all: [Self] =
         DiagramKind.allCases.map { .diagram($0) } + [.kubernetes, .replay, .storage, .explain, .demo, .export]
 
+    /// A friendlier name for the MVCC diagram, which shows the revisions of a key: `draw key color`.
+    static let mvccAlias = "key"
+
     init?(named word: String) {
-        let name = word == "key" ? DiagramKind.mvcc.rawValue : word
+        let name = word == Self.mvccAlias ? DiagramKind.mvcc.rawValue : word
         guard let found = Self.all.first(where: { $0.name == name }) else { return nil }
         self = found
     }
@@ -69,8 +72,8 @@ package enum DrawSubcommand: Equatable, Sendable {
         case .diagram(let kind):
             return input + output + DrawOption.drawing.filter { $0.applies(to: kind) }
         case .kubernetes:
-            let choice: [DrawOption] = [.last, .revisions, .name, .namespace, .keys, .all, .stale, .title]
-            return output + choice + [.from, .traces, .endpoints, .cacert, .cert, .key, .user]
+            let selection: [DrawOption] = [.last, .revisions, .name, .namespace, .keys, .all, .stale, .title]
+            return output + selection + [.from, .traces, .endpoints, .cacert, .cert, .key, .user]
         case .replay: return input + [.output, .title, .predict, .keys]
         case .storage: return input + output
         case .explain: return input + [.endpoints, .key, .list, .output, .format, .width]
@@ -87,10 +90,15 @@ package enum DrawSubcommand: Equatable, Sendable {
 
 package enum DrawOption: String, CaseIterable, Sendable {
     case help
+
     case from, tag, traces, endpoints, cacert, cert, key, user
+
     case output, format, width, color, title, figure, predict, redact
+
     case episode, lecture, details, time, members, keys, request, terms, indexes, window, all
+
     case last, revisions, name, namespace, stale
+
     case list, diagram, seed, steps
     case listEvents = "list-events"
     case skipEvent = "skip-event"
@@ -100,11 +108,11 @@ package enum DrawOption: String, CaseIterable, Sendable {
 
     /// The options that choose what a diagram of a trace shows.
     static let drawing: [Self] = [
-        .time, .episode, .lecture, .details, .figure, .title, .members, .keys, .request, .terms, .indexes, .window,
-        .all,
+        .time, .episode, .lecture, .details, .figure, .title,
+        .members, .keys, .request, .terms, .indexes, .window, .all,
     ]
 
-    init?(typed word: String) {
+    init?(flag word: String) {
         guard let found = Self.allCases.first(where: { $0.flag == word || $0.shortFlag == word }) else { return nil }
         self = found
     }
@@ -135,7 +143,7 @@ package enum DrawOption: String, CaseIterable, Sendable {
     }
 
     /// The placeholder for the option's value, if it takes one, and its line in the help.
-    var syntax: (value: String?, about: String) {
+    var syntax: (placeholder: String?, helpText: String) {
         switch self {
         case .help: (nil, "print this help")
         case .from: ("SOURCE...", "name the sources explicitly, up to the next option")
@@ -194,7 +202,7 @@ package enum DrawOption: String, CaseIterable, Sendable {
         case (.format, .explain), (.format, .kubernetes): "txt (the default), svg, png, pdf, dot or html"
         case (.format, .diagram(.election)), (.format, .diagram(.write)), (.format, .diagram(.read)):
             "txt (the default), svg, png, pdf, dot or mermaid (.mmd)"
-        default: syntax.about
+        default: syntax.helpText
         }
     }
 }

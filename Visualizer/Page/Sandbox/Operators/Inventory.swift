@@ -36,14 +36,15 @@ struct Inventory: Equatable {
     struct MemberHealth: Equatable {
         let name: String
         let isLearner: Bool
-        let works: Bool
+        /// Whether it's running as part of this cluster, is reachable, and can write to its disk.
+        let isHealthy: Bool
     }
 
     struct ClusterHealth: Equatable {
         let cluster: ClusterID
-        let seats: [MemberHealth]
-        /// The leader, if it has applied all committed entries and has no successor. A read then returns its keys.
-        let source: String
+        let members: [MemberHealth]
+        /// The name of the leader whose store a read would return, or nil if this view has no such leader.
+        let upToDateLeader: String?
     }
 
     struct File: Equatable {
@@ -52,11 +53,18 @@ struct Inventory: Equatable {
     }
 
     let machines: [Machine]
-    let tallies: [ClusterHealth]
+    /// There can be several, for example when only some of the machines have been restored.
+    let clusters: [ClusterHealth]
     let files: [File]
 }
 
 struct InventoryRecorder {
+    /// A member that's up, and the cluster membership as it knows it.
+    private struct MemberView {
+        let member: SimulatedMember
+        let membership: Membership
+    }
+
     var isEnabled = false
     /// The members that were added or restored, and have not run since.
     var unstarted: Set<MemberID> = []
@@ -66,7 +74,8 @@ struct InventoryRecorder {
     private var stores: [MemberID: Inventory.Store] = [:]
     /// How often its disk had changed by then. A compaction changes the disk, but not the revision.
     private var diskChanges: [MemberID: Int] = [:]
-    private var surveys: [(time: Int, survey: Inventory)] = []
+    /// Each inventory, with the simulated millisecond at which it was taken.
+    private var history: [(time: Int, inventory: Inventory)] = []
 
     mutating func recordRestore(of id: MemberID, _ store: Inventory.Store) {
         stores[id] = store
@@ -74,32 +83,45 @@ struct InventoryRecorder {
         unstarted.insert(id)
     }
 
-    mutating func capture(_ members: [SimulatedMember], of cluster: Cluster, _ backups: [String: Backup]) {
-        let views = members.compactMap { member in member.membership.map { (member: member, known: $0) } }
-        for (member, _) in views {
+    /// Takes an inventory, and saves it if it differs from the previous one.
+    mutating func capture(_ members: [SimulatedMember], of cluster: Cluster, backups: [String: Backup]) {
+        var views: [MemberView] = []
+        for member in members {
+            guard let membership = member.membership else { continue }
+            views.append(MemberView(member: member, membership: membership))
             unstarted.remove(member.id)
-            let revision = Revision(rawValue: member.revision)
-            let changes = member.disk.crashPoints.total
-            let isKnown = stores[member.id]?.revision == revision && diskChanges[member.id] == changes
-            guard !isKnown, let writes = member.readableWrites else { continue }
-            stores[member.id] = Inventory.Store(revision: revision, writes: writes)
-            diskChanges[member.id] = changes
+            refreshStore(of: member)
         }
+
         let machines = members.map { member in
-            Inventory.Machine(
+            let isRemoved = views.contains { $0.membership.wasRemoved(member.id) }
+            let store = member.hasData ? stores[member.id] : nil
+            return Inventory.Machine(
                 name: cluster.name(of: member.id), id: member.id, cluster: member.clusterID,
-                condition: condition(of: member, isRemoved: views.contains { $0.known.wasRemoved(member.id) }),
-                store: member.hasData ? stores[member.id] ?? Inventory.Store() : Inventory.Store())
+                condition: condition(of: member, isRemoved: isRemoved), store: store ?? Inventory.Store())
         }
-        // A cluster has the members that its leader knows, or without one, those that its most recent member knows.
-        let tallies = views.filter { view in
-            let own = views.filter { $0.known.clusterID == view.known.clusterID }.map(\.member)
-            return own.contains { $0.role == .leader }
-                ? view.member.role == .leader : view.member === own.max { $0.revision < $1.revision }
-        }.map { Self.tally($0.known, in: cluster) }.filter { !$0.seats.isEmpty }
+
+        var clusters: [Inventory.ClusterHealth] = []
+        for view in views where Self.isAuthoritative(view, among: views) {
+            let health = Self.health(of: view.membership, in: cluster)
+            if !health.members.isEmpty { clusters.append(health) }
+        }
+
         let files = backups.sorted { $0.key < $1.key }.map { Inventory.File(name: $0.key, store: $0.value.store) }
-        let survey = Inventory(machines: machines, tallies: tallies, files: files)
-        if survey != surveys.last?.survey { surveys.append((cluster.now, survey)) }
+        let inventory = Inventory(machines: machines, clusters: clusters, files: files)
+        if inventory != history.last?.inventory { history.append((cluster.now, inventory)) }
+    }
+
+    /// Reads a member's database again if it may have changed.
+    private mutating func refreshStore(of member: SimulatedMember) {
+        // Comparing revisions isn't enough, because a compaction removes old writes without creating a revision.
+        let revision = Revision(rawValue: member.revision)
+        let changes = member.disk.crashPoints.total
+        let isUnchanged = stores[member.id]?.revision == revision && diskChanges[member.id] == changes
+        guard !isUnchanged, let writes = member.readableWrites else { return }
+
+        stores[member.id] = Inventory.Store(revision: revision, writes: writes)
+        diskChanges[member.id] = changes
     }
 
     private func condition(of member: SimulatedMember, isRemoved: Bool) -> Inventory.Condition? {
@@ -109,60 +131,87 @@ struct InventoryRecorder {
         return isRemoved ? .removed : nil
     }
 
-    private static func tally(_ known: Membership, in cluster: Cluster) -> Inventory.ClusterHealth {
-        let seats = known.peers.map { peer in
-            let member = cluster.members[peer.id]
-            let works =
-                member?.isRunning == true && member?.syncTime != SimulatedMember.infiniteSyncTime
-                && member?.clusterID == known.clusterID
-                && !cluster.network.cutLinks.contains(Link(from: known.ownID, to: peer.id))
-            return Inventory.MemberHealth(
-                name: Machine.name(at: peer.peerURLs) ?? "?", isLearner: peer.isLearner, works: works)
-        }
-        var source = ""
-        if let raft = cluster.member(known.ownID).raft, raft.role == .leader, raft.log.applied == raft.log.committed,
-            raft.log.contains(Raft.Position(index: raft.log.committed, term: raft.term)),
-            known.peers.allSatisfy({ cluster.members[$0.id]?.raft?.term ?? raft.term <= raft.term })
-        {
-            source = cluster.name(of: known.ownID)
-        }
-        return Inventory.ClusterHealth(
-            cluster: known.clusterID, seats: seats.sorted { $0.name < $1.name }, source: source)
+    // MARK: - Cluster health
+
+    /// Whether to report this member's view of its cluster. Members can disagree about who belongs to it, so we go by
+    /// the leader or, if there is none, by the member with the highest revision.
+    private static func isAuthoritative(_ view: MemberView, among views: [MemberView]) -> Bool {
+        let clusterMembers = views.filter { $0.membership.clusterID == view.membership.clusterID }.map(\.member)
+        if clusterMembers.contains(where: { $0.role == .leader }) { return view.member.role == .leader }
+        return view.member === clusterMembers.max { $0.revision < $1.revision }
     }
 
-    func write(to json: inout JSONWriter) {
-        // Most writes are in many surveys, which therefore refer to one list.
-        var numbers: [StoredWrite: Int] = [:]
-        func add(_ store: Inventory.Store, to json: inout JSONWriter) {
-            for write in store.writes where numbers[write] == nil { numbers[write] = numbers.count }
-            json.field("revision", Int(clamping: store.revision.rawValue))
-            json.numbers("writes", store.writes.compactMap { numbers[$0] })
+    private static func health(of membership: Membership, in cluster: Cluster) -> Inventory.ClusterHealth {
+        let members = membership.peers.map { peer in
+            Inventory.MemberHealth(
+                name: Machine.name(at: peer.peerURLs) ?? "?", isLearner: peer.isLearner,
+                isHealthy: isHealthy(peer.id, seenFrom: membership, in: cluster))
         }
+        let leader = isUpToDateLeader(membership, in: cluster) ? cluster.name(of: membership.ownID) : nil
+        return Inventory.ClusterHealth(
+            cluster: membership.clusterID, members: members.sorted { $0.name < $1.name }, upToDateLeader: leader)
+    }
+
+    private static func isHealthy(_ id: MemberID, seenFrom membership: Membership, in cluster: Cluster) -> Bool {
+        guard let member = cluster.members[id], member.isRunning else { return false }
+        let canWrite = member.syncTime != SimulatedMember.infiniteSyncTime
+        let isReachable = !cluster.network.cutLinks.contains(Link(from: membership.ownID, to: id))
+        return canWrite && isReachable && member.clusterID == membership.clusterID
+    }
+
+    /// Whether the member that owns `membership` is a leader whose store has every committed write.
+    private static func isUpToDateLeader(_ membership: Membership, in cluster: Cluster) -> Bool {
+        guard let raft = cluster.member(membership.ownID).raft, raft.role == .leader else { return false }
+        guard raft.log.applied == raft.log.committed else { return false }
+
+        // A new leader's commit index can lag behind until it has committed an entry from its own term.
+        guard raft.log.contains(Raft.Position(index: raft.log.committed, term: raft.term)) else { return false }
+
+        // If any peer is in a later term, this leader may have been replaced without knowing it.
+        return membership.peers.allSatisfy { peer in
+            guard let peerTerm = cluster.members[peer.id]?.raft?.term else { return true }
+            return peerTerm <= raft.term
+        }
+    }
+
+    // MARK: - JSON
+
+    func write(to json: inout JSONWriter) {
+        // The same write appears in many stores, so we list each one once at the end and refer to it by index.
+        var writeIndexes: [StoredWrite: Int] = [:]
+        func writeStore(_ store: Inventory.Store, to json: inout JSONWriter) {
+            for write in store.writes where writeIndexes[write] == nil { writeIndexes[write] = writeIndexes.count }
+            json.field("revision", Int(clamping: store.revision.rawValue))
+            json.numbers("writes", store.writes.compactMap { writeIndexes[$0] })
+        }
+
         json.field("reusesIndexes", reusesIndexes ? 1 : 0)
-        json.list("inventories", surveys) { json, row in
+        json.list("inventories", history) { json, row in
             json.field("time", row.time)
-            json.list("machines", row.survey.machines) { json, machine in
+            json.list("machines", row.inventory.machines) { json, machine in
                 json.field("name", machine.name)
                 json.field("id", "\(machine.id)")
                 json.field("cluster", "\(machine.cluster)")
                 json.field("condition", machine.condition?.rawValue ?? "")
-                add(machine.store, to: &json)
+                writeStore(machine.store, to: &json)
             }
-            json.list("clusters", row.survey.tallies) { json, tally in
-                json.field("cluster", "\(tally.cluster)")
-                json.field("source", tally.source)
-                json.list("members", tally.seats) { json, seat in
-                    json.field("name", seat.name)
-                    json.field("isLearner", seat.isLearner ? 1 : 0)
-                    json.field("works", seat.works ? 1 : 0)
+            json.list("clusters", row.inventory.clusters) { json, health in
+                json.field("cluster", "\(health.cluster)")
+                json.field("source", health.upToDateLeader ?? "")
+                json.list("members", health.members) { json, member in
+                    json.field("name", member.name)
+                    json.field("isLearner", member.isLearner ? 1 : 0)
+                    json.field("works", member.isHealthy ? 1 : 0)
                 }
             }
-            json.list("files", row.survey.files) { json, file in
+            json.list("files", row.inventory.files) { json, file in
                 json.field("name", file.name)
-                add(file.store, to: &json)
+                writeStore(file.store, to: &json)
             }
         }
-        json.list("writes", numbers.sorted { $0.value < $1.value }.map(\.key)) { json, write in
+
+        let writes = writeIndexes.sorted { $0.value < $1.value }.map(\.key)
+        json.list("writes", writes) { json, write in
             json.field("revision", Int(clamping: write.revision))
             json.field("key", write.key)
             if let value = write.value { json.field("value", value) }
@@ -174,6 +223,6 @@ extension Sandbox {
     func recordInventory() {
         guard inventoryRecorder.isEnabled else { return }
         provisionMachines()
-        inventoryRecorder.capture(currentMembers.map { cluster.member($0) }, of: cluster, backups)
+        inventoryRecorder.capture(currentMembers.map { cluster.member($0) }, of: cluster, backups: backups)
     }
 }

@@ -7,35 +7,64 @@
 
 import Bytes
 
-func sha1(_ bytes: ByteView) -> ByteSlice {
-    func rotated(_ word: UInt32, _ bits: UInt32) -> UInt32 { word << bits | word >> (32 - bits) }
+private let blockBytes = 64
+private let wordBytes = 4
+private let roundCount = 80
+
+/// Returns the 20-byte digest of a message.
+func sha1(_ message: ByteView) -> ByteSlice {
+    // Pad the message to whole blocks: a single 1 bit, then zeros, then its length in bits (5.1.1).
+    let lengthBytes = 8
     var padded = ByteBuffer()
-    padded.append(bytes)
+    padded.append(message)
     padded.append(0x80 as UInt8)
-    while padded.count % 64 != 56 { padded.append(0 as UInt8) }
-    padded.append(bigEndian: 8 * UInt64(bytes.count))
+    while padded.count % blockBytes != blockBytes - lengthBytes { padded.append(0 as UInt8) }
+    padded.append(bigEndian: 8 * UInt64(message.count))
+
     var state: [UInt32] = [0x6745_2301, 0xEFCD_AB89, 0x98BA_DCFE, 0x1032_5476, 0xC3D2_E1F0]
-    for block in stride(from: 0, to: padded.count, by: 64) {
-        var words: [UInt32] = (0..<16).map { padded.view.bigEndian(at: block + 4 * $0) }
-        var a = state[0]
-        var b = state[1]
-        var c = state[2]
-        var d = state[3]
-        var e = state[4]
-        for round in 0..<80 {
-            if round >= 16 { words.append(rotated([3, 8, 14, 16].reduce(0) { $0 ^ words[round - $1] }, 1)) }
-            let mixed: UInt32 =
-                switch round / 20 {
-                case 0: (d ^ (b & (c ^ d))) &+ 0x5A82_7999
-                case 1: (b ^ c ^ d) &+ 0x6ED9_EBA1
-                case 2: ((b & c) | (d & (b | c))) &+ 0x8F1B_BCDC
-                default: (b ^ c ^ d) &+ 0xCA62_C1D6
-                }
-            (a, b, c, d, e) = (rotated(a, 5) &+ mixed &+ e &+ words[round], a, rotated(b, 30), c, d)
-        }
-        state = zip(state, [a, b, c, d, e]).map { $0 &+ $1 }
+    for blockStart in stride(from: 0, to: padded.count, by: blockBytes) {
+        let offsets = stride(from: blockStart, to: blockStart + blockBytes, by: wordBytes)
+        let block: [UInt32] = offsets.map { padded.view.bigEndian(at: $0) }
+        compress(block, into: &state)
     }
+
     var digest = ByteBuffer()
     for word in state { digest.append(bigEndian: word) }
     return digest.slice()
 }
+
+/// Mixes a block of 16 words into the hash state (6.1.2).
+private func compress(_ block: [UInt32], into state: inout [UInt32]) {
+    // Expand the block into the message schedule, which has one word per round.
+    var schedule = block
+    for round in block.count..<roundCount {
+        var word: UInt32 = 0
+        for distance in [3, 8, 14, 16] { word ^= schedule[round - distance] }
+        schedule.append(rotateLeft(word, by: 1))
+    }
+
+    var a = state[0]
+    var b = state[1]
+    var c = state[2]
+    var d = state[3]
+    var e = state[4]
+    for round in 0..<roundCount {
+        // Each group of 20 rounds has its own logical function (4.1.1) and constant (4.2.1).
+        let mixed: UInt32 =
+            switch round / 20 {
+            case 0: (d ^ (b & (c ^ d))) &+ 0x5A82_7999  // Choice
+            case 1: (b ^ c ^ d) &+ 0x6ED9_EBA1  // Parity
+            case 2: ((b & c) | (d & (b | c))) &+ 0x8F1B_BCDC  // Majority
+            default: (b ^ c ^ d) &+ 0xCA62_C1D6  // Parity
+            }
+        let next = rotateLeft(a, by: 5) &+ mixed &+ e &+ schedule[round]
+        e = d
+        d = c
+        c = rotateLeft(b, by: 30)
+        b = a
+        a = next
+    }
+    state = zip(state, [a, b, c, d, e]).map { $0 &+ $1 }
+}
+
+private func rotateLeft(_ word: UInt32, by bits: UInt32) -> UInt32 { word << bits | word >> (32 - bits) }
