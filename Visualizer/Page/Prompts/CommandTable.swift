@@ -1,14 +1,11 @@
-// CommandTable.swift: the commands of both prompts.
+// CommandTable.swift: lists the commands of the playground's prompt and the browser sandbox's prompt.
 //
-// Everything that the user sees about a command comes from its row: what `help` prints, what Tab completes, and which
-// arguments are accepted.
+// A command's row determines what `help` prints, what Tab completes and which arguments are accepted. It consists of a
+// usage string (CommandSyntax.swift explains the notation), a line of help and an example.
 //
-// THE ARGUMENTS are written as in a manual: `MEMBER` stands for the name of a member, `a|b` for one of these words, and
-// any other word in capitals for a value of your choice. An argument in brackets can be omitted. After `...`, more
-// words may follow.
-//
-// A row with `flags` is a request, so it also accepts `--endpoints`. A row with `onlyAt` needs something that the other cluster
-// lacks, such as real files or a clock that can be stopped.
+// Most commands work at both prompts. Those marked `onlyAt` need something that the other cluster lacks, such as real
+// files or a clock that can be stopped. To add a command, add its row here, then implement it in PromptDispatch.swift
+// for the playground and in CommandDispatch.swift for the sandbox.
 //
 // READ NEXT  Grammar.swift
 
@@ -19,8 +16,9 @@ extension CommandSyntax {
         let commands: [CommandSyntax]
     }
 
-    /// The only commands that the live page may send. None of them runs another program or takes a path, except for `draw`,
-    /// which refuses to save a file there. A new command stays off the page until someone adds it here.
+    /// The only commands that the playground's live web page may send. None of them runs another program or takes a
+    /// path, except for `draw`, which refuses to save a file there. A new command stays off the page until it's added
+    /// here.
     static let allowedOnPage: Set<String> = [
         "status", "endpoint", "draw", "logs", "help",
         "put", "get", "del", "watch", "txn", "lease", "compact", "data", "load",
@@ -41,7 +39,7 @@ extension CommandSyntax {
         "snapshot": "`etcdctl snapshot` and `etcdutl snapshot` in the terminal",
     ]
 
-    /// The arguments that are numbers. `Int` has 32 bits in a browser.
+    /// The valid range of each numeric placeholder. All but NUMBER must fit an `Int`, which has 32 bits in the browser.
     static let numberRanges: [String: ClosedRange<Int64>] = [
         "SECONDS": 1...1_000_000,
         "MILLISECONDS": 1...60_000,

@@ -1,14 +1,13 @@
 // EtcdctlCalls.swift: turns commands into gRPC requests, and prints their responses as etcdctl would.
 //
-// The playground sends a `EtcdctlCall` over a real connection and the sandbox hands it to a simulated member. Nothing else differs, so a
-// command can't mean one thing in the browser and another in the terminal.
+// An `EtcdctlCall` pairs an encoded request with a function that formats its response. It does no I/O: the playground
+// sends it over a real connection, and the sandbox hands it to a simulated member. That way, a command can't mean one
+// thing in the browser and another in the terminal.
 //
-// etcdctl reads a transaction from several lines. Here it is one, with `;` between comparisons or operations:
-//
-//     txn value("x") = "1"; mod("y") < "9" then put y 2; del x else get x
+// This file has the key-value and lease commands. OperatorCalls.swift adds `member` and `endpoint`.
 //
 // SHOWN BY   test_cluster_in_browser.py, which gives the same commands to etcdctl
-// READ NEXT  OperatorCalls.swift
+// READ NEXT  KeyValueParsing.swift
 
 package import Bytes
 import Diagrams
@@ -24,7 +23,8 @@ package struct EtcdctlCall {
     /// The gRPC method.
     package let path: String
     package let request: ByteSlice
-    /// A few letters for its log entry. Empty if it doesn't create one.
+    /// A short label for the Raft log entry that the request creates, such as "x=1". Empty for reads and for operator
+    /// commands.
     package let label: String
     /// What etcdctl prints for a response.
     package let formatResponse: (ByteSlice) throws(WireError) -> String
@@ -41,7 +41,7 @@ package struct EtcdctlCall {
         self.formatResponse = formatResponse
     }
 
-    /// The new lease, if this call asked for one.
+    /// Returns the ID of the newly granted lease, or nil if this call isn't a lease grant.
     package func grantedLease(in response: ByteSlice) -> LeaseID? {
         guard path == LeaseGrantRequest.path else { return nil }
         return try? LeaseGrantResponse(decoding: response).id
@@ -54,6 +54,7 @@ extension EtcdctlCall {
     /// The lease lifetimes that `lease grant` accepts, in seconds.
     private static let leaseTTLRange: ClosedRange<Int64> = 1...100_000
 
+    /// Wraps a request. `formatLines` turns its decoded response into lines of output.
     package init<Request: UnaryRequest>(
         _ request: Request, label: String = "", formatLines: @escaping (Request.Response) -> [String]
     ) {
@@ -62,6 +63,7 @@ extension EtcdctlCall {
         }
     }
 
+    /// Builds the call for a command. `lastLease` is the most recently granted lease, which the user can call `last`.
     package init(_ command: PromptCommand, lastLease: LeaseID) throws(PromptError) {
         switch command.name {
         case "put":
@@ -165,7 +167,7 @@ extension EtcdctlCall {
     }
 }
 
-// MARK: - Requests
+// MARK: - Formatting responses
 
 /// The number of hex digits in a 64-bit ID. etcdctl pads lease, member and cluster IDs to this width.
 let hexIDWidth = 16
@@ -196,6 +198,7 @@ extension ByteSlice {
 }
 
 extension KeyValue {
+    /// The key and the value, each on its own line. A Kubernetes object is summarized.
     fileprivate var lines: [String] {
         guard let summary = KubernetesFormatter.value(value) else { return [key.displayText, value.displayText] }
         return [key.displayText, "(Kubernetes: \(summary))"]
@@ -203,6 +206,7 @@ extension KeyValue {
 }
 
 extension WatchResponse {
+    /// The events as `etcdctl watch` prints them.
     package var formatted: String {
         var lines: [String] = []
         for event in events {

@@ -1,7 +1,8 @@
-// ExampleData.swift: the realistic keys that the command `data` writes.
+// ExampleData.swift: the sample keys that the `data` command writes.
 //
-// The keys of `data kubernetes` have the names that Kubernetes uses. Its values are shortened: a real object has a few
-// kilobytes in a binary format.
+// An empty cluster gives the user nothing to query or watch, so there are two data sets that show typical uses of etcd.
+// `data config` stores service configuration. `data kubernetes` uses the real key names of Kubernetes, but its values
+// are short JSON stand-ins: a real object takes a few kilobytes in a binary format.
 //
 // READ NEXT  LoadReport.swift
 

@@ -1,5 +1,17 @@
+// Grammar.swift: parses and validates a prompt command, using the table in CommandTable.swift.
+//
+// A prompt can execute the result without checking its syntax again: the required arguments are there, numbers are in
+// range, and the words `leader` and `follower` have been replaced with member names. For example, if n2 is the leader:
+//
+//     "partition leader"  --parse-->  partition, [n2, |, n1, n3]
+//
+// The grammar doesn't know whether the cluster is real or simulated. Each prompt supplies its member names, and
+// closures for whatever depends on the cluster's current state.
+//
+// SHOWN BY   SandboxTests, test_playground_prompt.py
+// READ NEXT  PromptHelp.swift
 
-/// What is wrong with a line, or with the setup of a sandbox.
+/// A message for the user about a command that couldn't be run, or about an invalid sandbox setup.
 package struct PromptError: Error, CustomStringConvertible {
     package let description: String
 
@@ -12,9 +24,9 @@ package struct Grammar {
 
     private let prompt: Prompt
     let members: [String]
-    /// Finds the name of the `leader`, or of a `follower`.
+    /// Returns the name of the `leader`, or of a `follower`.
     package var memberInRole: (String) throws(PromptError) -> String = { $0 }
-    /// Chooses the word that the user probably meant.
+    /// Given a mistyped word and the valid ones, returns the one that the user probably meant, if any.
     package var closestMatch: (String, [String]) -> String? = { _, _ in nil }
     /// Lists the stored keys, for completion.
     package var keys: () -> [String] = { [] }
@@ -32,6 +44,7 @@ package struct Grammar {
         self.members = members
     }
 
+    // MARK: - Commands
 
     var availableCommands: [CommandSyntax] { CommandSyntax.all.filter(isAvailable) }
 
@@ -138,6 +151,7 @@ package struct Grammar {
             } else if !FlagWord.isFlag(word) || hasNestedCommands || argumentChoices.contains(word) {
                 command.words.append(word)
             } else {
+                // If we let an unknown flag through, `put` would store it as part of the value.
                 let hint = syntax.name == "put" ? "; to store it as data, write `--` before it" : ""
                 throw PromptError("unknown flag \(flag.name)\(hint)\nusage: \(syntax.usage)")
             }
@@ -167,18 +181,19 @@ package struct Grammar {
         return placeholder == "MEMBER" ? try resolveMember(word) : word
     }
 
+    /// Parses a decimal number, and throws unless it's in `range`.
     package static func number(_ word: String, in range: ClosedRange<Int64>) throws(PromptError) -> Int64 {
         if let number = Int64(word), range.contains(number) { return number }
         let limit = range.upperBound == .max ? "" : " from \(range.lowerBound) to \(range.upperBound)"
         throw PromptError("`\(word)` is not a number\(limit)")
     }
 
-    /// A question that another sentence can follow. Empty if no word is similar.
+    /// Returns "did you mean ...? " for use in an error message, or an empty string if no word is similar.
     private func suggestion(for word: String, among words: [String]) -> String {
         closestMatch(word, words).map { "did you mean `\($0)`? " } ?? ""
     }
 
-    // MARK: Members
+    // MARK: - Members
 
     /// Returns the name of the member that `word` refers to, by name or by role.
     private func resolveMember(_ word: String) throws(PromptError) -> String {
@@ -195,6 +210,7 @@ package struct Grammar {
 
     /// Parses the arguments of `partition`. Returns every member's name, with a `|` word between the groups.
     private func partitionGroups(_ words: [String]) throws(PromptError) -> [String] {
+        // The user may not have put spaces around the separators, so we have to split the text again.
         var groups: [[String]] = []
         for groupText in words.joined(separator: " ").split(separator: "|") {
             var group: [String] = []

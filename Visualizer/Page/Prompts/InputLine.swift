@@ -1,8 +1,14 @@
-// InputLine.swift: what a user has typed at a prompt, as words and as a command.
+// InputLine.swift: splits a line of user input into words, and represents the command that they're parsed into.
 //
-// Quotes keep spaces in a word, and `#` before a word begins a comment.
+//     put greeting "hello world" --prev-kv  # a comment
 //
-// READ NEXT  CommandTable.swift
+//     InputLine       [put] [greeting] [hello world] [--prev-kv]
+//     PromptCommand   name: put, words: [greeting] [hello world], flags: --prev-kv
+//
+// As in a shell, single or double quotes keep spaces inside a word, and a `#` at the start of a word begins a comment.
+// There are no backslash escapes. `Grammar` takes the second step, from words to a command.
+//
+// READ NEXT  CommandSyntax.swift
 
 package import Bytes
 package import Identifiers
@@ -37,7 +43,7 @@ package struct InputLine {
         hasOpenQuote = openQuote != nil
     }
 
-    /// The words of a line that is about to be executed.
+    /// Returns the words, or throws if a quote is still open. Use this for a line that's about to be executed.
     package func completeWords() throws(PromptError) -> [String] {
         if hasOpenQuote { throw PromptError("missing closing quote") }
         return words
@@ -47,16 +53,18 @@ package struct InputLine {
 /// A line that `Grammar` has accepted.
 package struct PromptCommand {
     package let name: String
+    /// The positional arguments, without the command's name and flags.
     package var words: [String]
-    /// A flag without a value has an empty one.
+    /// The flags by name, including the dashes. A flag that takes no value maps to the empty string.
     package var flags: [String: String] = [:]
 
     /// The revision given with `--rev`, or 0 if there is none.
     package var revision: Revision { Revision(rawValue: number(for: "--rev")) }
 
-    /// The members named by `--endpoints`.
+    /// The members named by `--endpoints`, or nil without that flag.
     package var endpoints: [String]? { flags["--endpoints"]?.split(separator: ",").map { String($0) } }
 
+    /// Whether the first argument is a key prefix, written as either `a --prefix` or `a*`.
     var isPrefix: Bool { flags["--prefix"] != nil || words[0].hasSuffix("*") }
 
     /// Returns the value of a numeric flag, or 0 if it wasn't given.
@@ -65,7 +73,7 @@ package struct PromptCommand {
         return Int64(text) ?? 0
     }
 
-    /// For `get`, `del` and `watch`: one key, the keys from one word to the other, or a prefix such as `a*`.
+    /// The key range of a `get`, `del` or `watch`. As in etcd's API, `end` is exclusive, and empty for a single key.
     package var keys: (key: ByteSlice, end: ByteSlice) {
         guard isPrefix else {
             let end = words.count > 1 ? words[1] : ""

@@ -1,29 +1,37 @@
-// LoadReport.swift: what the command `load` counts, and how it reports the result.
+// LoadReport.swift: the statistics that the `load` command collects and prints.
+//
+// `load` writes and reads keys steadily while the user breaks the cluster. Its report answers two questions: how long
+// was the cluster unavailable for writes, and did it lose a write that it had acknowledged? The playground and the
+// sandbox each generate their own requests, and count the results here.
 //
 // This is the last file of the module.
 
 import Diagrams
 
-/// What a load has done so far.
 package struct LoadReport: Sendable {
+    /// The number of acknowledged writes.
     package private(set) var writes = 0
+    /// The number of successful reads.
     package var reads = 0
+    /// The number of reads and writes that failed or timed out.
     package var errors = 0
     /// The longest interval between two consecutive acknowledged writes, in nanoseconds.
     private var longestPause: UInt64 = 0
     /// When the latest write was acknowledged, in nanoseconds. Nil before the first one.
     private var lastWriteTime: UInt64?
-    /// Confirmed writes that were missing at the end.
+    /// How many acknowledged writes were missing at the end. Nil if the keys haven't been read back.
     package var lostWrites: Int?
 
     package init() {}
 
+    /// A one-line progress report, for use while the load is running.
     package var statusLine: String {
         "load: \(writes) writes, \(reads) reads, \(errors) failed; longest pause \(longestPauseText)"
     }
 
     private var longestPauseText: String { Waterfall.formatDuration(Int64(longestPause)) }
 
+    /// The final report.
     package var summary: String {
         let result =
             switch lostWrites {
@@ -38,6 +46,7 @@ package struct LoadReport: Sendable {
             """
     }
 
+    /// Counts a write that was acknowledged at `now`, in nanoseconds.
     package mutating func recordWrite(at now: UInt64) {
         writes += 1
         if let lastWriteTime { longestPause = max(longestPause, now - lastWriteTime) }

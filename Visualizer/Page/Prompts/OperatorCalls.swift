@@ -1,6 +1,8 @@
-// OperatorCalls.swift: `member` and `endpoint`, and the tables of `-w table`.
+// OperatorCalls.swift: the requests and output of the prompt's `member` and `endpoint` commands.
 //
-// The columns are those of etcdctl 3.5, which fit on a page.
+// These mirror the etcdctl commands that operators use to change a cluster's membership and check its health. Lists are
+// first formatted as comma-separated rows, which is etcdctl's default ("simple") format. With `-w table`, the prompt
+// then passes those rows to `table`. We use the columns of etcdctl 3.5, since they fit on a web page.
 //
 // READ NEXT  ExampleData.swift
 
@@ -11,8 +13,10 @@ package import Identifiers
 import Protobuf
 
 extension EtcdctlCall {
-    /// Unlike etcdctl, the prompts accept a name in place of an ID, so they pass the `ids` they know. `peerURL` gives the URL
-    /// that a new member would have.
+    /// Builds the call for `member list`, `add`, `promote` or `remove`.
+    ///
+    /// Unlike etcdctl, the prompts accept a member's name in place of its ID, which is looked up in `ids`. `peerURL`
+    /// returns the URL that a new member with the given name would listen on.
     package static func member(
         _ command: PromptCommand, ids: [String: MemberID], peerURL: (String) throws(PromptError) -> String
     ) throws(PromptError) -> EtcdctlCall {
@@ -84,7 +88,7 @@ extension ClusterMember {
     }
 }
 
-/// Collects the members' answers to `endpoint status` or `endpoint health`.
+/// Collects the members' responses to `endpoint status` or `endpoint health`. Each adds either a row or an error.
 package struct EndpointReport {
     private let command: PromptCommand
     package private(set) var rows: [String] = []
@@ -94,7 +98,7 @@ package struct EndpointReport {
 
     private var isStatus: Bool { command.words[0] == "status" }
 
-    /// What to ask each member. A linearizable read needs a quorum, so its reply proves that the member can reach one.
+    /// The call to send to each member.
     package var call: EtcdctlCall {
         if isStatus { return EtcdctlCall(StatusRequest()) { [$0.row] } }
 
@@ -102,7 +106,7 @@ package struct EndpointReport {
         return EtcdctlCall(RangeRequest(key: "health")) { _ in ["healthy"] }
     }
 
-    /// `text` is the call's output, or its error message.
+    /// Records one member's result. `text` is the formatted response or the error message.
     package mutating func add(_ text: String, isError: Bool, from name: String, after nanoseconds: Int64) {
         let latency = GoText.duration(nanoseconds)
         if isStatus, isError {
@@ -118,6 +122,7 @@ package struct EndpointReport {
             rows.append("\(name) is healthy: successfully committed proposal: took = \(latency)")
         }
 
+        // List the members by name, whichever order they replied in.
         rows.sort()
         errors.sort()
     }
@@ -132,7 +137,7 @@ extension StatusResponse {
 }
 
 extension PromptCommand {
-    /// The first row of its table. Empty if it prints no table.
+    /// The comma-separated column titles of the command's output. Empty if it doesn't print a table.
     package var tableHeader: String {
         guard flags["--write-out"] == "table" else { return "" }
         return switch "\(name) \(words[0])" {
@@ -146,7 +151,8 @@ extension PromptCommand {
     }
 }
 
-/// Draws lines of the format `simple` as a table, if there are titles. Columns that some line lacks are left out.
+/// Draws comma-separated rows as a table with right-aligned cells, omitting any column that some row lacks. Returns
+/// `text` unchanged if there are no titles.
 package func table(of text: String, titles: String) -> String {
     if titles.isEmpty || text.isEmpty { return text }
 

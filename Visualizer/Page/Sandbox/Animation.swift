@@ -1,9 +1,10 @@
-// Animation.swift: what the page shows of a run: the data of a replay, and what the client has sent and printed.
+// Animation.swift: encodes a sandbox run as the JSON that the page animates.
 //
-// A run can last for hours, so the trace keeps only the last seconds completely. Of older events it keeps those that
-// still matter for the diagram. Their number depends on the entries of the log and on the elections, not on the time.
+// Most of it is an ordinary `Replay` of the members' trace. We add what a trace doesn't have: the commands and their
+// output, readable labels for the log entries, the operator's inventory, the disk being viewed, and any lost write.
+// SandboxData.js documents the format.
 //
-// This is the last file of the module.
+// READ NEXT  TracePruning.swift
 
 import Bytes
 import Diagrams
@@ -29,6 +30,7 @@ extension Sandbox {
         let text: String
     }
 
+    /// The members' events in causal order. This is rebuilt from the trace on every access.
     var history: CausalHistory {
         var loader = HistoryLoader()
         loader.isComplete = true
@@ -37,6 +39,7 @@ extension Sandbox {
         return loader.finish()
     }
 
+    /// The run so far, as JSON.
     package var animation: String {
         var request = DiagramRequest(history, title: "The cluster in this tab")
         request.history.promptRequests = promptRequests
@@ -111,6 +114,8 @@ extension Sandbox {
                 guard let line = lineByReceiveEvent[record.member]?[proposal.request] else { continue }
                 lineByProposalID[proposal.id] = line
 
+                // A leader knows the index right away. A follower forwards the proposal and records index 0, so we
+                // only find the entry once it's applied.
                 if proposal.index > .zero {
                     positionByLine[line] = Raft.Position(index: proposal.index, term: proposal.term)
                 }

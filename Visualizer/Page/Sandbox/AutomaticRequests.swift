@@ -1,9 +1,8 @@
-// AutomaticRequests.swift: the commands `load` and `data`, which make many requests.
+// AutomaticRequests.swift: the sandbox's `load` and `data` commands, which each generate many requests.
 //
-// As in the playground, each write of a load creates a key of its own. At the end, all keys are read, and every
-// confirmed write must be among them. This load is much slower, so that a reader can follow each request.
-//
-// Every write makes the logs and the film longer, so a run has a limit for the writes of these two commands.
+// `load` keeps a client busy while the user injects faults. Each of its writes creates a new key. At the end it lists
+// the keys, and counts any acknowledged write that's missing as lost. It runs much more slowly than the playground's
+// version, so that the user can follow each request. `data` writes a set of sample keys (ExampleData.swift).
 //
 // READ NEXT  LostWriteDetector.swift
 
@@ -11,8 +10,9 @@ import Prompts
 import Simulation
 import TraceModel
 
+/// The state of a `load` command in progress, shared by its scheduled events.
 final class RunningLoad {
-    /// The line that prints the result.
+    /// The index of the prompt line to print the report under.
     var line: Int
     /// When to stop writing, in simulated milliseconds.
     var endTime: Int
@@ -32,7 +32,7 @@ extension Sandbox {
     private static let maxAutomaticWrites = 120
     /// The longest that a load can run, which is also the default.
     private static let maxLoadSeconds: Int64 = 60
-    /// The milliseconds between two writes of a load.
+    /// The milliseconds between two writes of `load`, and of `data`.
     private static let loadInterval = 500
     private static let exampleInterval = 40
 
@@ -108,7 +108,7 @@ extension Sandbox {
         }
     }
 
-    /// `data config` or `data kubernetes`.
+    /// Executes `data config` or `data kubernetes`. Prints a summary once every write has completed.
     func writeExamples(_ name: String) throws(PromptError) {
         let (entries, summary) = ExampleData.named(name)
         try requireBudget(forWrites: entries.count)

@@ -1,6 +1,13 @@
-// ClientCommands.swift: sends the requests of the prompt, and waits for their responses as etcdctl does.
+// ClientCommands.swift: the sandbox's simulated etcdctl, which sends requests and prints their responses.
 //
-// The client can reach every member that runs, also one that is cut off from the others.
+// Nothing here blocks. Sending a request schedules events on the simulator's clock, and the result is printed under the
+// command's line whenever it arrives:
+//
+//     send --latency--> the member handles the request --latency--> receive
+//       '---------------------- or the timeout ---------------------^
+//
+// Network faults only affect traffic between members. The client can still reach an isolated member, so the user can
+// see how that member responds.
 //
 // READ NEXT  AutomaticRequests.swift
 
@@ -80,6 +87,7 @@ extension Sandbox {
             lineByRequestID[request.rawValue] = line
         }
 
+        // In the manual style, the user sets the pace of elections, so their own requests never time out.
         guard setup.style != .manual || lines[line].isAutomatic else { return }
         cluster.schedule(after: Self.commandTimeout) { finish(.error(APIError.contextDeadline.text)) }
     }
@@ -109,7 +117,7 @@ extension Sandbox {
         lostWriteDetector.recordAcknowledged(entry.position, label: label)
     }
 
-    /// A watch ends with its member. Unlike etcdctl, this client does not connect again.
+    /// Starts a watch, or cancels all of them for `watch stop`. Unlike etcdctl, we don't reconnect if the member stops.
     private func watch(_ command: PromptCommand, at id: MemberID) throws(PromptError) {
         if command.words == ["stop"] {
             for watch in watches { cluster.endWatch(watch.stream, at: watch.member) }
@@ -151,6 +159,7 @@ extension Sandbox {
 }
 
 extension EtcdctlCall {
+    /// Classifies a successful response, so that the page doesn't have to interpret its text.
     fileprivate func outputKind(for response: ByteSlice) -> CommandOutput.Kind {
         switch method {
         case .compact: .compacted
@@ -162,7 +171,7 @@ extension EtcdctlCall {
         }
     }
 
-    /// A simulated member has no gRPC server to route its requests.
+    /// The method that this call's gRPC path refers to. A simulated member has no gRPC server to do this routing.
     fileprivate var method: Member.Method {
         let methods: [String: Member.Method] = [
             PutRequest.path: .put,

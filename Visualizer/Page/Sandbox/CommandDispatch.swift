@@ -1,4 +1,10 @@
-// CommandDispatch.swift: executes each command of CommandTable.swift, above all those that break and repair the cluster.
+// CommandDispatch.swift: routes each sandbox command to its implementation, and injects and heals faults.
+//
+// By the time a command gets here, `Grammar` has checked it against CommandTable.swift. Its required arguments are
+// present, its numbers parse and its members exist, which is why we can index and unwrap them freely.
+//
+// Most faults take a single call to the simulated cluster, and `perform` prints their confirmation afterward. The more
+// involved commands have their own files.
 //
 // READ NEXT  MembershipCommands.swift
 
@@ -16,6 +22,7 @@ extension Sandbox {
         let words = command.words
         let ids = members(in: words)
         switch command.name {
+        // Inspecting the cluster.
         case "help": print(grammar.help(words.first))
         case "status": printStatus()
         case "endpoint": queryEndpoints(command)
@@ -60,6 +67,7 @@ extension Sandbox {
             pendingDrops.append(PendingDrop(link: Link(from: ids[0], to: ids[1]), time: arrivalTime))
         case "heal": heal(ids)
 
+        // Leadership, membership and backups.
         case "timeout": cluster.operate(ids[0], .campaign)
         case "transfer": try transferLeadership(to: ids.first)
         case "add": try addMember()
@@ -99,6 +107,7 @@ extension Sandbox {
             + "term \(raft.term), log up to \(raft.log.last.index), committed \(raft.log.committed)"
     }
 
+    // MARK: - Starting members
 
     private func start(all ids: [MemberID]) {
         let stopped = ids.filter { !cluster.member($0).isUp }
@@ -113,7 +122,7 @@ extension Sandbox {
         }
     }
 
-    /// Network and disk faults outlast a process, so the new one records them again.
+    /// Starts a member if it's down. Prints a message if it can't start or had to repair its WAL.
     func start(_ id: MemberID) {
         guard !cluster.member(id).isUp else { return }
         let member = cluster.member(id)
@@ -127,11 +136,13 @@ extension Sandbox {
         if let repair = member.repairMessage { print("\(name): \(repair)") }
         cluster.traceElectionTimeout(of: id)
 
+        // Network and disk faults outlive a process. Apply them again so that they appear in the new process's trace.
         cluster.traceLinkChanges()
         cluster.setDelay(of: id, cluster.network.extraDelays[id] ?? 0)
         if hasFaultyDisk(id) { cluster.setSyncTime(of: id, cluster.member(id).syncTime) }
     }
 
+    // MARK: - Faults
 
     private func hasFaultyDisk(_ id: MemberID) -> Bool { cluster.member(id).syncTime.upperBound != Self.syncTime }
 
@@ -160,6 +171,7 @@ extension Sandbox {
         for other in currentMembers where other != id { setLink(id, other, isCut: isCut) }
     }
 
+    /// Cuts or restores the link between two members, in both directions.
     private func setLink(_ one: MemberID, _ other: MemberID, isCut: Bool) {
         for link in [Link(from: one, to: other), Link(from: other, to: one)] {
             if isCut { cluster.network.cut(link) } else { cluster.network.restore(link) }

@@ -1,14 +1,18 @@
-// DiskAnimation.swift: the open disk after each of its changes.
+// DiskAnimation.swift: records how one member's files change over time, for the page's disk viewer.
 //
-// A STILL is the map of the files at one moment (StorageMap.swift). It consists of PIECES, the records and pages with their
-// bytes. Stills share the pieces that have not changed. A piece is synced if it would survive a power cut.
+// Whenever the member's disk has changed, we capture a frame: a map of its newest write-ahead log (WAL) segment and its
+// database (StorageMap.swift). A frame is made of pieces, each of which is one WAL record or database page, with its
+// bytes and their meaning. Few pieces change from one frame to the next, so frames share them and refer to them by ID.
 //
-// A file does not say which of its unused pages a commit has just written or replaced. The earlier stills do:
+// The database is a copy-on-write B+tree. A commit writes its changes to unused pages, then switches to the new tree by
+// overwriting the older of two meta pages. To show that, the viewer distinguishes four kinds of page:
 //
-//     current     in the tree of the current meta page
-//     new         written since that meta page was, so no meta page leads to it
-//     replaced    only in the tree of the older meta page, until the next commit begins to write
+//     current     part of the current meta page's tree
+//     new         written by a commit in progress, so no meta page leads to it yet
+//     replaced    only part of the older meta page's tree, until the next commit starts writing
 //     free        all others
+//
+// The file doesn't say which of its unused pages were just written or replaced, so we compare with earlier frames.
 //
 // READ NEXT  MachineCommands.swift
 
@@ -23,6 +27,7 @@ import Simulation
 import StorageMap
 
 struct DiskAnimation {
+    /// One version of a WAL record or database page. If its bytes change, it's replaced by a piece with a new ID.
     private final class Piece {
         let id: Int
         let bytes: ByteSlice
@@ -55,9 +60,10 @@ struct DiskAnimation {
         let treePages: Set<Int>
     }
 
-    /// A file as programs see it, and as it is on the disk for certain.
     private struct File {
+        /// What a read would return.
         let bytes: ByteSlice
+        /// What is guaranteed to survive a power cut.
         let durable: ByteSlice
 
         func isSynced(_ range: Range<Int>) -> Bool {
@@ -70,7 +76,7 @@ struct DiskAnimation {
     /// How far past the last valid WAL record we show unread bytes. This keeps the JSON small.
     private static let maxUnreadBytes = 4096
 
-    /// The member whose disk is open.
+    /// The member whose disk is being viewed, or nil if the viewer is closed.
     var member: MemberID? {
         didSet {
             guard member != oldValue else { return }
@@ -83,6 +89,7 @@ struct DiskAnimation {
     private var frames: [Frame] = []
     /// The disk that was last captured, and how many changes it had seen by then.
     private var lastCapture: (disk: SimulatedDisk, changes: Int)?
+    /// Forces the next capture, even if the disk hasn't changed.
     private var isStale = false
     /// The pieces of the previous frame and of the one being built, keyed by their type and offset.
     private var previousPieces: [String: Piece] = [:]
@@ -93,8 +100,9 @@ struct DiskAnimation {
     /// Keyed by the piece ID of the commit's meta page.
     private var commits: [Int: Commit] = [:]
 
+    // MARK: - Frames
 
-    /// Takes a still if the disk has changed.
+    /// Adds a frame if the viewed disk has changed.
     mutating func captureFrame(_ cluster: Cluster) {
         // The simulated disk counts each change as a point where it could crash, which gives us a cheap version number.
         let viewed = member.flatMap { cluster.members[$0] }
@@ -121,9 +129,10 @@ struct DiskAnimation {
         while frames.count > 1, frames[1].time < cutoff { frames.removeFirst() }
     }
 
-    /// A refused start of a wiped member changes nothing on its disk, but it has words to show.
+    /// Forces a new capture. A member that fails to start may leave its disk untouched, yet have an error to show.
     mutating func refresh() { isStale = member != nil }
 
+    /// Writes the frames, followed by one copy of each piece that they refer to.
     func write(to json: inout JSONWriter) {
         json.list("frames", frames) { json, frame in
             json.field("time", frame.time)
@@ -165,6 +174,7 @@ struct DiskAnimation {
         json.numbers("unsynced", unsyncedPieceIDs)
     }
 
+    // MARK: - Pieces
 
     /// Adds a byte range to the frame being built and returns its piece ID, reusing the previous frame's piece if the
     /// bytes are the same. Otherwise, it calls `describe` to write the type's own JSON fields and annotate the bytes.
@@ -240,6 +250,7 @@ struct DiskAnimation {
 
     // MARK: - The database
 
+    /// Writes the database's pages, and which of them are current, new or replaced.
     private mutating func write(database file: File, to json: inout JSONWriter) {
         let tree = TreeMap(file.bytes.view)
         let pages = addPages(of: tree, in: file)

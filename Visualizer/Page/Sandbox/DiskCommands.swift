@@ -1,4 +1,10 @@
-// DiskCommands.swift: the commands that cut the power of a member, or corrupt its files.
+// DiskCommands.swift: the sandbox commands that cut a member's power or corrupt its files.
+//
+// `power-cut` only loses data that hadn't been fsynced, which a member is designed to recover from. `flip`, `zero` and
+// `wipe` also destroy fsynced data, as a failing disk would. Each command leaves the member down, so the user can look
+// at its files (DiskAnimation.swift) and then see what happens when it starts again.
+//
+// A command's file argument is either "db" for the database or "log" for the newest write-ahead log (WAL) segment.
 //
 // READ NEXT  DiskAnimation.swift
 

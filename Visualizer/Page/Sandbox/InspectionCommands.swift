@@ -1,7 +1,9 @@
-// InspectionCommands.swift: the commands `draw` and `logs`, which show what has just happened.
+// InspectionCommands.swift: the sandbox's `draw` and `logs` commands, which show what happened as text.
 //
-// The trace has all messages only of the last seconds (Animation.swift). A diagram of an earlier event would lack them, so
-// it is refused. The timeline and the diagram of the keys need no messages.
+// Both render the simulated cluster's trace with the same code as the `visualizer` tool. The catch is that the sandbox
+// only keeps the last few seconds of Raft messages (TracePruning.swift). The diagram of an older episode, such as an
+// election or a write, would be incomplete, so we refuse to draw it. The timeline and the MVCC diagram don't need the
+// messages, and work for the whole run.
 //
 // READ NEXT  Animation.swift
 
@@ -67,7 +69,8 @@ extension Sandbox {
         }
     }
 
-    /// `logs`. Log files are written by the server around a member, so a simulated member has only its events.
+    /// Executes `logs` for the given members, or for all if there are none. A simulated member has no server process to
+    /// write a log file, so we show its latest trace events instead.
     func showEvents(of members: [MemberID]) throws(PromptError) {
         let history = history
         var request = DiagramRequest(history, title: "A simulated member has no log file. These are the last events.")

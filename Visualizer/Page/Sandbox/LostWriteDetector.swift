@@ -1,8 +1,10 @@
-// LostWriteDetector.swift: notices when a confirmed write is lost.
+// LostWriteDetector.swift: detects when the sandbox's cluster loses a write that it had acknowledged.
 //
-// An OK promises that the write keeps its position in the log forever. The promise is broken as soon as any member
-// commits another entry at that index: this member will never apply the write, and a client that reads there will not
-// find it.
+// Once a client has been told that its write succeeded, Raft guarantees that the entry keeps its place in the log. The
+// user can break that guarantee, for example by disabling a safety rule, and the page should say so when it happens.
+//
+// We remember the index and term of every acknowledged write. It's lost as soon as any member commits a different entry
+// at that index: that member will never apply the write, so a client that reads from it won't find it.
 //
 // READ NEXT  DiskCommands.swift
 
@@ -12,6 +14,7 @@ import Simulation
 
 struct LostWriteDetector {
     struct Loss {
+        /// When the loss was detected, in simulated milliseconds.
         let time: Int
         let message: String
     }
@@ -23,12 +26,14 @@ struct LostWriteDetector {
     }
 
     private var writes: [AcknowledgedWrite] = []
+    /// The first loss that was detected, if any. We stop checking after that.
     private(set) var loss: Loss?
 
     mutating func recordAcknowledged(_ position: Raft.Position, label: String) {
         writes.append(AcknowledgedWrite(position: position, label: label))
     }
 
+    /// Compares the acknowledged writes with the log of every member that's up, and sets `loss` on a mismatch.
     mutating func check(_ cluster: Cluster) {
         guard loss == nil, !writes.isEmpty else { return }
         for id in cluster.ids {

@@ -1,9 +1,14 @@
-// MembershipCommands.swift: the commands `transferLeadership`, `removeMember` and `addMember`.
+// MembershipCommands.swift: the sandbox's `transfer`, `remove` and `add` commands.
 //
-// They send the requests of etcdctl to the leader, which rejects them for the same reasons as a server
-// (MemberChanges.swift). `addMember` takes the three steps of the playground:
+// These are shortcuts for what an operator would do with etcdctl. They send the same requests to the leader, which can
+// reject them for the same reasons as a real server (MemberChanges.swift).
 //
-//     MemberAdd (learner)  -->  start the member  -->  MemberPromote, until the leader agrees
+// `add` follows the safe procedure for growing a cluster. The new member joins as a learner, which receives the log but
+// doesn't count toward the quorum, and only becomes a voter once it has caught up:
+//
+//     addLearner  -->  startLearner  -->  promote, retrying until the leader agrees
+//
+// Each step runs in a callback, so they pass along `line`, the index of the prompt line to print under.
 //
 // READ NEXT  ClientCommands.swift
 
@@ -95,7 +100,7 @@ extension Sandbox {
             return print(message, as: .invalidCommand, for: line)
         }
 
-        // An earlier request may have been committed after its timeout.
+        // An earlier `add` may have timed out and still been committed. If so, carry on with the learner that it added.
         let learners = cluster.leader.flatMap { cluster.member($0).raft?.configuration.learners.members } ?? []
         if let id = learners.first(where: { cluster.members[$0]?.hasData != true }) {
             return startLearner(id, for: line)

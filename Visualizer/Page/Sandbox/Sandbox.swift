@@ -1,11 +1,11 @@
 // Sandbox.swift: a simulated cluster that you control one command at a time. START HERE.
 //
 // The sandbox lets you break a cluster in your browser and watch how it reacts. Each command is either an operator's
-// action or a client request. The resulting trace and command output make up the "film", the data that the page shows:
+// action or a client request. The resulting trace and command output make up the animation that the page shows:
 //
-//     "kill n1" -------> CommandDispatch.swift --> Cluster --> trace --.
-//     "put x 1" -------> ClientCommands.swift ---------^                 +--> Animation.swift --> the page in the browser
-//                           '--> what etcdctl would print -------'
+//     "kill n1" --> CommandDispatch.swift --> Cluster --> trace --.
+//     "put x 1" --> ClientCommands.swift -------^                 +--> Animation.swift --> the page in the browser
+//                      '--> what etcdctl would print -------------'
 //
 // The stories, sandbox and challenges in Visualizer/Page/Browser all use this class. It never reads a real clock, so
 // it's deterministic: the same setup and the same timestamped commands always produce the same run. The page keeps
@@ -33,7 +33,7 @@ package final class Sandbox {
         /// If the line is a request, the member it was sent to and a short label for its Raft log entry.
         var member: MemberID?
         var label = ""
-        /// Whether `load`, `data` or `endpoint` has made this request. The prompt does not show it.
+        /// Whether `load`, `data` or `endpoint` generated this request, in which case the prompt doesn't show it.
         var isAutomatic = false
         /// If the output is a table, its first row.
         var tableHeader = ""
@@ -49,6 +49,7 @@ package final class Sandbox {
 
     /// One-way network latency in milliseconds, both between members and between the client and a member.
     static let latency = 80
+    /// How long an fsync takes on a healthy disk, in milliseconds.
     static let syncTime = 60
     /// The milliseconds between two checks for lost writes. It's also the longest step that `run` takes.
     private static let checkInterval = 10
@@ -75,7 +76,9 @@ package final class Sandbox {
     var watches: [(stream: WatchStreamID, member: MemberID)] = []
     var diskAnimation = DiskAnimation()
     var inventoryRecorder = InventoryRecorder()
+    /// The saved snapshots, by file name.
     var backups: [String: Backup] = [:]
+    /// The most recently granted lease, which commands can refer to as `last`.
     var lastLease = LeaseID.none
     var pendingDrops: [PendingDrop] = []
 
@@ -88,8 +91,10 @@ package final class Sandbox {
         cluster.reportConnections()
     }
 
-    /// Lets the simulated time pass until `time`, in milliseconds.
+    /// Advances the simulated clock to `time`, in milliseconds.
     package func run(until time: Int) {
+        // The trace doesn't have everything that the page shows, so we run in short steps and inspect the members in
+        // between. While the disk viewer is open, we stop every millisecond to catch its intermediate states.
         while cluster.now < time {
             let nextCheck = (cluster.now / Self.checkInterval + 1) * Self.checkInterval
             let isViewingDisk = diskAnimation.member != nil
@@ -104,7 +109,7 @@ package final class Sandbox {
         }
     }
 
-    /// Executes a line of the prompt. What it prints, now or later, is part of the film.
+    /// Executes a line entered at the prompt. Whatever it prints, now or later, becomes part of `animation`.
     package func perform(_ text: String) {
         lines.append(Line(text: text, time: cluster.now))
         do throws(PromptError) {
@@ -116,6 +121,7 @@ package final class Sandbox {
             printError(error.description, as: .invalidCommand)
         }
 
+        // Make the command's immediate effects visible without advancing the clock.
         cluster.traceLinkChanges()
         cluster.reportConnections()
         cluster.run(for: 0)
@@ -144,7 +150,7 @@ package final class Sandbox {
         return try grammar.parse(words)
     }
 
-    /// What Tab could turn the last word into.
+    /// Returns the Tab completions for the line's last word.
     package func completions(of line: String) -> [String] {
         grammar.completions(of: line)
     }
@@ -152,7 +158,7 @@ package final class Sandbox {
     /// The index of the newest line. A command that finishes later saves this, so it can print under its own line.
     var lastLineIndex: Int { lines.count - 1 }
 
-    /// Adds to the output of a line, by default of the last one.
+    /// Appends output to the line with the given index, or by default to the newest one.
     func print(_ text: String, as kind: CommandOutput.Kind = .text, detail: String? = nil, for line: Int? = nil) {
         let line = line ?? lastLineIndex
         let isTable = !kind.isError && !text.isEmpty && !lines[line].tableHeader.isEmpty
@@ -178,12 +184,12 @@ package final class Sandbox {
         return grammar
     }
 
-    /// The members that these words name.
+    /// Looks up members by name, skipping any other words.
     func members(in words: some Sequence<String>) -> [MemberID] {
         words.compactMap { word in currentMembers.first { cluster.name(of: $0) == word } }
     }
 
-    /// The `leader`, or a `follower`.
+    /// Returns the leader if `role` is "leader", and otherwise the first running follower.
     func member(inRole role: String) throws(PromptError) -> MemberID {
         let follower = currentMembers.first { cluster.member($0).isRunning && cluster.member($0).role == .follower }
         guard let id = role == "leader" ? cluster.leader : follower else {

@@ -1,4 +1,8 @@
-// Setup.swift: the cluster with which a sandbox begins.
+// Setup.swift: the configuration that a sandbox's cluster starts with.
+//
+// The page describes a cluster in a few words, such as "3 7 paper majority": three members, random seed 7, the `paper`
+// style, and the safety rule "majority" turned off. A style is a preset for the members' options. They exist because
+// etcd's refinements to Raft prevent some of the very situations that a story or challenge sets out to show.
 //
 // READ NEXT  CommandDispatch.swift
 
@@ -11,22 +15,23 @@ import Simulation
 
 package struct Setup {
     enum Style: String {
-        /// Elections as in etcd.
+        /// Elections work as in etcd: candidates run a pre-vote, and a leader steps down if it loses quorum.
         case etcd
         /// As in etcd up to 3.4, where pre-votes were off by default.
         case legacy
-        /// As in the Raft paper: no pre-votes, and a leader does not step down when it is alone.
+        /// As in the Raft paper: no pre-votes, and a leader doesn't step down when it loses quorum.
         case paper
-        /// The same, but a timer runs out only when the command `timeout` says so, and the client waits forever.
+        /// Like `paper`, but the user starts elections with the `timeout` command, and the client waits forever.
         case manual
-        /// As `etcd`, but the members also have the IDs of etcd and publish their addresses, as an operator expects.
+        /// Like `etcd`, but members get the IDs that real ones would and publish their URLs, for operator exercises.
         case operated
-        /// As `manual`, with one entry in each message. Figure 8 of the paper needs that.
+        /// Elections are manual too, and each message carries one entry, as needed to recreate the paper's Figure 8.
         case stepwise
-        /// As `paper`, but a snapshot replaces the log after every seven entries.
+        /// Like `paper`, but a snapshot replaces the log after every seven entries.
         case forgetful
     }
 
+    /// The supported numbers of members.
     static let sizes = 1...7
     /// The default of `--initial-cluster-token`.
     static let defaultToken = "etcd-cluster"
@@ -42,10 +47,10 @@ package struct Setup {
     let size: Int
     let seed: UInt64
     let style: Style
-    /// The rule that is off.
+    /// The Raft safety rule to turn off, to show what goes wrong without it. Nil for a correct cluster.
     let disabledRule: SafetyRule?
 
-    /// The words are the number of members, the seed, the style, and perhaps the name of a rule.
+    /// Parses the number of members, the seed, the style and, optionally, the name of a rule to disable.
     package init(_ words: [String]) throws(PromptError) {
         guard words.count >= 3, let size = Int(words[0]), Self.sizes.contains(size) else {
             throw PromptError("a simulated cluster must have 1 to 7 members")
@@ -76,11 +81,12 @@ package struct Setup {
         settings.member.snapshotCount = Self.unreachableSnapshotCount
         settings.member.checksReconfiguration = true
 
+        // Keep running after an invariant is violated, so that the user can watch the consequences.
         settings.checksRules = false
         settings.member.raft.flaws = disabledRule?.raftFlaws ?? []
 
+        // The user should see the election timers run out, so turn off the shortcuts that skip them.
         settings.member.shortensFirstElection = false
-        // A reader should see the election timers run out.
         settings.member.electsEarly = false
         settings.member.raft.heartbeatTicks = Self.heartbeatTicks
 

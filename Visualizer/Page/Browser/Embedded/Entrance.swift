@@ -1,14 +1,18 @@
-// Entrance.swift: the one function that JavaScript calls. It reads a request, and writes the reply.
+// Entrance.swift: the entry point of the WebAssembly module that simulates a cluster in the browser.
 //
-//     start 3 7 paper majority     a new sandbox: members, seed, style, and perhaps a rule that is off
-//     run 1500                     lets the time pass until 1500 ms
-//     do put x 1                   a line of the prompt
-//     complete get co              what Tab could complete, one choice per line
-//     animation                    what has happened, as JSON
-//     trace election 7             the trace of a demo with a seed, and
-//     replay election 7            the data of its replay: tests compare both with those of the native program
+// WebAssembly functions can't take or return strings. So the page (SimulatorWorker.js) calls `reply` without arguments,
+// and we read a text request and write the reply one byte at a time, through the imports in runtime.h.
 //
-// The reply to the first three is empty, or it says what is wrong.
+//     start 3 7 paper majority     Creates a sandbox: members, seed, style, and optionally a rule to disable.
+//     run 1500                     Advances the simulated clock to 1500 ms.
+//     do put x 1                   Executes a line at the prompt.
+//     complete get co              Lists the Tab completions, one per line.
+//     animation                    Returns the run so far as JSON.
+//     trace election 7             Runs a built-in scenario with a seed, and returns its trace.
+//     replay election 7            Does the same, but returns its replay data.
+//
+// The first three have an empty reply, except that `start` returns an error message for an invalid setup. The last two
+// let tests compare this build with the native one. Only our own code sends requests, so a malformed one traps.
 
 import Bytes
 import Diagrams
@@ -19,10 +23,12 @@ import Sandbox
 import Simulation
 import TraceModel
 
+/// The current simulation. Nil until a `start` request succeeds.
 private var sandbox: Sandbox?
 
 @_expose(wasm, "reply") @_cdecl("reply")
 func reply() {
+    // The request ends with -1, which doesn't convert to a byte.
     var bytes: [UInt8] = []
     while let byte = UInt8(exactly: page_read()) { bytes.append(byte) }
     let request = String(decoding: bytes, as: UTF8.self)
@@ -38,6 +44,7 @@ private func reply(to request: String) -> String {
 
     switch verb {
     case "start":
+        // Free the previous cluster before allocating the next.
         sandbox = nil
         do {
             sandbox = Sandbox(try Setup(Array(words.dropFirst())))

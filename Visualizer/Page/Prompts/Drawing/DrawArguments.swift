@@ -4,11 +4,11 @@
 //
 //     out.svg     the output file, like `-o out.svg`
 //     traces/     a source, if that path exists (only in `visualizer`, and only without `--from` or `--tag`)
-//     3           an episode, like `--episode 3`
+//     3           an episode (a numbered election, write, read or log repair), like `--episode 3`
 //     10-20       part of the timeline, like `--time 10-20`
-//     n1, color   a member or a key
+//     n1, color   the subject: a member or a key to draw
 //
-// When that guesses wrong, say because a directory is named after a member, the options are unambiguous.
+// If this guesses wrong, say because a directory is named after a member, the user can give explicit options instead.
 //
 // READ NEXT  DrawCommand.swift
 
@@ -21,7 +21,7 @@ extension DrawGrammar {
         let needsSources = tool == .visualizer && command.subcommand != .demo && !command.hasInput
         for word in arguments {
             if isOutputFile(word, of: command.subcommand) {
-                // Among sources, it may have come from a wildcard, as in `visualizer timeline incident/*`.
+                // Don't overwrite a file that may have come from a wildcard, as in `visualizer timeline incident/*`.
                 if needsSources, isPath(word) { throw PromptError("`\(word)` exists; to replace it, use `-o \(word)`") }
                 try command.set(.output, to: word)
             } else if needsSources, isPath(word) {
@@ -32,7 +32,7 @@ extension DrawGrammar {
         }
 
         if needsSources, !command.hasInput, !command.has(.list) {
-            // What we took for a key may be a mistyped path. Trying to read it gives the better error.
+            // No source was found, so the subject may be a mistyped path. Trying to read it gives the better error.
             guard let path = command.subject.take() else {
                 throw PromptError(
                     "`\(command.subcommand.name)` needs a SOURCE to read; \(helpHint(for: command.subcommand))")
@@ -45,7 +45,7 @@ extension DrawGrammar {
         }
     }
 
-    /// `visualizer` also reads logs and traces, so it only writes such a file if `-o` names it.
+    /// Whether the word's extension marks it as the file to write.
     private func isOutputFile(_ word: String, of subcommand: DrawSubcommand) -> Bool {
         guard subcommand != .explain, let format = OutputFormat(ofFile: word) else { return false }
         if tool == .draw { return true }
@@ -76,6 +76,7 @@ extension DrawGrammar {
         let takesKey = [.write, .read, .mvcc].contains(kind)
         let mayBeKey = takesKey && command.subject == nil && command.episode == nil
 
+        // The MVCC diagram has no episodes, so even a number is a key there.
         if Int(word) != nil, kind != .mvcc {
             try command.set(.episode, to: word)
         } else if Filter.timeRange(word) != nil, !mayBeKey {
@@ -100,7 +101,8 @@ extension DrawGrammar {
         command.subject = word
     }
 
-    /// A timeline can be drawn for any key prefix, so it would silently accept a mistyped or misplaced source as one.
+    /// Whether a timeline's argument was probably meant as a file. A timeline can be drawn for any key prefix, so
+    /// without this check it would silently accept a mistyped or misplaced source as one.
     private func looksLikeSource(_ word: String) -> Bool {
         if word.contains("." as Character) { return true }
 

@@ -1,7 +1,13 @@
 // DrawCommand.swift: a drawing command after parsing, and the diagram request that it stands for.
 //
-// Values are checked as they are set. Some checks have to wait for the traces, because `draw 3` doesn't say which kind
-// of diagram it is.
+// `DrawGrammar` fills in a `DrawCommand` from the command line of `visualizer` or `draw`. It's validated in stages:
+//
+//     1  set                Each option's value is converted and checked.
+//     2  checkCombination   Options that contradict each other, or would be ignored, are rejected.
+//     3  choose, setLevel   The options are checked against the kind of diagram.
+//
+// The last stage has to wait until the traces are loaded. `draw 3` asks for the third episode on the timeline, and only
+// the traces can say whether that's an election, a write, a read or a log repair.
 //
 // READ NEXT  DrawHelp.swift
 
@@ -19,20 +25,25 @@ package struct DrawCommand {
     }
 
     package let subcommand: DrawSubcommand
+    /// The files and directories to read.
     package var sources: [String] = []
     /// The member, key, Kubernetes object or scenario to draw.
     package internal(set) var subject: String?
+    /// The number of the episode to draw, as shown on the timeline.
     package private(set) var episode: Int?
     /// The diagram that the subcommand or `--diagram` names.
     package private(set) var diagram: DiagramKind?
     package var level = DiagramLevel.plain
     package private(set) var filter = Filter()
+    /// Nil if neither `--format` nor the output file's extension specifies one.
     package private(set) var format: OutputFormat?
+    /// The width of text output in columns, or nil for the default.
     package private(set) var width: Int?
     package private(set) var seed: UInt64 = 1
     package private(set) var endpoints: [String] = []
     package private(set) var traces: [String] = []
     package private(set) var revisions: ClosedRange<Int>?
+    /// The Kubernetes resourceVersion given with `--stale`.
     package private(set) var staleVersion: Int?
     private var color = ColorChoice.auto
     /// The unparsed value of each option that was given. If an option is repeated, this is its last value.
@@ -63,6 +74,7 @@ package struct DrawCommand {
 
     // MARK: Values
 
+    /// Records an option, and converts its value unless it's free-form text.
     mutating func set(_ option: DrawOption, to text: String) throws(PromptError) {
         if has(option), [.episode, .skipEvent, .output].contains(option) {
             throw PromptError("\(option.flag) can be given only once, and `\(text)` is a second value for it")
@@ -98,7 +110,7 @@ package struct DrawCommand {
         }
     }
 
-    /// Without `--format`, the output file's extension decides.
+    /// Derives the format from the output file's extension, unless `--format` was given.
     mutating func inferFormat() throws(PromptError) {
         guard format == nil, let name = output?.split(separator: "/").last, name.contains("." as Character) else {
             return
@@ -113,6 +125,7 @@ package struct DrawCommand {
 
     // MARK: Combinations
 
+    /// Throws if the options and arguments don't make sense together.
     func checkCombination() throws(PromptError) {
         if subcommand != .demo, episode != nil, let subject {
             throw PromptError("unexpected argument `\(subject)`; choose an episode by its number or by name, not both")
@@ -140,7 +153,7 @@ package struct DrawCommand {
         }
         guard subcommand == .demo else { return nil }
 
-        // A replay has controls instead of filters.
+        // An HTML replay has interactive controls, so the options that filter a diagram don't apply to it.
         let common: [DrawOption] = [.output, .format, .seed, .skipEvent]
         if format == .html { return Mode(usage: "--format html", options: common + [.title, .predict]) }
         return Mode(usage: "SCENARIO", options: common + DrawOption.drawing + [.diagram, .width, .color])
@@ -166,12 +179,13 @@ package struct DrawCommand {
         request.isFigureOnly = has(.figure)
     }
 
-    /// What a prompt should draw from its cluster's history.
+    /// Builds the diagram request for a prompt, which draws its own cluster's history.
     package func request(in history: CausalHistory) throws(PromptError) -> (kind: DiagramKind, request: DiagramRequest)
     {
         var request = DiagramRequest(history, filter: filter, title: title)
         request.isAtPrompt = true
 
+        // Hide the background traffic from the `load` command, unless the user asked for a specific request.
         if filter.request == nil { request.filter.hiddenKeys = [LoadRequest.prefix] }
 
         let kind: DiagramKind

@@ -16,13 +16,14 @@ import TraceModel
 package struct DrawGrammar {
     package enum Tool: String { case visualizer, draw }
 
+    /// What a command line asks for.
     package enum Action {
         case help(String)
         case run(DrawCommand)
     }
 
     let tool: Tool
-    /// Chooses the word that the user probably meant.
+    /// Given a mistyped word and the valid ones, returns the one that the user probably meant, if any.
     let closestMatch: (String, [String]) -> String?
     /// Whether a word names an existing file or directory.
     let isPath: (String) -> Bool
@@ -57,6 +58,7 @@ package struct DrawGrammar {
             throw unknownOptionError(flag, in: explicitSubcommand ?? .diagram(.timeline))
         }
 
+        // Options go first, because `--from` and `--tag` change what the arguments mean.
         var command = DrawCommand(try subcommand(startingWith: line.arguments.first))
         for (option, value) in line.options {
             try requireSupport(for: option, in: command.subcommand)
@@ -73,6 +75,7 @@ package struct DrawGrammar {
         return .run(command)
     }
 
+    /// Determines the subcommand from the first argument, which is nil if there are no arguments.
     private func subcommand(startingWith word: String?) throws(PromptError) -> DrawSubcommand {
         guard let word else { return .diagram(.timeline) }
         if let named = DrawSubcommand(named: word) {
@@ -80,6 +83,7 @@ package struct DrawGrammar {
             throw PromptError("`\(word)` isn't available here; run `visualizer \(word)` in a shell")
         }
 
+        // A file, an episode number or a time range implies the timeline. Anything else is probably a typo.
         let isFile = isPath(word) || word.contains { $0 == "." || $0 == "/" }
         if isFile || Int(word) != nil || Filter.timeRange(word) != nil { return .diagram(.timeline) }
 
@@ -114,7 +118,7 @@ package struct DrawGrammar {
 /// A command line, split into options and arguments.
 private struct SplitLine {
     var arguments: [String] = []
-    /// An option without a value has an empty one, and `--from` appears once for each source.
+    /// The options in order. The value is empty if the option takes none, and `--from` appears once for each source.
     var options: [(option: DrawOption, value: String)] = []
     var unknownFlags: [String] = []
     private var remaining: ArraySlice<String>

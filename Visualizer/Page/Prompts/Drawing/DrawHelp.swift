@@ -1,6 +1,7 @@
 // DrawHelp.swift: help and Tab completion for `visualizer` and `draw`.
 //
-// The overview only lists the subcommands. Each of those has its own help, with just the options that it accepts.
+// Both are generated from the tables in DrawTable.swift, plus the fixed paragraphs at the end of this file. The
+// overview only lists the subcommands. Each subcommand has its own help, with just the options that it accepts.
 //
 // READ NEXT  EtcdctlCalls.swift
 
@@ -16,6 +17,7 @@ extension DrawGrammar {
     /// The number of spaces between the longest term and its description.
     private static let columnGap = 2
 
+    /// The top-level help.
     var overview: String {
         var rows = subcommands.map { HelpRow(term: $0.name, description: $0.helpText) }
         rows.append(HelpRow(term: "EPISODE", description: "open a numbered episode of the timeline"))
@@ -40,7 +42,8 @@ extension DrawGrammar {
         return sections.joined(separator: "\n\n")
     }
 
-    /// The row that Tab completes from, given the words typed after `draw` so far.
+    /// Describes `draw` as an ordinary prompt command, so that the prompt's Tab completion can handle it. The syntax
+    /// depends on the subcommand, which is the first of the `words` entered after `draw`.
     func syntax(after words: [String]) -> CommandSyntax {
         let subcommand = words.first.flatMap { DrawSubcommand(named: $0) } ?? .diagram(.timeline)
         let names = (subcommands.map(\.name) + [DrawSubcommand.mvccAlias]).joined(separator: "|")
@@ -79,6 +82,7 @@ extension DrawGrammar {
         return rows.map { "  " + TextPage.fitted($0.term, width) + $0.description }.joined(separator: "\n")
     }
 
+    /// The text that follows a subcommand's options in the help of `visualizer`.
     private func notes(on subcommand: DrawSubcommand) -> String {
         switch subcommand {
         case .diagram(.timeline): Self.traceSources + "\nThe ordinary logs of any etcd work too, but only show roles."

@@ -51,7 +51,7 @@ package enum DrawSubcommand: Equatable, Sendable {
         }
     }
 
-    /// The argument that chooses what to draw, in the notation of CommandTable.swift.
+    /// The argument that chooses what to draw, in the notation of CommandSyntax.swift. Nil if there is none.
     var argument: String? {
         switch self {
         case .diagram(.timeline): "[FROM-TO|KEY|MEMBER]"
@@ -64,7 +64,7 @@ package enum DrawSubcommand: Equatable, Sendable {
         }
     }
 
-    /// Any other option is an error, so that none is silently ignored.
+    /// The accepted options, in the order of the help. Any other is an error, so that none is silently ignored.
     var options: [DrawOption] {
         let input: [DrawOption] = [.from, .tag]
         let output: [DrawOption] = [.output, .format, .width, .color]
@@ -85,20 +85,27 @@ package enum DrawSubcommand: Equatable, Sendable {
         }
     }
 
+    /// Whether a prompt's `draw` has this subcommand. `visualizer` has all of them.
     var isAvailableAtPrompt: Bool { ![.storage, .explain, .demo, .export].contains(self) }
 }
 
+/// A command-line option. The raw value is its name without the dashes, and `syntax` says what it does.
 package enum DrawOption: String, CaseIterable, Sendable {
     case help
 
+    // Where to read from.
     case from, tag, traces, endpoints, cacert, cert, key, user
 
+    // What to write.
     case output, format, width, color, title, figure, predict, redact
 
+    // Which part of a trace to draw, and in how much detail.
     case episode, lecture, details, time, members, keys, request, terms, indexes, window, all
 
+    // Which Kubernetes changes to draw.
     case last, revisions, name, namespace, stale
 
+    // Which simulation `demo` runs.
     case list, diagram, seed, steps
     case listEvents = "list-events"
     case skipEvent = "skip-event"
@@ -132,6 +139,7 @@ package enum DrawOption: String, CaseIterable, Sendable {
         ![.from, .traces, .endpoints, .cacert, .cert, .key, .user].contains(self)
     }
 
+    /// Whether this drawing option makes sense for the given kind of diagram.
     fileprivate func applies(to kind: DiagramKind) -> Bool {
         switch self {
         case .time: kind == .timeline
@@ -190,6 +198,7 @@ package enum DrawOption: String, CaseIterable, Sendable {
         }
     }
 
+    /// Returns the option's line in a subcommand's help. A few options need a more specific description there.
     func helpText(in subcommand: DrawSubcommand) -> String {
         switch (self, subcommand) {
         case (.key, .explain): "show who wrote, changed or deleted this key"

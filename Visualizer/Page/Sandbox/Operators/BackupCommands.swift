@@ -1,8 +1,11 @@
-// BackupCommands.swift: `etcdctl snapshot save`, and `etcdutl snapshot status` and `restore`.
+// BackupCommands.swift: the sandbox's `snapshot save`, `snapshot status` and `snapshot restore` commands.
 //
-// A saved file is the copy of its database that a member sends, without the checksum that the server adds. The code
-// that reads and restores it is that of etcdutl (SnapshotRestore.swift). `--name` also says on which machine the tool runs,
-// and that machine starts from the new directory from then on.
+// These let the user practice disaster recovery. `save` asks a member for a copy of its database, which we keep in
+// memory under the given file name, without the checksum that a real server appends. `status` and `restore` work
+// offline, using the same code as etcdutl (SnapshotRestore.swift).
+//
+// A real operator runs the restore on each machine in turn. The sandbox has only one prompt, so `--name` also selects
+// the machine, whose disk is replaced with one that holds the restored data directory.
 //
 // READ NEXT  Inventory.swift
 
@@ -25,8 +28,9 @@ struct Backup {
     let status: SnapshotStatus
     let store: Inventory.Store
 
-    /// Nil if the database is damaged.
+    /// Nil if the database is corrupt.
     init?(_ bytes: ByteSlice) {
+        // The readers below only borrow the bytes.
         defer { withExtendedLifetime(bytes) {} }
         guard let version = try? FrozenVersion(mapping: bytes.view, fileLength: bytes.count),
             let file = try? BoltFile(mapping: bytes.view, fileLength: bytes.count),
@@ -46,6 +50,7 @@ extension Sandbox {
     /// The trace stores revisions as `Int`, which has 32 bits in the browser. This leaves room for further writes.
     private static let maxRestoredRevision: Int64 = 2_000_000_000
 
+    /// Builds the call for `snapshot save`. Formatting its response also stores the backup.
     func snapshotSaveCall(to file: String) throws(PromptError) -> EtcdctlCall {
         guard backups.count < Self.maxBackups || backups[file] != nil else {
             throw PromptError("this page can only hold three files")
@@ -56,7 +61,7 @@ extension Sandbox {
         }
     }
 
-    /// `snapshot status` and `snapshot restore`.
+    /// Executes `snapshot status` or `snapshot restore`.
     func runSnapshotCommand(_ command: PromptCommand) throws(PromptError) {
         let file = command.words[1]
         guard let backup = backups[file] else { throw PromptError("stat \(file): no such file or directory") }
@@ -121,6 +126,7 @@ extension Sandbox {
         return member
     }
 
+    /// Restores a backup onto a new disk and puts that disk in the named machine, without starting the member.
     private func install(
         _ backup: Backup, for member: FoundingMember, on name: String, bump: Int64
     ) throws(PromptError) -> RestoredData {

@@ -1,9 +1,11 @@
-// Inventory.swift: what an operator sees: the machines, who counts for a majority, and the saved files.
+// Inventory.swift: records the operator's view of the sandbox: its machines, cluster health and backups.
 //
-// No trace has these. A member that has not started records nothing, and no event says which keys a restored database
-// contains. The sandbox therefore looks at the members themselves, and keeps a survey whenever it differs from the
-// last one. That begins with the first command of an operator. MachineAnimation.js lays the surveys over the film, and
-// RepairGrader.js reads from them what clients could see.
+// The page gets most of its data from the trace, but that isn't enough to show a repair. A member that hasn't started
+// records no events, and no event lists the keys in a restored database. So once the user starts acting as an operator,
+// we also inspect the simulated members directly, and save an `Inventory` whenever the result changes.
+//
+// MachineAnimation.js adds the inventories to the animation. RepairGrader.js uses them to work out what clients could
+// have seen during a repair.
 //
 // READ NEXT  SHA1.swift
 
@@ -16,6 +18,7 @@ import Replay
 import Simulation
 
 struct Inventory: Equatable {
+    /// The contents of a database or a backup.
     struct Store: Equatable {
         var revision = Revision.zero
         var writes: [StoredWrite] = []
@@ -32,7 +35,6 @@ struct Inventory: Equatable {
         let store: Store
     }
 
-    /// A member in the eyes of its cluster. It works if it runs, can write to its disk, and can be reached.
     struct MemberHealth: Equatable {
         let name: String
         let isLearner: Bool
@@ -40,6 +42,7 @@ struct Inventory: Equatable {
         let isHealthy: Bool
     }
 
+    /// A cluster as one of its members sees it.
     struct ClusterHealth: Equatable {
         let cluster: ClusterID
         let members: [MemberHealth]
@@ -47,6 +50,7 @@ struct Inventory: Equatable {
         let upToDateLeader: String?
     }
 
+    /// A saved backup.
     struct File: Equatable {
         let name: String
         let store: Store
@@ -68,11 +72,11 @@ struct InventoryRecorder {
     var isEnabled = false
     /// The members that were added or restored, and have not run since.
     var unstarted: Set<MemberID> = []
-    /// Whether a member has begun its log again, after a restore or with a wiped disk.
+    /// Whether a member has restarted its Raft log from scratch, after a restore or with a wiped disk.
     var reusesIndexes = false
-    /// What each member had when it last ran.
+    /// Each member's last known store, which we keep showing while it's down.
     private var stores: [MemberID: Inventory.Store] = [:]
-    /// How often its disk had changed by then. A compaction changes the disk, but not the revision.
+    /// How many changes each member's disk had seen when we read its store.
     private var diskChanges: [MemberID: Int] = [:]
     /// Each inventory, with the simulated millisecond at which it was taken.
     private var history: [(time: Int, inventory: Inventory)] = []
@@ -176,6 +180,7 @@ struct InventoryRecorder {
 
     // MARK: - JSON
 
+    /// Writes the saved inventories in the format that SandboxData.js documents.
     func write(to json: inout JSONWriter) {
         // The same write appears in many stores, so we list each one once at the end and refer to it by index.
         var writeIndexes: [StoredWrite: Int] = [:]
@@ -220,6 +225,7 @@ struct InventoryRecorder {
 }
 
 extension Sandbox {
+    /// Brings the machines in line with the membership and takes an inventory, if operator commands are in use.
     func recordInventory() {
         guard inventoryRecorder.isEnabled else { return }
         provisionMachines()

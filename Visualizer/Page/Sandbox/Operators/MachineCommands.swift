@@ -1,7 +1,10 @@
-// MachineCommands.swift: `member` and `endpoint`, and the simulated machines behind them.
+// MachineCommands.swift: the sandbox's simulated machines, and the operator commands that refer to them.
 //
-// Each machine has a name and an address, such as n4 and 10.0.0.4. `member add` only tells the cluster about it. The
-// machine then waits with an empty disk until the command `start` runs a member there.
+// To practice replacing a member, you have to tell it apart from the machine that it runs on. A machine has a fixed
+// name and address, such as n4 and 10.0.0.4, and can host members with different IDs over time.
+//
+// As in real etcd, `member add` only tells the cluster to expect a new member. We then prepare its machine with an
+// empty disk, and nothing runs there until the user enters `start`.
 //
 // READ NEXT  BackupCommands.swift
 
@@ -12,11 +15,13 @@ import Prompts
 import Raft
 import Simulation
 
+/// The names and peer URLs of the available machines.
 enum Machine {
     static let names = (1...9).map { "n\($0)" }
 
     static func url(of name: String) -> String { "http://10.0.0.\(name.dropFirst()):2380" }
 
+    /// Returns the name of the machine with exactly these peer URLs, if there is one.
     static func name(at urls: [String]) -> String? { names.first { [url(of: $0)] == urls } }
 
     /// The value of `--initial-cluster` for these machines.
@@ -32,6 +37,7 @@ enum Machine {
 }
 
 extension Sandbox {
+    /// Builds the call for a `member` command. Names are resolved using the membership known to the member `id`.
     func memberCall(_ command: PromptCommand, at id: MemberID) throws(PromptError) -> EtcdctlCall {
         var ids: [String: MemberID] = [:]
         for peer in cluster.member(id).membership?.peers ?? [] { ids[Machine.name(at: peer.peerURLs) ?? ""] = peer.id }
@@ -41,7 +47,7 @@ extension Sandbox {
         }
     }
 
-    /// `endpoint status` and `endpoint health`. Prints once every member has replied or timed out.
+    /// Executes `endpoint status` or `endpoint health`. Prints once every member has replied or timed out.
     func queryEndpoints(_ command: PromptCommand) {
         let line = lastLineIndex
         let endpoints = command.endpoints.map { members(in: $0) } ?? currentMembers
@@ -49,6 +55,7 @@ extension Sandbox {
         for id in endpoints {
             let name = cluster.name(of: id)
 
+            // A line can only track one request, so each member gets a hidden line of its own.
             lines.append(Line(text: "endpoint \(command.words[0])", time: cluster.now, isAutomatic: true))
             send(report.call, to: id) { [unowned self] output in
                 let latency = nanoseconds(fromMilliseconds: cluster.now - lines[line].time)
@@ -71,6 +78,7 @@ extension Sandbox {
                 guard let name = Machine.name(at: peer.peerURLs) else { continue }
                 cluster.traceName(name, of: peer.id, on: leader)
 
+                // If a previous member's data is still on the machine, the user has to wipe it first.
                 guard cluster.currentMember(of: name)?.hasData != true else { continue }
                 cluster.install(
                     Bootstrap(own: peer.id, of: membership.clusterID, peers: []), on: name, with: cluster.newDisk())
@@ -94,7 +102,8 @@ extension Sandbox {
         return true
     }
 
-    /// `start n3 --force-new-cluster`. As in a server, the flag has no effect on a member without data.
+    /// Executes `start --force-new-cluster`, which restarts a member as the only one in its cluster, to recover from
+    /// losing quorum. As with a real server, the flag has no effect on a member without data.
     func forceNewCluster(on id: MemberID) throws(PromptError) {
         try requireDataLossAllowed()
         let member = cluster.member(id)

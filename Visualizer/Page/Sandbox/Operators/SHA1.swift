@@ -1,6 +1,8 @@
-// SHA1.swift: the hash from which the IDs of a new cluster are computed (Bootstrap.swift), as FIPS 180-4 defines it.
+// SHA1.swift: the SHA-1 hash function, as specified in FIPS 180-4.
 //
-// The server and the tools take it from OpenSSL, which a browser tab does not have.
+// etcd derives member and cluster IDs from a SHA-1 hash (Bootstrap.swift), and the sandbox should show the same IDs as
+// a real cluster. The server and tools use OpenSSL for this, but that isn't available in the browser. Nothing here is
+// used for security. The section numbers, constants and the variable names a to e all come from the standard.
 //
 // SHOWN BY   test_operating_in_browser.py, which compares the IDs with those of etcd
 // READ NEXT  InspectionCommands.swift
@@ -21,6 +23,7 @@ func sha1(_ message: ByteView) -> ByteSlice {
     while padded.count % blockBytes != blockBytes - lengthBytes { padded.append(0 as UInt8) }
     padded.append(bigEndian: 8 * UInt64(message.count))
 
+    // Start from the initial hash value (5.3.1) and mix in one block at a time.
     var state: [UInt32] = [0x6745_2301, 0xEFCD_AB89, 0x98BA_DCFE, 0x1032_5476, 0xC3D2_E1F0]
     for blockStart in stride(from: 0, to: padded.count, by: blockBytes) {
         let offsets = stride(from: blockStart, to: blockStart + blockBytes, by: wordBytes)
