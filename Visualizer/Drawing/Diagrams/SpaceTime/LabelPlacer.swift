@@ -6,6 +6,17 @@
 // READ NEXT  LogFigure.swift
 
 struct LabelPlacer {
+    /// A line segment, such as a message's arrow.
+    struct Line {
+        let start: Point
+        let end: Point
+
+        /// Returns the line's x coordinate at a given height. The line must not be horizontal.
+        fileprivate func x(atY y: Double) -> Double {
+            start.x + (end.x - start.x) * (y - start.y) / (end.y - start.y)
+        }
+    }
+
     struct Area {
         let x: ClosedRange<Double>
         let y: ClosedRange<Double>
@@ -15,33 +26,47 @@ struct LabelPlacer {
             y = (center.y - abs(height) / 2)...(center.y + abs(height) / 2)
         }
 
-        /// Whether a line that isn't horizontal passes through the area.
-        fileprivate func isCrossed(from start: Point, to end: Point) -> Bool {
-            let heights = min(start.y, end.y)...max(start.y, end.y)
-            guard heights.overlaps(y), start.y != end.y else { return false }
-            let shared = heights.clamped(to: y)
-            let ends = [shared.lowerBound, shared.upperBound].map {
-                start.x + (end.x - start.x) * ($0 - start.y) / (end.y - start.y)
-            }
-            return x.overlaps(min(ends[0], ends[1])...max(ends[0], ends[1]))
+        var height: Double { y.upperBound - y.lowerBound }
+
+        fileprivate func overlaps(_ other: Area) -> Bool { x.overlaps(other.x) && y.overlaps(other.y) }
+
+        /// Returns whether a line passes through the area. Horizontal lines are ignored, as arrows run between lanes.
+        fileprivate func isCrossed(by line: Line) -> Bool {
+            let lineYs = min(line.start.y, line.end.y)...max(line.start.y, line.end.y)
+            guard lineYs.overlaps(y), line.start.y != line.end.y else { return false }
+
+            // Clip the line to the area's top and bottom, and see if what's left overlaps the area horizontally.
+            let clippedYs = lineYs.clamped(to: y)
+            let topX = line.x(atY: clippedYs.lowerBound)
+            let bottomX = line.x(atY: clippedYs.upperBound)
+            return x.overlaps(min(topX, bottomX)...max(topX, bottomX))
         }
     }
 
+    /// Points added to a label's width, to keep it clear of its neighbors.
+    private static let horizontalPadding = 2.0
+    /// Points taken off a label's height, which already includes blank line spacing.
+    private static let verticalTrim = 1.0
+
     let extent: ClosedRange<Double>
     var areas: [Area] = []
-    var lines: [(from: Point, to: Point)] = []
+    var lines: [Line] = []
 
     /// Returns the center that the label got, or nil if there's no room at any of them.
     mutating func place(_ label: RichText, at centers: [Point]) -> Point? {
+        let width = label.reservedWidth + Self.horizontalPadding
+        let height = label.height - Self.verticalTrim
         for center in centers {
-            let area = Area(center: center, width: label.width * 1.04 + 2, height: label.height - 1)
-            guard extent.contains(area.x.lowerBound), extent.contains(area.x.upperBound),
-                !areas.contains(where: { $0.x.overlaps(area.x) && $0.y.overlaps(area.y) }),
-                !lines.contains(where: { area.isCrossed(from: $0.from, to: $0.to) })
-            else { continue }
+            let area = Area(center: center, width: width, height: height)
+            guard isFree(area) else { continue }
             areas.append(area)
             return center
         }
         return nil
+    }
+
+    private func isFree(_ area: Area) -> Bool {
+        guard extent.contains(area.x.lowerBound), extent.contains(area.x.upperBound) else { return false }
+        return !areas.contains(where: area.overlaps) && !lines.contains(where: area.isCrossed)
     }
 }

@@ -15,53 +15,70 @@ import Trace
 import TraceModel
 
 struct SpaceTimeAxis {
-    /// Two instants that should be at least this many points apart.
-    struct Distance {
+    /// Asks for two instants to be at least `distance` points apart.
+    private struct Constraint {
         let from: Instant
         let to: Instant
-        let points: Double
+        let distance: Double
     }
 
     static let shortestBreak: Int64 = 50_000_000
-    private static let foldFactor = 4.0
-    /// The minimum distances may take up this much of the axis. Beyond that, they all shrink.
-    private static let shareOfDistances = 0.8
+    /// A break's share of the axis, relative to all the short gaps together.
+    private static let breakWeight = 4.0
+    /// Minimum distances may use this fraction of the axis, so that some is left to show the passage of time.
+    private static let maxConstrainedFraction = 0.8
+    /// Enough to narrow the scale down to about a hundredth of a point.
+    private static let searchIterations = 16
 
     private let instants: [Instant]
-    private let distances: [Instant: [Distance]]
+    private let constraintsByEnd: [Instant: [Constraint]]
     private var positions: [Instant: Double] = [:]
 
-    /// Time after `end` gets no room of its own.
-    init(_ all: [Instant], _ wanted: [Distance], end: Int64, across extent: ClosedRange<Double>) {
-        instants = Set(all + wanted.flatMap { [$0.from, $0.to] }).sorted()
-        distances = Dictionary(grouping: wanted) { $0.to }
-
-        let gaps = zip(instants.prefix(1) + instants, instants).map { min($1.moment, end) - min($0.moment, end) }
-        let shortTime = Double(max(1, gaps.filter { $0 < Self.shortestBreak }.reduce(0, +)))
-        let weights = gaps.map { $0 < Self.shortestBreak ? Double($0) / shortTime : Self.foldFactor }
-
+    /// Spreads events across `extent`. After `lastMoment`, only the constraints keep them apart.
+    private init(
+        _ events: [Instant], _ constraints: [Constraint], lastMoment: Int64, across extent: ClosedRange<Double>
+    ) {
+        instants = Set(events + constraints.flatMap { [$0.from, $0.to] }).sorted()
+        constraintsByEnd = Dictionary(grouping: constraints) { $0.to }
+        let weights = gapWeights(upTo: lastMoment)
         let width = extent.upperBound - extent.lowerBound
-        let needed = layout(weights, scale: 0, squeeze: 1).values.max() ?? 0
-        let squeeze = min(1, Self.shareOfDistances * width / max(1, needed))
 
-        // The width grows with the scale, so a binary search finds the scale that fills the axis.
-        var scales = 0...width
-        for _ in 0..<16 {
-            let middle = (scales.lowerBound + scales.upperBound) / 2
-            let isTooWide = layout(weights, scale: middle, squeeze: squeeze).values.max() ?? 0 > width
-            scales = isTooWide ? scales.lowerBound...middle : middle...scales.upperBound
+        // See how much space the constraints need by themselves. If it's too much, shrink them all by the same factor.
+        let constrainedWidth = layout(weights, scale: 0, shrinkFactor: 1).values.max() ?? 0
+        let shrinkFactor = min(1, Self.maxConstrainedFraction * width / max(1, constrainedWidth))
+
+        // The layout gets wider as the scale grows, so a binary search finds the largest scale that fits.
+        var lowScale = 0.0
+        var highScale = width
+        for _ in 0..<Self.searchIterations {
+            let scale = (lowScale + highScale) / 2
+            let usedWidth = layout(weights, scale: scale, shrinkFactor: shrinkFactor).values.max() ?? 0
+            if usedWidth > width {
+                highScale = scale
+            } else {
+                lowScale = scale
+            }
         }
-        positions = layout(weights, scale: scales.lowerBound, squeeze: squeeze).mapValues { $0 + extent.lowerBound }
+        positions = layout(weights, scale: lowScale, shrinkFactor: shrinkFactor).mapValues { $0 + extent.lowerBound }
     }
 
-    /// Puts each instant as far left as its gap and its minimum distances allow.
-    private func layout(_ weights: [Double], scale: Double, squeeze: Double) -> [Instant: Double] {
+    /// Returns the relative width of the gap before each instant.
+    private func gapWeights(upTo lastMoment: Int64) -> [Double] {
+        let moments = instants.map { min($0.moment, lastMoment) }
+        let gaps = moments.indices.map { index -> Int64 in index == 0 ? 0 : moments[index] - moments[index - 1] }
+        let shortGapTotal = Double(max(1, gaps.filter { $0 < Self.shortestBreak }.reduce(0, +)))
+        return gaps.map { $0 < Self.shortestBreak ? Double($0) / shortGapTotal : Self.breakWeight }
+    }
+
+    /// Puts each instant as far left as its gap and its constraints allow. `scale` is in points per unit of weight.
+    private func layout(_ weights: [Double], scale: Double, shrinkFactor: Double) -> [Instant: Double] {
         var positions: [Instant: Double] = [:]
         var x = 0.0
         for (instant, weight) in zip(instants, weights) {
             x += weight * scale
-            for distance in distances[instant] ?? [] {
-                if let start = positions[distance.from] { x = max(x, start + distance.points * squeeze) }
+            for constraint in constraintsByEnd[instant] ?? [] {
+                guard let start = positions[constraint.from] else { continue }
+                x = max(x, start + constraint.distance * shrinkFactor)
             }
             positions[instant] = x
         }
@@ -72,8 +89,9 @@ struct SpaceTimeAxis {
 
     /// The positions of the folded waits.
     var breaks: [Double] {
-        zip(instants, instants.dropFirst()).filter { $1.moment - $0.moment >= Self.shortestBreak }.map {
-            (x($0) + x($1)) / 2
+        zip(instants, instants.dropFirst()).compactMap { earlier, later in
+            guard later.moment - earlier.moment >= Self.shortestBreak else { return nil }
+            return (x(earlier) + x(later)) / 2
         }
     }
 
@@ -81,9 +99,10 @@ struct SpaceTimeAxis {
 
     /// Interpolates between the instants around a moment.
     func x(at moment: Int64) -> Double {
-        let next = instants.first { $0.moment >= moment }
-        let previous = instants.last { $0.moment < moment }
-        guard let next, let previous else { return (next ?? previous).map(x) ?? 0 }
+        guard let first = instants.first, let last = instants.last else { return 0 }
+        guard let previous = instants.last(where: { $0.moment < moment }) else { return x(first) }
+        guard let next = instants.first(where: { $0.moment >= moment }) else { return x(last) }
+
         let fraction = Double(moment - previous.moment) / Double(next.moment - previous.moment)
         return x(previous) + fraction * (x(next) - x(previous))
     }
@@ -92,10 +111,10 @@ struct SpaceTimeAxis {
 // MARK: The minimum distances
 
 extension SpaceTimeAxis {
-    /// How many points each thing needs, including its label.
-    private enum Room {
+    /// How many points each kind of shape needs, including its label.
+    private enum MinWidth {
         static let dot = 20.0
-        static let state = 44.0
+        static let stateChange = 44.0
         static let minorMessage = 24.0
         static let message = 36.0
         static let messageWithFields = 62.0
@@ -103,6 +122,10 @@ extension SpaceTimeAxis {
         static let labeledFsync = 72.0
         static let longestWait = 100.0
     }
+
+    /// How far the lanes extend past the first and last events. An election needs more, to label the old and new roles.
+    private static let electionMargins = (left: 40.0, right: 54.0)
+    private static let requestMargins = (left: 16.0, right: 36.0)
 
     /// `lanes` is the extent of the lanes, which begin before the first step and end after the last.
     init(_ figure: EpisodeFigure, across lanes: ClosedRange<Double>) {
@@ -112,46 +135,56 @@ extension SpaceTimeAxis {
         // Next to a request's long wait, quick things have to look short.
         let isCompact = !isElection && list.longestWait != nil
         let messages = list.steps.flatMap { $0.incoming + $0.outgoing }
-        var distances = messages.flatMap { Self.distances(for: $0, in: list, isCompact: isCompact) }
+        var constraints = messages.flatMap { Self.constraints(for: $0, in: list, isCompact: isCompact) }
+        constraints += Self.constraints(for: list.steps, isElection: isElection, isCompact: isCompact)
+        if let constraint = Self.longestWaitConstraint(in: list) { constraints.append(constraint) }
 
-        var previous: [MemberID: EpisodeStep] = [:]
-        for step in list.steps {
-            if let fsync = step.fsync, let end = fsync.end, !step.isOpenFsync {
-                distances.append(
-                    Distance(
-                        from: fsync.start, to: end,
-                        points: isElection || isCompact ? Room.unlabeledFsync : Room.labeledFsync))
-            }
-            guard let before = previous.updateValue(step, forKey: step.member) else { continue }
-            let hasLongLabel = before.change != nil || isElection && before.textColor != .plain
-            distances.append(
-                Distance(from: before.instant, to: step.instant, points: hasLongLabel ? Room.state : Room.dot))
-        }
-
-        // The longest wait should look long, however crowded the rest is.
-        if let legs = list.longestWait?.legs, legs.count == 1,
-            let from = list.steps.last(where: { $0.moment == legs[0].start }),
-            let to = list.steps.first(where: { $0.moment == legs[0].end })
-        {
-            distances.append(Distance(from: from.instant, to: to.instant, points: Room.longestWait))
-        }
-
-        // An election's lanes need room at both ends for the roles before and after it.
-        let extent = (lanes.lowerBound + (isElection ? 40 : 16))...(lanes.upperBound - (isElection ? 54 : 36))
-        self.init(
-            list.steps.map(\.instant) + messages.map(\.sent), distances, end: list.steps.last?.moment ?? 0,
-            across: extent)
+        let margins = isElection ? Self.electionMargins : Self.requestMargins
+        let extent = (lanes.lowerBound + margins.left)...(lanes.upperBound - margins.right)
+        let events = list.steps.map(\.instant) + messages.map(\.sent)
+        self.init(events, constraints, lastMoment: list.steps.last?.moment ?? 0, across: extent)
     }
 
-    private static func distances(for message: StepMessage, in list: StepList, isCompact: Bool) -> [Distance] {
-        guard let received = message.received, let last = list.steps.last?.instant else { return [] }
-        let isMinor = message.isLate || message.content.type == .preVoteResp || message.sent.moment < list.origin
-        let hasFields = !isCompact && [.app, .vote].contains(message.content.type)
-        let slope = Distance(
-            from: message.sent, to: received,
-            points: isMinor ? Room.minorMessage : hasFields ? Room.messageWithFields : Room.message)
+    /// Makes a delivered message's arrow wide enough for its label.
+    private static func constraints(for message: StepMessage, in list: StepList, isCompact: Bool) -> [Constraint] {
+        guard let received = message.received, let lastStep = list.steps.last?.instant else { return [] }
+        let type = message.content.type
+        let isMinor = message.isLate || type == .preVoteResp || message.sent.moment < list.origin
+        let showsFields = !isCompact && (type == .app || type == .vote)
+        let fullWidth = showsFields ? MinWidth.messageWithFields : MinWidth.message
+        let width = isMinor ? MinWidth.minorMessage : fullWidth
+        var constraints = [Constraint(from: message.sent, to: received, distance: width)]
 
-        // A message that arrives after the last step mustn't look like its cause.
-        return [slope] + (received > last ? [Distance(from: last, to: received, points: Room.dot)] : [])
+        // A message that arrives after the last step has to stay clear of it, or it would look like that step's cause.
+        if received > lastStep { constraints.append(Constraint(from: lastStep, to: received, distance: MinWidth.dot)) }
+        return constraints
+    }
+
+    /// Makes fsync bars visible, and keeps each member's consecutive steps apart.
+    private static func constraints(for steps: [EpisodeStep], isElection: Bool, isCompact: Bool) -> [Constraint] {
+        let fsyncWidth = isElection || isCompact ? MinWidth.unlabeledFsync : MinWidth.labeledFsync
+        var constraints: [Constraint] = []
+        var latestSteps: [MemberID: EpisodeStep] = [:]
+        for step in steps {
+            if let fsync = step.fsync, let end = fsync.end, !step.isUnfinishedFsync {
+                constraints.append(Constraint(from: fsync.start, to: end, distance: fsyncWidth))
+            }
+            if let previous = latestSteps[step.member] {
+                let hasLongLabel = previous.change != nil || (isElection && previous.textColor != .plain)
+                let distance = hasLongLabel ? MinWidth.stateChange : MinWidth.dot
+                constraints.append(Constraint(from: previous.instant, to: step.instant, distance: distance))
+            }
+            latestSteps[step.member] = step
+        }
+        return constraints
+    }
+
+    /// Makes the longest wait look long, however crowded the rest is. Nil unless it's one interval between two steps.
+    private static func longestWaitConstraint(in list: StepList) -> Constraint? {
+        guard let legs = list.longestWait?.legs, legs.count == 1 else { return nil }
+        guard let before = list.steps.last(where: { $0.moment == legs[0].start }),
+            let after = list.steps.first(where: { $0.moment == legs[0].end })
+        else { return nil }
+        return Constraint(from: before.instant, to: after.instant, distance: MinWidth.longestWait)
     }
 }

@@ -10,178 +10,261 @@ import Trace
 import TraceModel
 
 struct SpaceTimeLanes {
+    /// A range of x coordinates over which something, such as a member's role, stays the same.
+    struct LaneSpan<Value> {
+        let extent: ClosedRange<Double>
+        let value: Value
+    }
+
+    struct PartitionLine {
+        let extent: ClosedRange<Double>
+        let y: Double
+    }
+
+    static let pageMargin = 4.0
+    /// Where the lanes start and end. The members' names go to their left.
+    static let left = 66.0
+    static let right = SlidePage.width - pageMargin
+    static let laneHeight = 14.0
+    static let dotSize = 12.0
+    static let fontSize = 8.5
+    private static let nameFontSize = 10.0
+    private static let nameWidth = left - 12
+    private static let statusWidth = left - 10
+    private static let labelExtent = (left - 4)...right
+    /// The distance from the heading to the first lane's center. Only a member's lane has labels above it.
+    private static let topMargin = (member: 19.0, client: 12.0)
+    private static let minSpanWidth = 1.0
+
     var page: SlidePage
     let figure: EpisodeFigure
     let members: [MemberID]
     let axis: SpaceTimeAxis
-    /// The middle of the first lane, and the distance to the next.
-    let top: Double
+    /// The center of the top lane, and the distance from one lane's center to the next.
+    let firstLaneY: Double
     let laneSpacing: Double
-    /// The free room between the lanes, and inside them.
-    var betweenLanes: LabelPlacer
-    var insideLanes: LabelPlacer
-    /// The dots that have been drawn.
-    var marks: [LabelPlacer.Area] = []
-
-    static let left = 66.0
-    static let right = SlidePage.width - 4
-    static let laneHeight = 14.0
-    static let fontSize = 8.5
+    /// The obstacles for labels that go between the lanes, and for those that go inside one.
+    var betweenLanes = LabelPlacer(extent: labelExtent)
+    var insideLanes = LabelPlacer(extent: labelExtent)
+    /// The areas covered by the steps' dots.
+    var dots: [LabelPlacer.Area] = []
 
     var formatter: CaptionFormatter { figure.formatter }
     var steps: [EpisodeStep] { figure.stepList.steps }
 
-    init(_ figure: EpisodeFigure, numbered: [Int], on page: SlidePage, pitch: Double) {
+    /// Draws the figure at the bottom of `page`. `numberedSteps` has the indexes of the steps with a caption.
+    init(_ figure: EpisodeFigure, numberedSteps: [Int], on page: SlidePage, laneSpacing: Double) {
         self.figure = figure
         self.page = page
-        self.laneSpacing = pitch
-        members = Self.order(of: figure)
+        self.laneSpacing = laneSpacing
+        members = Self.laneOrder(of: figure)
         axis = SpaceTimeAxis(figure, across: Self.left...Self.right)
-        top = page.bottom + (figure.client == nil ? 19 : 12)
-        betweenLanes = LabelPlacer(extent: (Self.left - 4)...Self.right)
-        insideLanes = betweenLanes
+        firstLaneY = page.bottom + (figure.client == nil ? Self.topMargin.member : Self.topMargin.client)
 
         self.page.canvas.hasArrowsOnTop = true
-        for member in members { drawLane(of: member) }
-        drawWalls()
+        for member in members {
+            drawLane(of: member)
+            drawHeader(of: member)
+        }
+        drawPartitionLines()
         drawClient()
-        let arrows = steps.flatMap { drawArrows(of: $0) }
+        let arrowGroups = steps.flatMap { drawArrows(of: $0) }
         for (index, step) in steps.enumerated() {
-            drawMark(of: step, number: numbered.firstIndex(of: index).map { $0 + 1 })
+            let captionNumber = numberedSteps.firstIndex(of: index).map { $0 + 1 }
+            drawMark(of: step, number: captionNumber)
         }
 
-        addLabels(to: arrows, numbered: numbered)
+        addLabels(arrowGroups: arrowGroups, numberedSteps: numberedSteps)
         drawAxis()
     }
 
     // MARK: Positions
 
-    /// The member that broadcasts goes in the middle, so that few arrows cross a lane. The client's member or the old
-    /// leader goes on top.
-    private static func order(of figure: EpisodeFigure) -> [MemberID] {
-        let oldLeader =
-            figure.client == nil ? figure.stepList.phases.phase(at: figure.stepList.initialMoment).newestLeader : nil
+    /// Orders the lanes so that few arrows have to cross one, and each side of a partition stays together.
+    private static func laneOrder(of figure: EpisodeFigure) -> [MemberID] {
+        // An election starts with the old leader on top. A request's figure already has the contacted member there.
+        let list = figure.stepList
+        let isElection = figure.client == nil
+        let oldLeader = isElection ? list.phases.phase(at: list.initialMoment).newestLeader : nil
         var order = figure.groupedBySide(figure.members.sorted { $0 == oldLeader && $1 != oldLeader })
-        let hasWall = figure.stepList.steps.contains {
-            !figure.stepList.phases.phase(at: $0.moment).partitionBoundaries(in: order).isEmpty
+
+        // Reordering could put a partition line between the client and its member, as if the client were cut off too.
+        let hasPartition = list.steps.contains { step in
+            !list.phases.phase(at: step.moment).partitionBoundaries(in: order).isEmpty
         }
-        if hasWall, figure.client != nil { return order }
-        if let hub = figure.broadcaster, let index = order.firstIndex(of: hub),
-            figure.stepList.steps.contains(where: { $0.outgoing.count > 1 })
-        {
+        if hasPartition, !isElection { return order }
+
+        // Move the member that broadcasts to the middle, so that its arrows fan out in both directions.
+        let hasBroadcast = list.steps.contains { $0.outgoing.count > 1 }
+        if hasBroadcast, let broadcaster = figure.broadcaster, let index = order.firstIndex(of: broadcaster) {
             order.remove(at: index)
-            order.insert(hub, at: order.count / 2)
+            order.insert(broadcaster, at: order.count / 2)
         }
         return figure.groupedBySide(order)
     }
 
-    func y(_ member: MemberID) -> Double {
-        top + laneSpacing * Double((members.firstIndex(of: member) ?? 0) + (figure.client == nil ? 0 : 1))
+    /// Returns the y coordinate of a lane's center.
+    func laneY(of member: MemberID) -> Double {
+        let clientLanes = figure.client == nil ? 0 : 1
+        let index = members.firstIndex(of: member) ?? 0
+        return firstLaneY + laneSpacing * Double(clientLanes + index)
     }
+
+    func partitionLineY(belowMemberAt index: Int) -> Double { laneY(of: members[index]) + laneSpacing / 2 }
+
+    func hasLane(for step: EpisodeStep) -> Bool { step.isAtClient || members.contains(step.member) }
 
     func position(of step: EpisodeStep) -> Point {
-        Point(axis.x(step.instant), step.isAtClient ? top : y(step.member))
+        Point(axis.x(step.instant), step.isAtClient ? firstLaneY : laneY(of: step.member))
     }
 
-    /// The visible intervals of something that the phases say about a member, with their horizontal extents.
-    func visibleIntervals<Value: Equatable>(of member: MemberID, _ value: (Phase) -> Value?) -> [(
-        extent: ClosedRange<Double>, value: Value
-    )] {
-        let first = figure.stepList.initialMoment
-        let last = steps.compactMap { $0.change?.after.start }.reduce(axis.end, max)
-        var visible = figure.stepList.phases.filter { $0.start <= last && ($0.end > first || $0.length == 0) }
 
-        // The members cut or restore their links one by one, and the states in between would only be slivers.
-        for change in steps.compactMap(\.change) {
-            for index in visible.indices where (change.moment..<change.after.start).contains(visible[index].start) {
-                for (peer, state) in change.after.value.members {
-                    visible[index].value.members[peer]?.unreachable = state.unreachable
+    func roleSpans(of member: MemberID) -> [LaneSpan<Timeline.Bar>] {
+        spans(for: member) { roleBar(of: member, in: $0) }
+    }
+
+    /// Returns the parts of a member's lane in which `condition` holds. Pass `.none` if it isn't about one member.
+    func extents(for member: MemberID, where condition: (Phase) -> Bool) -> [ClosedRange<Double>] {
+        spans(for: member, condition).filter(\.value).map(\.extent)
+    }
+
+    var partitionLines: [PartitionLine] {
+        members.indices.flatMap { index in
+            let partitioned = extents(for: .none) { $0.partitionBoundaries(in: members).contains(index) }
+            return partitioned.map { PartitionLine(extent: $0, y: partitionLineY(belowMemberAt: index)) }
+        }
+    }
+
+    /// Splits a member's lane wherever `property` changes. Skips spans where it's nil, and those too narrow to see.
+    private func spans<Value: Equatable>(for member: MemberID, _ property: (Phase) -> Value?) -> [LaneSpan<Value>] {
+        // Wrapping the value keeps the nil intervals for now, so that we can tell which intervals are really first and
+        // last. Those two extend to the lane's ends.
+        let intervals = visiblePhases.joined { Optional(property($0)) }
+        var spans: [LaneSpan<Value>] = []
+        for (index, interval) in intervals.enumerated() {
+            let start = index == 0 ? Self.left : xOfStateChange(at: interval.start, of: member)
+            let end = index == intervals.count - 1 ? Self.right : xOfStateChange(at: interval.end, of: member)
+            guard end - start >= Self.minSpanWidth, let value = interval.value else { continue }
+            spans.append(LaneSpan(extent: start...end, value: value))
+        }
+        return spans
+    }
+
+    /// The phases during the time that the figure covers.
+    private var visiblePhases: [Interval<Phase>] {
+        let changes = steps.compactMap(\.change)
+        let firstMoment = figure.stepList.initialMoment
+        let lastMoment = changes.map(\.after.start).reduce(axis.end, max)
+        var phases = figure.stepList.phases.filter {
+            $0.start <= lastMoment && ($0.end > firstMoment || $0.length == 0)
+        }
+
+        // Members cut or restore their links one by one. The states in between would only show up as slivers, so we
+        // give those phases the connectivity that the change ends with.
+        for change in changes {
+            for index in phases.indices where (change.moment..<change.after.start).contains(phases[index].start) {
+                for (member, finalState) in change.after.value.members {
+                    phases[index].value.members[member]?.unreachable = finalState.unreachable
                 }
             }
         }
-        let x = { (moment: Int64) in
-            let own = steps.last { $0.member == member && $0.moment == moment && $0.changesState }
-            return own.map { axis.x($0.instant) } ?? axis.x(at: moment)
+        return phases
+    }
+
+    /// Lines a state change up with the step that caused it, since steps with the same timestamp can be drawn apart.
+    private func xOfStateChange(at moment: Int64, of member: MemberID) -> Double {
+        let cause = steps.last { $0.member == member && $0.moment == moment && $0.changesState }
+        guard let cause else { return axis.x(at: moment) }
+        return axis.x(cause.instant)
+    }
+
+    /// Returns the bar for a member's role, or nil if it isn't in the cluster. This is a simpler version of the
+    /// timeline's bar, in which only leaders and candidates get their term's color so that they stand out.
+    private func roleBar(of member: MemberID, in phase: Phase) -> Timeline.Bar? {
+        guard var bar = formatter.names.bar(of: member, in: phase), let state = phase.members[member] else {
+            return nil
         }
-        let all = visible.joined { Optional(value($0)) }
-        return all.indices.compactMap { index in
-            let start = index == 0 ? Self.left : x(all[index].start)
-            let end = index == all.count - 1 ? Self.right : x(all[index].end)
-            return end - start < 1 ? nil : all[index].value.map { (start...end, $0) }
+        if state.isAwaitingAdd, !state.leads { return nil }
+        if !state.isUp || state.isFrozen || state.leads { return bar }
+        if state.role == .candidate {
+            bar.style = Palette.entry(ofTerm: state.term.rawValue, isCommitted: false, isDurable: true)
+            return bar
         }
+
+        // Everyone else is gray. The label mentions a fault if there is one, or else the term in an election.
+        let role = phase.members[member].role
+        let style = BoxStyle(fill: Palette.followerBackground, line: Palette.white).drawn(isInferred: state.isInferred)
+        if let fault = formatter.names.fault(of: member, in: phase) {
+            return Timeline.Bar(labels: ["\(role), \(fault)", fault], style: style, color: Palette.fault)
+        }
+        let labels = figure.client == nil ? ["\(role), term \(state.term)", role] : [role]
+        return Timeline.Bar(labels: labels, style: style, color: Palette.muted)
     }
 
     // MARK: Shapes
 
     @discardableResult
-    mutating func bar(
-        _ extent: ClosedRange<Double>, _ y: Double, height: Double = laneHeight, _ look: BoxStyle,
-        isGround: Bool = false
+    mutating func drawBar(
+        _ extent: ClosedRange<Double>, y: Double, height: Double = laneHeight, _ style: BoxStyle,
+        isBackground: Bool = false
     ) -> LabelPlacer.Area {
         let center = Point((extent.lowerBound + extent.upperBound) / 2, y)
         let width = extent.upperBound - extent.lowerBound
-        page.canvas.box(at: center, width: width, height: height, look, isGround: isGround)
+        page.canvas.box(at: center, width: width, height: height, style, isGround: isBackground)
         return LabelPlacer.Area(center: center, width: width, height: height)
     }
 
-    /// The timeline's bar, except that Raft's three roles are the only ones. A term's color is kept for its leader and
-    /// candidates, so that they stand out.
-    func role(of member: MemberID, in phase: Phase) -> Timeline.Bar? {
-        guard var bar = formatter.names.bar(of: member, in: phase), let state = phase.members[member] else {
-            return nil
-        }
-        if state.isAwaitingAdd, !state.leads { return nil }
-        guard state.isUp, !state.isFrozen, !state.leads else { return bar }
-        if state.role == .candidate {
-            bar.style = Palette.entry(ofTerm: state.term.rawValue, isCommitted: false, isDurable: true)
-            return bar
-        }
-        let role = phase.members[member].role
-        let labels = formatter.names.fault(of: member, in: phase).map { ["\(role), \($0)", $0] }
-        let usual = figure.client == nil ? ["\(role), term \(state.term)", role] : [role]
-        return Timeline.Bar(
-            labels: labels ?? usual,
-            style: BoxStyle(fill: Palette.followerBackground, line: Palette.white).drawn(isInferred: state.isInferred),
-            color: labels == nil ? Palette.muted : Palette.fault)
-    }
-
     private mutating func drawLane(of member: MemberID) {
-        let y = y(member)
-        for (extent, role) in visibleIntervals(of: member, { role(of: member, in: $0) }) { bar(extent, y, role.style) }
-        for (extent, _) in visibleIntervals(of: member, { formatter.names.fault(of: member, in: $0) }) {
-            bar(extent, y, height: Self.laneHeight + 1, BoxStyle(line: Palette.fault, lineWidth: 1.1))
-        }
-        betweenLanes.areas.append(
-            .init(center: Point(SlidePage.width / 2, y), width: SlidePage.width, height: Self.laneHeight))
+        let y = laneY(of: member)
+        for role in roleSpans(of: member) { drawBar(role.extent, y: y, role.value.style) }
 
-        // The margin has the state in which the episode found the member, unless its role is about to change.
+        let faults = spans(for: member) { formatter.names.fault(of: member, in: $0) }
+        let faultOutline = BoxStyle(line: Palette.fault, lineWidth: 1.1)
+        for fault in faults { drawBar(fault.extent, y: y, height: Self.laneHeight + 1, faultOutline) }
+
+        let center = Point(SlidePage.width / 2, y)
+        betweenLanes.areas.append(LabelPlacer.Area(center: center, width: SlidePage.width, height: Self.laneHeight))
+    }
+
+    /// Writes a member's name in the left margin, with its initial status underneath if there's space.
+    private mutating func drawHeader(of member: MemberID) {
+        let y = laneY(of: member)
+        let fullName = formatter.names.withoutDomains[member]
+        let name = Typography.fitted(fullName, width: Self.nameWidth, size: Self.nameFontSize, isBold: true)
+        guard let status = initialStatus(of: member), status.height < laneSpacing - Self.nameFontSize else {
+            drawLaneName(name, y: y)
+            return
+        }
+
+        let raisedNameY = y - 4
+        let statusTop = y + 1.5
+        drawLaneName(name, y: raisedNameY)
+        page.canvas.write(status, at: Point(Self.pageMargin, statusTop + status.height / 2))
+    }
+
+    mutating func drawLaneName(_ name: String, y: Double) {
+        page.canvas.write(RichText(name, size: Self.nameFontSize, isBold: true), at: Point(Self.pageMargin, y))
+    }
+
+    /// Describes a member's initial fault or role. Nil if it has no fault and an election is about to change roles.
+    private func initialStatus(of member: MemberID) -> RichText? {
+        func status(_ text: String, _ color: Color) -> RichText {
+            RichText(wrapping: text, width: Self.statusWidth, size: 7.5, color)
+        }
         let phase = figure.stepList.phases.phase(at: figure.stepList.initialMoment)
-        let fault = formatter.names.fault(of: member, in: phase)
-        let name = Typography.fitted(
-            formatter.names.withoutDomains[member], width: Self.left - 12, size: 10, isBold: true)
-        let state = RichText(
-            wrapping: fault.map { phase.members[member]?.leads == true ? "leader, " + $0 : $0 }
-                ?? phase.members[member].role.lowercased(), width: Self.left - 10, size: 7.5,
-            fault == nil ? Palette.muted : Palette.fault)
-        let showsState = (figure.client != nil || fault != nil) && state.height < laneSpacing - 10
-        page.canvas.write(RichText(name, size: 10, isBold: true), at: Point(4, showsState ? y - 4 : y))
-        if showsState { page.canvas.write(state, at: Point(4, y + 1.5 + state.height / 2)) }
+        let state = phase.members[member]
+        if let fault = formatter.names.fault(of: member, in: phase) {
+            return status(state?.leads == true ? "leader, " + fault : fault, Palette.fault)
+        }
+        return figure.client == nil ? nil : status(state.role.lowercased(), Palette.muted)
     }
 
-    var partitionLines: [(extent: ClosedRange<Double>, y: Double)] {
-        members.indices.flatMap { index in
-            visibleIntervals(of: .none) { $0.partitionBoundaries(in: members).contains(index) ? true : nil }.map {
-                ($0.extent, y(members[index]) + laneSpacing / 2)
+    private mutating func drawPartitionLines() {
+        for line in partitionLines {
+            for y in [line.y - 1, line.y + 1] {
+                let stroke = drawBar(line.extent, y: y, height: 0.8, Palette.partitionLine)
+                betweenLanes.areas.append(stroke)
             }
         }
     }
-
-    private mutating func drawWalls() {
-        for (extent, y) in partitionLines {
-            for shift in [-1.0, 1] {
-                betweenLanes.areas.append(bar(extent, y + shift, height: 0.8, Palette.partitionLine))
-            }
-        }
-    }
-
 }

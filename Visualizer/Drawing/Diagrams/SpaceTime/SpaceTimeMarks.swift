@@ -15,154 +15,252 @@ extension SpaceTimeLanes {
         let start: Point
         let end: Point
         let color: Color
-        let prefersRight: Bool
+        let prefersLabelOnRight: Bool
         /// Longest first. The first that fits is used.
         let labels: [String]
     }
 
-    mutating func drawClient() {
-        guard let client = figure.client, let first = steps.first,
-            let last = steps.last(where: { $0.isAtClient || $0.isReply })
-        else { return }
-        let slope = 8.0
-        let start = axis.x(first.instant) - slope
-        let end = axis.x(last.instant) + (last.isReply ? slope : 0)
-        let color = last.textColor == .failure ? Palette.fault : Palette.successText
-        let fill = (last.textColor == .failure ? Palette.faulty : Palette.currentValue).fill
-        betweenLanes.areas.append(bar(start...max(start, end), top, BoxStyle(fill: fill, line: color, lineWidth: 0.7)))
-        page.canvas.write(RichText("client", size: 10, isBold: true), at: Point(4, top))
-
-        let command = Typography.fitted(
-            client.command, width: max(20, (end - start) * 0.7), size: Self.fontSize, isBold: true)
-        page.canvas.write(
-            RichText(command, size: Self.fontSize, color: color, isBold: true),
-            at: Point(start + (first.isAtClient ? 16 : 4), top))
-
-        let upper = top + Self.laneHeight / 2
-        let lower = y(first.member) - Self.laneHeight / 2
-        let look = ArrowStyle(color: color, width: 1.1)
-        if !first.isAtClient {
-            line(
-                from: Point(start, upper), to: Point(start + slope, lower), ArrowStyle(color: Palette.text, width: 1.1))
-        }
-        guard last.isReply else { return }
-        line(from: Point(end - slope, lower), to: Point(end, upper), look)
-        let result = RichText(client.result, size: Self.fontSize, color: color, isBold: true)
-        let isOutside = end + result.width * 1.04 + 8 < Self.right
-        page.canvas.write(result, at: Point(end + (isOutside ? 3 : -3), top), isOutside ? .left : .right)
+    private enum LineWidth {
+        static let normal = 1.1
+        static let late = 0.7
+        static let undelivered = 0.6
     }
 
-    private mutating func line(from start: Point, to end: Point, _ look: ArrowStyle) {
-        page.canvas.arrow(from: start, to: end, look, classes: "message")
-        betweenLanes.lines.append((start, end))
-        insideLanes.lines.append((start, end))
+    private mutating func drawLine(from start: Point, to end: Point, _ style: ArrowStyle) {
+        page.canvas.arrow(from: start, to: end, style, classes: "message")
+        let line = LabelPlacer.Line(start: start, end: end)
+        betweenLanes.lines.append(line)
+        insideLanes.lines.append(line)
+    }
+
+    // MARK: - The client
+
+    private enum ClientLayout {
+        /// Clients aren't traced, so we don't know how long their messages took. Their arrows get this fixed width.
+        static let arrowWidth = 8.0
+        /// The command may fill this fraction of the bar, which leaves space for the result.
+        static let commandFraction = 0.7
+        static let minCommandWidth = 20.0
+        static let commandIndent = 4.0
+        static let resultGap = 3.0
+        static let resultMargin = 8.0
+    }
+
+    /// Draws the client's wait as a bar in the top lane, with arrows for its request and the response.
+    mutating func drawClient() {
+        guard let client = figure.client, let firstStep = steps.first,
+            let lastStep = steps.last(where: { $0.isAtClient || $0.isReply })
+        else { return }
+
+        let start = axis.x(firstStep.instant) - ClientLayout.arrowWidth
+        let end = axis.x(lastStep.instant) + (lastStep.isReply ? ClientLayout.arrowWidth : 0)
+        let hasFailed = lastStep.textColor == .failure
+        let color = hasFailed ? Palette.fault : Palette.successText
+        let fill = hasFailed ? Palette.faulty.fill : Palette.currentValue.fill
+        let bar = drawBar(start...max(start, end), y: firstLaneY, BoxStyle(fill: fill, line: color, lineWidth: 0.7))
+        betweenLanes.areas.append(bar)
+        drawLaneName("client", y: firstLaneY)
+
+        // The command goes inside the bar, after the first step's dot if that's in this lane.
+        let commandWidth = max(ClientLayout.minCommandWidth, (end - start) * ClientLayout.commandFraction)
+        let command = Typography.fitted(client.command, width: commandWidth, size: Self.fontSize, isBold: true)
+        let indent = ClientLayout.commandIndent + (firstStep.isAtClient ? Self.dotSize : 0)
+        page.canvas.write(
+            RichText(command, size: Self.fontSize, color: color, isBold: true), at: Point(start + indent, firstLaneY))
+
+        // The request and the response only get an arrow if a member recorded them.
+        let clientEdge = firstLaneY + Self.laneHeight / 2
+        let memberEdge = laneY(of: firstStep.member) - Self.laneHeight / 2
+        if !firstStep.isAtClient {
+            let style = ArrowStyle(color: Palette.text, width: LineWidth.normal)
+            drawLine(from: Point(start, clientEdge), to: Point(start + ClientLayout.arrowWidth, memberEdge), style)
+        }
+        if lastStep.isReply {
+            let style = ArrowStyle(color: color, width: LineWidth.normal)
+            drawLine(from: Point(end - ClientLayout.arrowWidth, memberEdge), to: Point(end, clientEdge), style)
+            drawResult(client.result, color: color, barEnd: end)
+        }
+    }
+
+    /// Writes the result after the client's bar, or inside it if the slide's edge is too close.
+    private mutating func drawResult(_ text: String, color: Color, barEnd: Double) {
+        let result = RichText(text, size: Self.fontSize, color: color, isBold: true)
+        if barEnd + result.reservedWidth + ClientLayout.resultMargin < Self.right {
+            page.canvas.write(result, at: Point(barEnd + ClientLayout.resultGap, firstLaneY), .left)
+        } else {
+            page.canvas.write(result, at: Point(barEnd - ClientLayout.resultGap, firstLaneY), .right)
+        }
+    }
+
+    // MARK: - Messages
+
+    /// An incoming arrow that ends within this distance before an outgoing one competes with it for label space.
+    private static let adjacentArrowDistance = 18.0
+
+    /// The shape of an arrow that has no arrival time to end at.
+    private enum UndeliveredLayout {
+        static let baseWidth = 2.0
+        static let widthPerLane = 9.0
+        /// How far from the center of the receiver's lane it stops, in half lane heights.
+        static let stopDistance = 1.7
+        static let rightMargin = 5.0
+        static let symbolSize = 8.0
+        static let questionMarkOffset = 3.5
     }
 
     /// Returns the arrows, grouped by message type, with those that mattered first.
     mutating func drawArrows(of step: EpisodeStep) -> [[Arrow]] {
-        let rank = { (message: StepMessage) in message.received == nil ? 2 : message.isLate ? 1 : 0 }
         let messages = (step.incoming + step.outgoing).filter {
             members.contains($0.content.from) && members.contains($0.content.to)
         }
         var types: [TraceMessageType] = []
         for message in messages where !types.contains(message.content.type) { types.append(message.content.type) }
+
         return types.map { type in
-            messages.filter { $0.content.type == type }.sorted { rank($0) < rank($1) }.map { drawArrow($0, of: step) }
+            let group = messages.filter { $0.content.type == type }.sorted { $0.timeliness < $1.timeliness }
+            return group.map { drawArrow($0, of: step) }
         }
     }
 
     private mutating func drawArrow(_ message: StepMessage, of step: EpisodeStep) -> Arrow {
         let content = message.content
-        let edge = (y(content.to) > y(content.from) ? 1 : -1) * Self.laneHeight / 2
-        let start = Point(axis.x(message.sent), y(content.from) + edge)
-        let name = formatter.label(of: content, in: step)
-        let labels = (Self.fields(of: content, in: step).map { ["\(name)\n\($0)"] } ?? []) + [name]
+        let pointsDown = laneY(of: content.to) > laneY(of: content.from)
+        let edgeOffset = pointsDown ? Self.laneHeight / 2 : -Self.laneHeight / 2
+        let start = Point(axis.x(message.sent), laneY(of: content.from) + edgeOffset)
 
-        // A request and its reply form a V, with their labels on the outside. But if another message has just arrived
-        // where this one starts, that one's label is on our left.
-        let prefersRight =
-            content.isReply
-            || steps.flatMap { $0.incoming + $0.outgoing }.contains { other in
-                other.content.to == content.from && other.content.from == content.to
-                    && other.received.map { (0..<18).contains(start.x - axis.x($0)) } == true
-            }
+        let color = message.arrowColor
+        let end: Point
         if let received = message.received {
-            let end = Point(axis.x(received), y(content.to) - edge)
-            let color = content.reject ? Palette.fault : message.isLate ? Palette.lateMessage : Palette.text
-            line(from: start, to: end, ArrowStyle(color: color, width: message.isLate ? 0.7 : 1.1))
-            return Arrow(start: start, end: end, color: color, prefersRight: prefersRight, labels: labels)
-        }
-
-        // A message that didn't arrive stops at the partition, or else just short of its receiver.
-        let target = y(content.to) - edge * 1.7
-        let walls = figure.stepList.phases.phase(at: message.sent.moment).partitionBoundaries(in: members).map {
-            y(members[$0]) + laneSpacing / 2
-        }
-        let wall = walls.filter { ($0 - start.y) * ($0 - target) < 0 }.min { abs($0 - start.y) < abs($1 - start.y) }
-        let lanes = abs(y(content.to) - y(content.from)) / laneSpacing
-        let end = Point(min(start.x + 2 + 9 * lanes, Self.right - 5), wall ?? target)
-        let isLost = message.fate != .notRecorded
-        let color = isLost ? Palette.fault : Palette.lateMessage
-        line(from: start, to: end, ArrowStyle(color: color, width: 0.6, head: .none))
-        if isLost {
-            page.cross(at: end)
+            end = Point(axis.x(received), laneY(of: content.to) - edgeOffset)
+            let width = message.isLate ? LineWidth.late : LineWidth.normal
+            drawLine(from: start, to: end, ArrowStyle(color: color, width: width))
         } else {
-            page.canvas.write(RichText("?", color: color, isBold: true), at: Point(end.x + 3.5, end.y), .center)
+            end = endOfUndelivered(message, from: start, edgeOffset: edgeOffset)
+            drawLine(from: start, to: end, ArrowStyle(color: color, width: LineWidth.undelivered, head: .none))
+            markUndelivered(message, at: end)
         }
-        betweenLanes.areas.append(.init(center: end, width: 8, height: 8))
-        return Arrow(start: start, end: end, color: color, prefersRight: prefersRight, labels: labels)
+
+        // A request and its reply form a V, with their labels on the outside. The same goes for any message that leaves
+        // just after one arrived from the opposite direction.
+        let prefersRight = content.isReply || followsOppositeArrow(content, startX: start.x)
+        let labels = labels(for: content, in: step)
+        return Arrow(start: start, end: end, color: color, prefersLabelOnRight: prefersRight, labels: labels)
     }
 
-    /// The fields that a student would check against the paper.
-    private static func fields(of message: TraceMessage, in step: EpisodeStep) -> String? {
-        switch (message.type, step.kind) {
-        case (.vote, _): "term \(message.term), last index \(message.index)"
-        case (.app, .append(let index, _)): "index \(index), term \(message.term)"
-        case (.app, .resend(let index, _)): "index \(index)"
-        default: nil
+    private func followsOppositeArrow(_ message: TraceMessage, startX: Double) -> Bool {
+        steps.flatMap { $0.incoming + $0.outgoing }.contains { other in
+            let isOpposite = other.content.to == message.from && other.content.from == message.to
+            guard isOpposite, let received = other.received else { return false }
+            return (0..<Self.adjacentArrowDistance).contains(startX - axis.x(received))
         }
     }
+
+    /// Returns where an undelivered message stops: at the first partition line, or else just short of its receiver.
+    private func endOfUndelivered(_ message: StepMessage, from start: Point, edgeOffset: Double) -> Point {
+        let receiverY = laneY(of: message.content.to)
+        let targetY = receiverY - edgeOffset * UndeliveredLayout.stopDistance
+        let phase = figure.stepList.phases.phase(at: message.sent.moment)
+        let partitionYs = phase.partitionBoundaries(in: members).map(partitionLineY)
+        let crossedYs = partitionYs.filter { min(start.y, targetY) < $0 && $0 < max(start.y, targetY) }
+        let firstCrossedY = crossedYs.min { abs($0 - start.y) < abs($1 - start.y) }
+
+        let lanesApart = abs(receiverY - laneY(of: message.content.from)) / laneSpacing
+        let x = start.x + UndeliveredLayout.baseWidth + UndeliveredLayout.widthPerLane * lanesApart
+        return Point(min(x, Self.right - UndeliveredLayout.rightMargin), firstCrossedY ?? targetY)
+    }
+
+    /// Ends an arrow with a cross, or with a question mark if the traces don't show whether the message arrived.
+    private mutating func markUndelivered(_ message: StepMessage, at end: Point) {
+        if message.fate == .notRecorded {
+            let center = Point(end.x + UndeliveredLayout.questionMarkOffset, end.y)
+            page.canvas.write(RichText("?", color: message.arrowColor, isBold: true), at: center, .center)
+        } else {
+            page.cross(at: end)
+        }
+        let size = UndeliveredLayout.symbolSize
+        betweenLanes.areas.append(LabelPlacer.Area(center: end, width: size, height: size))
+    }
+
+    /// Returns a message's labels. The longer one adds the fields that a student would check against the Raft paper.
+    private func labels(for message: TraceMessage, in step: EpisodeStep) -> [String] {
+        let name = formatter.label(of: message, in: step)
+        let fields: String
+        switch (message.type, step.kind) {
+        case (.vote, _): fields = "term \(message.term), last index \(message.index)"
+        case (.app, .append(let index, _)): fields = "index \(index), term \(message.term)"
+        case (.app, .resend(let index, _)): fields = "index \(index)"
+        default: return [name]
+        }
+        return ["\(name)\n\(fields)", name]
+    }
+
+    // MARK: - Fsync bars and dots
+
+    private static let fsyncHeight = laneHeight - 3
+    /// Where an unfinished fsync's bar ends, and the arrow that continues it past the lane's end.
+    private static let unfinishedFsyncEnd = right - 8
+    private static let continuationArrow = (start: unfinishedFsyncEnd - 4, end: right + 1)
 
     func extent(of fsync: EpisodeStep.Fsync, in step: EpisodeStep) -> ClosedRange<Double> {
         let start = axis.x(fsync.start)
-        if let end = fsync.end, !step.isOpenFsync { return start...max(start, axis.x(end)) }
+        if let end = fsync.end, !step.isUnfinishedFsync { return start...max(start, axis.x(end)) }
 
-        // An unfinished fsync runs off the edge, unless its process dies first.
-        let death = visibleIntervals(of: step.member) { $0.members[step.member]?.isUp == false ? true : nil }.first {
-            $0.extent.lowerBound >= start
-        }
-        return start...(death?.extent.lowerBound ?? Self.right - 8)
+        // An unfinished fsync runs to the edge of the figure, unless its member goes down first.
+        let downtimes = extents(for: step.member) { phase in phase.members[step.member]?.isUp == false }
+        let nextDowntime = downtimes.first { $0.lowerBound >= start }
+        return start...(nextDowntime?.lowerBound ?? Self.unfinishedFsyncEnd)
     }
 
     mutating func drawMark(of step: EpisodeStep, number: Int?) {
-        guard step.isAtClient || members.contains(step.member) else { return }
+        guard hasLane(for: step) else { return }
         let point = position(of: step)
-        if let fsync = step.fsync {
-            insideLanes.areas.append(
-                bar(extent(of: fsync, in: step), point.y, height: Self.laneHeight - 3, Palette.fsync))
-            if step.isOpenFsync, extent(of: fsync, in: step).upperBound == Self.right - 8 {
-                page.canvas.arrow(
-                    from: Point(Self.right - 12, point.y), to: Point(Self.right + 1, point.y), Palette.message)
-            }
-        }
+        if let fsync = step.fsync { drawFsync(fsync, of: step, y: point.y) }
+
         if let number {
             page.canvas.mark(.dot, at: point, Palette.white, scale: 1.9)
             page.badge(number, at: point, step.color)
-        } else if !step.isOnlyFsync, !formatter.caption(of: step).shortLabel.isEmpty {
-            page.canvas.mark(.ring, at: point, step.color, scale: 0.9)
         } else {
-            return
+            guard !step.isOnlyFsync, !formatter.caption(of: step).shortLabel.isEmpty else { return }
+            page.canvas.mark(.ring, at: point, step.color, scale: 0.9)
         }
-        marks.append(.init(center: point, width: 12, height: 12))
-        insideLanes.areas += marks.suffix(1)
+        let dot = LabelPlacer.Area(center: point, width: Self.dotSize, height: Self.dotSize)
+        dots.append(dot)
+        insideLanes.areas.append(dot)
+    }
+
+    private mutating func drawFsync(_ fsync: EpisodeStep.Fsync, of step: EpisodeStep, y: Double) {
+        let extent = extent(of: fsync, in: step)
+        let bar = drawBar(extent, y: y, height: Self.fsyncHeight, Palette.fsync)
+        insideLanes.areas.append(bar)
+        if step.isUnfinishedFsync, extent.upperBound == Self.unfinishedFsyncEnd {
+            let arrow = Self.continuationArrow
+            page.canvas.arrow(from: Point(arrow.start, y), to: Point(arrow.end, y), Palette.message)
+        }
+    }
+}
+
+extension StepMessage {
+    /// Whether a message arrived in time to affect the outcome.
+    fileprivate enum Timeliness: Comparable { case inTime, late, undelivered }
+
+    fileprivate var timeliness: Timeliness {
+        if received == nil { return .undelivered }
+        return isLate ? .late : .inTime
+    }
+
+    /// Red for a lost message or a rejection, gray for a late or unconfirmed one, and black otherwise.
+    fileprivate var arrowColor: Color {
+        if received == nil { return fate == .notRecorded ? Palette.lateMessage : Palette.fault }
+        if content.reject { return Palette.fault }
+        return isLate ? Palette.lateMessage : Palette.text
     }
 }
 
 extension EpisodeStep {
     fileprivate var isReply: Bool { if case .reply = kind { true } else { false } }
 
-    /// Whether the step is an fsync that outlasts the diagram.
-    var isOpenFsync: Bool {
+    /// Whether the step is an fsync that's still running when the diagram ends.
+    var isUnfinishedFsync: Bool {
         switch kind {
         case .fsyncStarted, .voteUnsaved: true
         default: false
@@ -173,7 +271,7 @@ extension EpisodeStep {
     var isOnlyFsync: Bool {
         switch kind {
         case .fsync, .voteSaved: true
-        default: isOpenFsync
+        default: isUnfinishedFsync
         }
     }
 }

@@ -18,138 +18,183 @@ import Trace
 import TraceModel
 
 struct SpaceTimeSlide {
-    private var page: SlidePage
-    private let figure: EpisodeFigure
-    /// The positions of the steps that get a number and a caption.
-    private let numbered: [Int]
-    var canvas: Canvas { page.canvas }
+    /// One way to trade off text against the figure. It's acceptable if it leaves `requiredSpacing` between lanes.
+    private struct Layout {
+        let fontSize: Double
+        let maxCaptions: Int
+        let requiredSpacing: Double
+    }
 
-    private static let arrowLimit = 13
-    /// The distance between lanes has to leave room for a label, and looks lost beyond the upper bound.
-    private static let pitches = 24.0...66.0
-    /// We take the first font size and number of captions that leave the lanes at least this far apart.
-    private static let choices: [(size: Double, captions: Int, pitch: Double)] = [
-        (10, 7, 52), (9, 7, 40), (9, 6, 34), (8, 6, 31), (8, 5, 27), (8, 3, 27), (8, 1, 0),
+    /// The layouts to try, in order. The more text we've given up, the tighter the lanes we'll accept.
+    private static let layouts = [
+        Layout(fontSize: 10, maxCaptions: 7, requiredSpacing: 52),
+        Layout(fontSize: 9, maxCaptions: 7, requiredSpacing: 40),
+        Layout(fontSize: 9, maxCaptions: 6, requiredSpacing: 34),
+        Layout(fontSize: 8, maxCaptions: 6, requiredSpacing: 31),
+        Layout(fontSize: 8, maxCaptions: 5, requiredSpacing: 27),
+        Layout(fontSize: 8, maxCaptions: 3, requiredSpacing: 27),
+        Layout(fontSize: 8, maxCaptions: 1, requiredSpacing: 0),
     ]
+    /// In points. Closer lanes leave no space for a label between them, and more distant ones look disconnected.
+    private static let minLaneSpacing = 24.0
+    private static let maxLaneSpacing = 66.0
+    /// An election with more arrows than this is too crowded to label, so we start hiding messages.
+    private static let maxArrows = 13
+    private static let footnoteFontSize = 7.5
 
-    init(fitting figure: EpisodeFigure, _ request: DiagramRequest) {
-        var figure = Self.thinned(figure)
+    let canvas: Canvas
 
-        // Without a long wait the axis is nearly linear, and nothing needs pointing out.
-        if figure.stepList.longestWait?.nanoseconds ?? 0 < SpaceTimeAxis.shortestBreak {
+    init(fitting fullFigure: EpisodeFigure, _ request: DiagramRequest) {
+        var figure = fullFigure
+        let isElection = figure.client == nil
+        if isElection { Self.simplifyElection(&figure) }
+
+        // A wait that's too short for an axis break is drawn roughly to scale, so it needs no highlighting.
+        if let wait = figure.stepList.longestWait, wait.nanoseconds < SpaceTimeAxis.shortestBreak {
             figure.stepList.longestWait = nil
         }
 
-        let gaps = Double(max(1, figure.members.count - (figure.client == nil ? 1 : 0)))
-        var choice = (size: 0.0, captions: 0, pitch: 0.0)
-        for (size, captions, wanted) in Self.choices {
-            let tightest = SpaceTimeSlide(
-                figure, request, size: size, captions: captions, pitch: Self.pitches.lowerBound)
-            choice = (size, captions, Self.pitches.lowerBound + (SlidePage.height - 1 - tightest.page.bottom) / gaps)
-            if choice.pitch >= wanted { break }
+        // Try each layout with the lanes as close as possible, and see how far the spare height would spread them.
+        let laneCount = figure.members.count + (isElection ? 0 : 1)
+        let gapCount = Double(max(1, laneCount - 1))
+        var chosen = Self.layouts[0]
+        var spacing = 0.0
+        for layout in Self.layouts {
+            let trial = Self.draw(figure, request, layout: layout, laneSpacing: Self.minLaneSpacing)
+            let spareHeight = SlidePage.height - 1 - trial.bottom
+            chosen = layout
+            spacing = Self.minLaneSpacing + spareHeight / gapCount
+            if spacing >= layout.requiredSpacing { break }
         }
-        let pitch = min(max(choice.pitch, Self.pitches.lowerBound), Self.pitches.upperBound)
-        self.init(figure, request, size: choice.size, captions: choice.captions, pitch: pitch)
+
+        spacing = min(max(spacing, Self.minLaneSpacing), Self.maxLaneSpacing)
+        var page = Self.draw(figure, request, layout: chosen, laneSpacing: spacing)
         if !request.isFigureOnly { page.fillSlide() }
+        canvas = page.canvas
     }
 
-    private init(_ figure: EpisodeFigure, _ request: DiagramRequest, size: Double, captions: Int, pitch: Double) {
-        self.figure = figure
-        numbered = Self.stepsToCaption(in: figure, limit: captions)
+    /// Draws the heading, figure, captions and footnotes, from top to bottom.
+    private static func draw(
+        _ figure: EpisodeFigure, _ request: DiagramRequest, layout: Layout, laneSpacing: Double
+    ) -> SlidePage {
         let heading = request.heading(figure.headline, figure.summary)
-        page = SlidePage(
-            answer: heading.answer, summary: heading.summary,
-            about: figure.formatter.sentences(of: figure.stepList.steps),
-            size: size)
-        page = SpaceTimeLanes(figure, numbered: numbered, on: page, pitch: pitch).page
-        if request.isFigureOnly { return }
+        let altText = figure.formatter.sentences(of: figure.stepList.steps)
+        var page = SlidePage(answer: heading.answer, summary: heading.summary, about: altText, size: layout.fontSize)
 
-        let steps = numbered.map { figure.stepList.steps[$0] }
-        for (index, sentence) in figure.formatter.sentences(of: steps).enumerated() {
-            let time = figure.formatter.timestamp(steps[index].moment - figure.stepList.origin)
-            page.caption(index + 1, at: time, sentence, size: size, steps[index].color)
+        let numberedSteps = stepsToCaption(in: figure, limit: layout.maxCaptions)
+        page = SpaceTimeLanes(figure, numberedSteps: numberedSteps, on: page, laneSpacing: laneSpacing).page
+        if request.isFigureOnly { return page }
+
+        let steps = numberedSteps.map { figure.stepList.steps[$0] }
+        let captions = figure.formatter.sentences(of: steps)
+        for (index, caption) in captions.enumerated() {
+            let timestamp = figure.formatter.timestamp(steps[index].moment - figure.stepList.origin)
+            page.caption(index + 1, at: timestamp, caption, size: layout.fontSize, steps[index].color)
         }
-        page.paragraph((signs + figure.allNotes + request.traceNotes).joined(separator: " "), size: 7.5, Palette.muted)
+
+        let footnotes = legend(for: figure, captions: captions) + figure.allNotes + request.traceNotes
+        page.paragraph(footnotes.joined(separator: " "), size: footnoteFontSize, Palette.muted)
+        return page
     }
 
-    /// An election has three rounds of messages, and more if it fails at first. If that makes too many arrows, we give up
-    /// those that explain least.
-    private static func thinned(_ whole: EpisodeFigure) -> EpisodeFigure {
-        guard whole.client == nil else { return whole }
-        var figure = whole
+    /// Explains the special symbols that appear on the slide.
+    private static func legend(for figure: EpisodeFigure, captions: [String]) -> [String] {
+        let steps = figure.stepList.steps
+        let messages = steps.flatMap(\.outgoing)
+        var legend: [String] = []
+        if captions.joined().contains("§" as Character) { legend.append("§: a section of the Raft paper.") }
+        if messages.contains(where: { $0.isLate && $0.received != nil }) {
+            legend.append("Gray arrow: not waited for.")
+        }
+        if messages.contains(where: { $0.fate == .lost }) { legend.append("×: it did not arrive.") }
+        if messages.contains(where: { $0.fate == .notRecorded }) {
+            legend.append("?: not known to have arrived in time.")
+        }
+        if figure.client == nil, steps.contains(where: { $0.fsync != nil }) {
+            legend.append("White bar: the fsync of a vote.")
+        }
+        return legend
+    }
 
-        // An unimportant failed pre-vote shrinks to one mark.
-        figure.stepList.steps = whole.stepList.steps.compactMap { step in
-            var step = step
-            if case .refusal = step.kind, step.importance < .major { return nil }
+    // MARK: - Choosing messages
+
+    /// Drops the parts of an election that explain least. Even a smooth one has three rounds of messages: the pre-vote
+    /// (a dry run), the vote and the new leader's first append. Every failed attempt adds more.
+    private static func simplifyElection(_ figure: inout EpisodeFigure) {
+        // Reduce an unimportant failed pre-vote to a single dot, without its requests or their rejections.
+        var steps: [EpisodeStep] = []
+        for var step in figure.stepList.steps {
+            if case .refusal = step.kind, step.importance < .major { continue }
             if case .preVoteFailed = step.kind, step.importance < .major { step.outgoing = [] }
-            return step
+            steps.append(step)
         }
-        if figure.stepList.steps.count < whole.stepList.steps.count {
-            figure.notes.append("Not all refusals are drawn.")
-        }
+        if steps.count < figure.stepList.steps.count { figure.notes.append("Not all refusals are drawn.") }
 
-        // The diagram can end before the faults do.
-        while let last = figure.stepList.steps.last, last.change != nil, last.importance == .minor {
-            figure.stepList.steps.removeLast()
-        }
+        // Trim minor state changes from the end, such as a member recovering after the election is over.
+        while let last = steps.last, last.change != nil, last.importance == .minor { steps.removeLast() }
 
-        let arrows = { (figure: EpisodeFigure) in figure.stepList.steps.flatMap { $0.incoming + $0.outgoing }.count }
-        func hide(_ types: [TraceMessageType], upTo importance: EpisodeStep.Importance, note: String) {
-            let before = arrows(figure)
-            for index in figure.stepList.steps.indices
-            where before > arrowLimit && figure.stepList.steps[index].importance <= importance {
-                figure.stepList.steps[index].outgoing.removeAll { types.contains($0.content.type) }
-                figure.stepList.steps[index].incoming.removeAll {
-                    $0.content.isReply && types.contains($0.content.type)
-                }
-            }
-            if arrows(figure) < before { figure.notes.append(note) }
+        if hideIfCrowded([.preVote, .preVoteResp], upTo: .minor, in: &steps) {
+            figure.notes.append("Some pre-vote messages aren't drawn.")
         }
-        hide([.preVote, .preVoteResp], upTo: .minor, note: "Some pre-vote messages aren't drawn.")
-        hide([.app, .appResp], upTo: .essential, note: "The new leader's AppendEntries aren't drawn.")
-
-        return figure
+        if hideIfCrowded([.app, .appResp], upTo: .essential, in: &steps) {
+            figure.notes.append("The new leader's AppendEntries aren't drawn.")
+        }
+        figure.stepList.steps = steps
     }
+
+    /// If there are too many arrows, removes outgoing messages and incoming replies of the given types from steps up to
+    /// the given importance. Returns whether it removed any.
+    private static func hideIfCrowded(
+        _ types: [TraceMessageType], upTo importance: EpisodeStep.Importance, in steps: inout [EpisodeStep]
+    ) -> Bool {
+        let originalCount = arrowCount(in: steps)
+        guard originalCount > maxArrows else { return false }
+        for index in steps.indices where steps[index].importance <= importance {
+            steps[index].outgoing.removeAll { types.contains($0.content.type) }
+            steps[index].incoming.removeAll { $0.content.isReply && types.contains($0.content.type) }
+        }
+        return arrowCount(in: steps) < originalCount
+    }
+
+    private static func arrowCount(in steps: [EpisodeStep]) -> Int {
+        steps.reduce(0) { count, step in count + step.incoming.count + step.outgoing.count }
+    }
+
 
     /// The most important steps, without those that the figure already explains or that repeat a lesson.
     private static func stepsToCaption(in figure: EpisodeFigure, limit: Int) -> [Int] {
         let steps = figure.stepList.steps
-        var taught: Set<String> = []
-        let rank = { (index: Int) in (steps[index].importance, steps[index].textColor == .plain ? 0 : 1) }
-        let ranked = steps.indices.sorted { rank($0) > rank($1) }.filter { index in
-            switch steps[index].kind {
-            case .change: return steps[index].importance == .decisive && steps[index].member != .none
-            case .preVote where steps[index].outgoing.isEmpty: return false
-            case .campaign where steps[index].importance >= .decisive: return true
+        let byPriority = steps.indices.sorted { hasPriority(steps[$0], over: steps[$1]) }
+
+        var usedExplanations: Set<String> = []
+        let candidates = byPriority.filter { index in
+            let step = steps[index]
+            switch step.kind {
+            // The lanes already show state changes, so we only caption a member's change that explains the outcome.
+            case .change: return step.importance == .decisive && step.member != .none
+
             case .request, .reply(.success), .lastContact: return false
-            case .preVoteFailed where steps[index].importance < .major: return false
-            case .timeout, .repeatedTimeout, .refusal: return steps[index].importance > .minor
+
+            // These have no messages left to explain after `simplifyElection`.
+            case .preVote where step.outgoing.isEmpty: return false
+            case .preVoteFailed where step.importance < .major: return false
+
+            // If these matter, they get a caption each time they happen.
+            case .campaign where step.importance >= .decisive: return true
+            case .timeout, .repeatedTimeout, .refusal: return step.importance > .minor
+
             default:
-                let lesson = figure.formatter.caption(of: steps[index]).explanation
-                return lesson.isEmpty || taught.insert(lesson).inserted
+                let explanation = figure.formatter.caption(of: step).explanation
+                return explanation.isEmpty || usedExplanations.insert(explanation).inserted
             }
         }
-        return ranked.prefix(limit).sorted()
+        return candidates.prefix(limit).sorted()
     }
 
-    private var signs: [String] {
-        let messages = figure.stepList.steps.flatMap(\.outgoing)
-        let signs = [
-            (
-                figure.formatter.sentences(of: numbered.map { figure.stepList.steps[$0] }).joined().contains(
-                    "§" as Character),
-                "§: a section of the Raft paper."
-            ),
-            (messages.contains { $0.isLate && $0.received != nil }, "Gray arrow: not waited for."),
-            (messages.contains { $0.fate == .lost }, "×: it did not arrive."),
-            (messages.contains { $0.fate == .notRecorded }, "?: not known to have arrived in time."),
-            (
-                figure.client == nil && figure.stepList.steps.contains { $0.fsync != nil },
-                "White bar: the fsync of a vote."
-            ),
-        ]
-        return signs.filter(\.0).map(\.1)
+    /// Orders steps by importance. In a tie, successes and failures (the colored steps) come before neutral ones.
+    private static func hasPriority(_ step: EpisodeStep, over other: EpisodeStep) -> Bool {
+        if step.importance != other.importance { return step.importance > other.importance }
+        return step.textColor != .plain && other.textColor == .plain
     }
 }
 

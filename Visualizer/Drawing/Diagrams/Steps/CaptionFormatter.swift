@@ -21,23 +21,36 @@ struct CaptionFormatter {
     /// The words for a beginner at the first level, and otherwise those of the Raft paper.
     func wording(_ plain: String, or paper: String) -> String { level == .plain ? plain : paper }
 
-    /// `a, b and c`.
-    static func list(_ words: [String]) -> String {
-        if words.count < 2 { return words.joined() }
-        let hasInnerList = words.contains { $0.split(separator: " ").contains("and") }
-        return words.dropLast().joined(separator: ", ") + (hasInnerList ? ", and " : " and ") + (words.last ?? "")
+    // MARK: - Lists
+
+    /// Joins items as `a, b and c`. If an item contains its own "and", an extra comma keeps the last item distinct.
+    static func list(_ items: [String]) -> String {
+        guard items.count > 1, let lastItem = items.last else { return items.joined() }
+        let hasNestedList = items.contains { $0.split(separator: " ").contains("and") }
+        let conjunction = hasNestedList ? ", and " : " and "
+        return items.dropLast().joined(separator: ", ") + conjunction + lastItem
     }
 
     func list(_ members: [MemberID]) -> String { Self.list(Set(members).map { names[$0] }.sorted()) }
 
+    /// Formats a count such as `2 of 3 members`.
+    static func memberFraction(_ count: Int, of total: Int) -> String {
+        total == 1 && count == 1 ? "the only member" : "\(count) of \(total) members"
+    }
+
+    // MARK: - Times
+
     /// `0.4 ms`, `31 ms` or `1.2 s`.
     static func duration(_ nanoseconds: Int64) -> String {
         let milliseconds = Double(max(0, nanoseconds)) / 1e6
-        if milliseconds >= 999.5 {
-            return Typography.decimal(milliseconds / 1000, milliseconds < 100_000 ? 1 : 0) + " s"
+        switch milliseconds {
+        case ..<0.1: return Typography.decimal(milliseconds, 2) + " ms"
+        case ..<10: return Typography.decimal(milliseconds, 1) + " ms"
+        // Anything longer would round up to 1000 ms.
+        case ..<999.5: return Typography.decimal(milliseconds, 0) + " ms"
+        case ..<100_000: return Typography.decimal(milliseconds / 1000, 1) + " s"
+        default: return Typography.decimal(milliseconds / 1000, 0) + " s"
         }
-        if milliseconds < 0.1 { return Typography.decimal(milliseconds, 2) + " ms" }
-        return Typography.decimal(milliseconds, milliseconds < 10 ? 1 : 0) + " ms"
     }
 
     /// A duration with words around it. Empty if the trace has no times.
@@ -49,22 +62,28 @@ struct CaptionFormatter {
     func timestamp(_ nanoseconds: Int64) -> String {
         guard history.hasTimes else { return "" }
         if nanoseconds < 0 { return "-" + timestamp(-nanoseconds) }
+
         let milliseconds = (nanoseconds + 500_000) / 1_000_000
         guard (1000..<100_000).contains(milliseconds) else { return Self.duration(nanoseconds) }
         return "\(milliseconds / 1000).\(String(milliseconds).suffix(3)) s"
     }
 
-    /// `2 of 3 members`.
-    static func memberFraction(_ count: Int, of all: Int) -> String {
-        all == 1 && count == 1 ? "the only member" : "\(count) of \(all) members"
-    }
+    // MARK: - Commands
 
+    /// How many characters of user-supplied text we show.
+    private enum MaxLength {
+        static let key = 48
+        static let promptCommand = 56
+        static let errorMessage = 90
+        /// `RequestFormatter` shortens a value in the middle. We want its start, so we ask for more than we'll show.
+        static let valueBeforeTruncation = 200
+    }
     // MARK: Commands
 
     /// Of a long value, the beginning.
     static func value(_ written: RevisionWritten, limit: Int = 24) -> String {
         if written.valueBytes == 0 { return "(empty)" }
-        return truncated(of: RequestFormatter.value(written, limit: 200), limit: limit)
+        return truncated(of: RequestFormatter.value(written, limit: MaxLength.valueBeforeTruncation), limit: limit)
     }
 
     static func truncated(of text: String, limit: Int) -> String {
@@ -72,19 +91,20 @@ struct CaptionFormatter {
     }
 
     static func command(_ written: RevisionWritten) -> String {
-        let key = RequestFormatter.key(written.key, limit: 48)
+        let key = RequestFormatter.key(written.key, limit: MaxLength.key)
         return written.change == .put ? "put \(key) \(value(written))" : "delete \(key)"
     }
 
-    static func command(_ typed: PromptRequest) -> String {
-        truncated(of: Typography.printable(typed.arguments.joined(separator: " ")), limit: 56)
+    /// Formats a command that the user entered at a playground prompt.
+    static func command(_ request: PromptRequest) -> String {
+        truncated(of: Typography.printable(request.arguments.joined(separator: " ")), limit: MaxLength.promptCommand)
     }
 
     /// As the user typed it, or else as far as the trace has it.
     func command(_ request: RequestReceived, arrival: Int) -> String {
-        if let typed = history.promptRequest(at: arrival) { return Self.command(typed) }
-        let words = RequestFormatter.commandLine(request, limit: 48)
-        return words.isEmpty ? "request" : words
+        if let promptRequest = history.promptRequest(at: arrival) { return Self.command(promptRequest) }
+        let commandLine = RequestFormatter.commandLine(request, limit: MaxLength.key)
+        return commandLine.isEmpty ? "request" : commandLine
     }
 
     /// A trace has the value of a put only if it was applied.
@@ -94,8 +114,10 @@ struct CaptionFormatter {
     }
 
     static func error(_ message: String?) -> String {
-        message.map { "the error `\(truncated(of: Typography.printable($0), limit: 90))`" } ?? "an error"
+        guard let message else { return "an error" }
+        return "the error `\(truncated(of: Typography.printable(message), limit: MaxLength.errorMessage))`"
     }
+
 
     /// What a follower must have to accept an append.
     static func previousEntry(_ append: TraceMessage) -> String {

@@ -30,6 +30,15 @@ struct StepDiagram {
         var span: Int?
     }
 
+    /// One message between two columns.
+    struct Arrow {
+        let from: Int
+        let to: Int
+        let status: DeliveryStatus
+
+        var pointsRight: Bool { to > from }
+    }
+
     /// Equal messages between one column, the hub, and some others.
     struct MessageGroup {
         var label: String
@@ -40,13 +49,22 @@ struct StepDiagram {
         var isInward = false
         var style = Palette.message
 
-        /// The arrows at each height: at most one on each side of the hub, and the longest ones first.
-        var arrowRows: [[(from: Int, to: Int, fate: DeliveryStatus)]] {
-            let others = fates.sorted { (abs($0.key - hub), $0.key) > (abs($1.key - hub), $1.key) }
-            let sides = [others.filter { $0.key > hub }, others.filter { $0.key < hub }]
-            return (0..<max(sides[0].count, sides[1].count)).map { tier in
-                sides.compactMap { $0.dropFirst(tier).first }.map { isInward ? ($0, hub, $1) : (hub, $0, $1) }
+        /// The arrows, stacked so that they don't overlap. Each row has at most one on either side of the hub, and the
+        /// longest are on top.
+        var arrowRows: [[Arrow]] {
+            let farthestFirst = fates.sorted { abs($0.key - hub) > abs($1.key - hub) }
+            let rightSide = farthestFirst.filter { $0.key > hub }.map(arrow)
+            let leftSide = farthestFirst.filter { $0.key < hub }.map(arrow)
+
+            var rows = [[Arrow]](repeating: [], count: max(rightSide.count, leftSide.count))
+            for side in [rightSide, leftSide] {
+                for (index, arrow) in side.enumerated() { rows[index].append(arrow) }
             }
+            return rows
+        }
+
+        private func arrow(peer: Int, status: DeliveryStatus) -> Arrow {
+            isInward ? Arrow(from: peer, to: hub, status: status) : Arrow(from: hub, to: peer, status: status)
         }
     }
 
@@ -69,8 +87,13 @@ struct StepDiagram {
 
         /// The wall at which a lost message ends.
         func partitionBoundary(from: Int, to: Int) -> Int? {
-            let between = partitionBoundaries.filter { (min(from, to)..<max(from, to)).contains($0) }
-            return to > from ? between.first : between.last
+            let crossed = partitionBoundaries.filter { (min(from, to)..<max(from, to)).contains($0) }
+            return to > from ? crossed.first : crossed.last
+        }
+
+        /// Returns the boundary where a lost message's arrow stops, or nil if the arrow runs its full length.
+        func partitionBoundary(blocking arrow: Arrow) -> Int? {
+            arrow.status == .lost ? partitionBoundary(from: arrow.from, to: arrow.to) : nil
         }
     }
 
@@ -98,110 +121,91 @@ struct StepDiagram {
     var waterfall = Waterfall()
     var claims: [Claim] = []
 
-    var rows: [Row] { [Row(tiles: headerTiles)] + table + steps.flatMap(\.rows) }
+    var headerRow: Row { Row(tiles: Dictionary(uniqueKeysWithValues: zip(headers.indices, headers))) }
+    var rows: [Row] { [headerRow] + table + steps.flatMap(\.rows) }
     var columnCount: Int { 1 + (rows.flatMap { $0.tiles.keys }.max() ?? 0) }
-    var headerTiles: [Int: Tile] { Dictionary(uniqueKeysWithValues: headers.enumerated().map { ($0, $1) }) }
 
-    mutating func addStep(_ sentence: String, _ rows: [Row] = []) { steps.append(Step(sentence: sentence, rows: rows)) }
+    mutating func addStep(_ sentence: String, _ rows: [Row] = []) {
+        steps.append(Step(sentence: sentence, rows: rows))
+    }
+
+    // MARK: - Rendering
+
+    private static let screenColumns = 80
+    private static let screenLines = 46
 
     func diagram(_ request: DiagramRequest, width: Int) -> Diagram {
-        let whole = request.isFigureOnly ? figure : annotated(for: request)
-        var diagram = whole.laidOut(request, width: width)
-        diagram.mermaid = whole.mermaid
+        let content = request.isFigureOnly ? withoutSentences : annotated(for: request)
+        var diagram = content.laidOut(request, width: width)
+        diagram.mermaid = content.mermaid
         return diagram
     }
 
-    /// The same without any sentences. The steps keep their numbers, so a teacher can refer to them.
-    private var figure: StepDiagram {
-        let steps = steps.filter { !$0.rows.isEmpty }.map { Step(sentence: "", rows: $0.rows, waits: $0.waits) }
-        return StepDiagram(headers: headers, hasLanes: hasLanes, isLong: isLong, table: table, steps: steps)
+    func fitsScreen(_ request: DiagramRequest) -> Bool {
+        annotated(for: request).screenText(request, width: Self.screenColumns).lines.count <= Self.screenLines
+    }
+
+    /// Returns whether the diagram fits on a slide at the given font size.
+    func fitsSlide(_ request: DiagramRequest, size: Double) -> Bool {
+        StepSlide.minimumHeight(of: annotated(for: request), fontSize: size) <= SlidePage.height
     }
 
     private func laidOut(_ request: DiagramRequest, width: Int) -> Diagram {
         if request.isFigureOnly {
-            return Diagram(canvas: StepSlide(self, size: 12, spacing: 3).page.canvas, text: text(width: width))
+            return Diagram(canvas: StepSlide(self, fontSize: 12, spacing: 3).page.canvas, text: text(width: width))
         }
         guard request.level == .details else {
-            return Diagram(
-                canvas: StepSlide(fitting: self).page.canvas, text: screen(request, width: width), claims: claims)
+            let slide = StepSlide(fitting: self).page
+            return Diagram(canvas: slide.canvas, text: screenText(request, width: width), claims: claims)
         }
-        var slide = StepSlide(self, size: 9.5, spacing: 3).page
+
+        // A detailed diagram grows as long as it needs to, and ends with the latency breakdown and full footnotes.
+        var slide = StepSlide(self, fontSize: 9.5, spacing: 3).page
         var page = text(width: width)
         for note in notes { page.paragraph(note, .muted) }
-        let bottom = waterfall.add(
-            to: &slide.canvas, &page, at: Point(4, slide.bottom + 8), width: SlidePage.width - 10)
+        let waterfallCorner = Point(4, slide.bottom + 8)
+        let bottom = waterfall.add(to: &slide.canvas, &page, at: waterfallCorner, width: SlidePage.width - 10)
         return Diagram(slide.canvas, page, Footnotes(request.history, request.names), below: bottom, stating: claims)
     }
 
-    private func screen(_ request: DiagramRequest, width: Int) -> TextPage {
-        var page = text(width: min(width, 80))
+    /// Returns the compact terminal form, which has all its footnotes in one paragraph.
+    private func screenText(_ request: DiagramRequest, width: Int) -> TextPage {
+        var page = text(width: min(width, Self.screenColumns))
         page.paragraph((notes + request.level.hints).joined(separator: " "), .muted)
         return page
     }
 
-    func fitsScreen(_ request: DiagramRequest) -> Bool {
-        annotated(for: request).screen(request, width: 80).lines.count <= 46
-    }
-
-    func fitsSlide(_ request: DiagramRequest, size: Double) -> Bool {
-        StepSlide(annotated(for: request), size: size, spacing: 0).page.bottom <= SlidePage.height
+    /// A copy with only the figure. Its steps are still numbered, so a teacher can refer to them.
+    private var withoutSentences: StepDiagram {
+        let drawnSteps = steps.filter { !$0.rows.isEmpty }.map { Step(sentence: "", rows: $0.rows, waits: $0.waits) }
+        return StepDiagram(headers: headers, hasLanes: hasLanes, isLong: isLong, table: table, steps: drawnSteps)
     }
 
     /// With the user's title, and with notes about its signs and its traces.
     private func annotated(for request: DiagramRequest) -> StepDiagram {
-        var whole = self
         let heading = request.heading(headline, summary)
-        whole.headline = heading.answer
-        whole.summary = heading.summary
-        let fates = rows.compactMap(\.messages).flatMap { $0.fates.values }
-        let signs: [(Bool, String)] = [
-            (
-                hasLanes && rows.contains { !$0.partitionBoundaries.isEmpty },
-                "Double line: links cut in one or both directions."
-            ),
-            (rows.contains { $0.lanes.values.contains(.inactive) }, "Dotted lane: not running."),
-            (fates.contains(.lost) || fates.contains(.neverSent), "×: it did not arrive."),
-            (fates.contains(.notRecorded), "?: not known to have arrived in time."),
-            (steps.contains { $0.sentence.contains("§" as Character) }, "§: a section of the Raft paper."),
-        ]
-        whole.notes += signs.filter { $0.0 }.map { $0.1 } + request.traceNotes
-        return whole
+        var copy = self
+        copy.headline = heading.answer
+        copy.summary = heading.summary
+        copy.notes += legend + request.traceNotes
+        return copy
     }
 
-    /// An answer that needs two lines breaks between its sentences, if each of them fits.
-    static func lines(ofAnswer answer: String, fit: (String) -> Bool) -> [String] {
-        let letters = Array(answer)
-        let ends = letters.indices.dropFirst().filter { letters[$0] == " " && letters[$0 - 1] == "." }
-        let halves = ends.map { [String(letters[..<$0]), String(letters[($0 + 1)...])] }
-        return fit(answer) ? [answer] : halves.first { $0.allSatisfy(fit) } ?? Self.lines(answer, fit: fit)
-    }
-
-    /// Breaks a text into lines that `fit`: at spaces, in a long key after a `/`, and only then anywhere.
-    static func lines(_ text: String, fit: (String) -> Bool) -> [String] {
-        var lines: [String] = []
-        for paragraph in text.split(separator: "\n") {
-            var line = ""
-            for word in paragraph.split(separator: " ") {
-                for (number, piece) in pieces(of: String(word), fit: fit).enumerated() {
-                    let longer = line + (number == 0 && !line.isEmpty ? " " : "") + piece
-                    let isFull = !line.isEmpty && !fit(longer)
-                    if isFull { lines.append(line) }
-                    line = isFull ? piece : longer
-                }
-            }
-            lines.append(line)
+    /// An explanation of each special symbol that appears in the diagram.
+    private var legend: [String] {
+        var legend: [String] = []
+        if hasLanes, rows.contains(where: { !$0.partitionBoundaries.isEmpty }) {
+            legend.append("Double line: links cut in one or both directions.")
         }
-        return lines
-    }
+        if rows.contains(where: { $0.lanes.values.contains(.inactive) }) { legend.append("Dotted lane: not running.") }
 
-    private static func pieces(of word: String, fit: (String) -> Bool) -> [String] {
-        if fit(word) { return [word] }
-        var parts = [""]
-        for letter in word {
-            parts[parts.count - 1].append(letter)
-            if letter == "/" { parts.append("") }
+        let statuses = rows.compactMap(\.messages).flatMap { $0.fates.values }
+        if statuses.contains(.lost) || statuses.contains(.neverSent) { legend.append("×: it did not arrive.") }
+        if statuses.contains(.notRecorded) { legend.append("?: not known to have arrived in time.") }
+        if steps.contains(where: { $0.sentence.contains("§" as Character) }) {
+            legend.append("§: a section of the Raft paper.")
         }
-        return parts.flatMap { part in fit(part) ? [part] : part.map { String($0) } }
+        return legend
     }
 }
 
@@ -218,32 +222,34 @@ extension StepDiagram.Tile {
 
     /// A candidate, a vote, or an entry that is not committed.
     static func outlined(_ text: String, _ term: Term) -> Self {
-        var look = Palette.entry(ofTerm: term.rawValue, isCommitted: false, isDurable: true)
-        look.isRounded = true
-        return Self(text: text, style: look)
+        var style = Palette.entry(ofTerm: term.rawValue, isCommitted: false, isDurable: true)
+        style.isRounded = true
+        return Self(text: text, style: style)
     }
 }
 
 extension DiagramRequest {
-    /// A diagram's headline and summary, under the user's title if there is one.
-    func heading(_ answer: String, _ summary: [String]) -> (answer: String, summary: [String]) {
+    /// Returns the headline and summary to show. A title from the user pushes the diagram's headline into the summary.
+    func heading(_ headline: String, _ summary: [String]) -> (answer: String, summary: [String]) {
         if isFigureOnly { return ("", []) }
-        return title.map { ($0, [answer] + summary) } ?? (answer, summary)
+        guard let title else { return (headline, summary) }
+        return (title, [headline] + summary)
     }
 
     /// What the traces lack. With `--details`, the footnotes say more.
     var traceNotes: [String] {
+        var notes: [String] = []
+        if history.mayContinue { notes.append("Only part of these long traces was loaded.") }
+
+        // With `--details`, `Footnotes` covers the rest in more depth.
+        if level == .details { return notes }
+
+        // An excerpt is incomplete on purpose, so it needs no warning.
+        if history.problems.count > 0, !history.isExcerpt {
+            notes.append("The traces are incomplete; --details says how.")
+        }
         let untraced = CaptionFormatter(self).list(history.lanes.filter(\.isInferred).map(\.member))
-        let isBrief = level != .details
-        let notes = [
-            // A prompt reads only part of long traces, on purpose.
-            (history.mayContinue, "Only part of these long traces was loaded."),
-            (
-                isBrief && history.problems.count > 0 && !history.isExcerpt,
-                "The traces are incomplete; --details says how."
-            ),
-            (isBrief && !untraced.isEmpty, "\(untraced) recorded no trace; inferred from messages."),
-        ]
-        return notes.filter { $0.0 }.map { $0.1 }
+        if !untraced.isEmpty { notes.append("\(untraced) recorded no trace; inferred from messages.") }
+        return notes
     }
 }

@@ -9,43 +9,81 @@
 import TraceModel
 
 extension StepDiagram {
+    /// Sentences wrap at this many characters for each gap between participants, but never below the minimum.
+    private static let noteWidthPerGap = 24
+    private static let minNoteWidth = 40
+
     /// Nil if the columns aren't members.
     var mermaid: String? {
         guard hasLanes, !headers.isEmpty else { return nil }
-        let everyone = headers.count > 1 ? "p0,p\(headers.count - 1)" : "p0"
-        var lines = headline.isEmpty ? [] : ["title " + Self.escaped(headline)]
-        lines += headers.enumerated().map { "participant p\($0) as \(Self.escaped($1.text))" }
-        for (number, step) in steps.enumerated() {
-            for wait in step.waits {
-                lines += ["rect rgb(255, 243, 176)", "Note over \(everyone): \(Self.escaped(wait))", "end"]
-            }
-            let time = step.rows.map(\.label).filter { !$0.isEmpty }.suffix(1).map { "(\($0)) " }.joined()
-            let sentence = TextPage.wrapped(
-                "\(number + 1). \(time)\(step.sentence)", width: max(40, 24 * (headers.count - 1)))
-            if !step.sentence.isEmpty {
-                lines.append("Note over \(everyone): " + Self.escaped(sentence.joined(separator: "\n")))
-            }
-            for row in step.rows {
-                lines += row.tiles.sorted { $0.key < $1.key }.map { "Note over p\($0): \(Self.escaped($1.text))" }
-                guard let messages = row.messages else { continue }
-                for (from, to, fate) in messages.arrowRows.joined() {
-                    let arrow =
-                        (messages.style.stroke == .solid ? "-" : "--")
-                        + (fate == .received ? ">>" : fate == .notRecorded ? ">" : "x")
-                    let remark =
-                        fate == .received ? "" : fate == .notRecorded ? " (not known to have arrived)" : " (lost)"
-                    lines.append("p\(from)\(arrow)p\(to): \(Self.escaped(messages.label + remark))")
-                }
-            }
+
+        var lines: [String] = []
+        if !headline.isEmpty { lines.append("title " + Self.escaped(headline)) }
+        for (column, header) in headers.enumerated() {
+            lines.append("participant p\(column) as \(Self.escaped(header.text))")
+        }
+        for (index, step) in steps.enumerated() {
+            // Long waits stand out on a yellow background.
+            for wait in step.waits { lines += ["rect rgb(255, 243, 176)", fullWidthNote(wait), "end"] }
+            if !step.sentence.isEmpty { lines.append(fullWidthNote(caption(of: step, number: index + 1))) }
+            for row in step.rows { lines += Self.statements(for: row) }
         }
         return "sequenceDiagram\n" + lines.map { "    \($0)\n" }.joined()
     }
 
+    private func fullWidthNote(_ text: String) -> String {
+        let participants = headers.count > 1 ? "p0,p\(headers.count - 1)" : "p0"
+        return "Note over \(participants): \(Self.escaped(text))"
+    }
+
+    /// Returns a step's number, timestamp and sentence, wrapped to the diagram's width.
+    private func caption(of step: Step, number: Int) -> String {
+        var caption = "\(number). "
+        if let timedRow = step.rows.last(where: { !$0.label.isEmpty }) { caption += "(\(timedRow.label)) " }
+        caption += step.sentence
+
+        let width = max(Self.minNoteWidth, Self.noteWidthPerGap * (headers.count - 1))
+        return TextPage.wrapped(caption, width: width).joined(separator: "\n")
+    }
+
+    private static func statements(for row: Row) -> [String] {
+        var lines: [String] = []
+        for (column, tile) in row.tiles.sorted(by: { $0.key < $1.key }) {
+            lines.append("Note over p\(column): \(escaped(tile.text))")
+        }
+        guard let messages = row.messages else { return lines }
+        return lines + messages.arrowRows.joined().map { statement(for: $0, in: messages) }
+    }
+
+    private static func statement(for arrow: Arrow, in messages: MessageGroup) -> String {
+        // In Mermaid, ">>" ends a line with an arrowhead, ">" with nothing and "x" with a cross.
+        let shaft = messages.style.stroke == .solid ? "-" : "--"
+        let head: String
+        var label = messages.label
+        switch arrow.status {
+        case .received:
+            head = ">>"
+        case .notRecorded:
+            head = ">"
+            label += " (not known to have arrived)"
+        case .lost, .merged, .neverSent:
+            head = "x"
+            label += " (lost)"
+        }
+        return "p\(arrow.from)\(shaft)\(head)p\(arrow.to): \(escaped(label))"
+    }
+
     /// Keys and values can contain characters that Mermaid treats as syntax or HTML. It reads `#59;` as character 59.
     private static func escaped(_ text: String) -> String {
-        text.unicodeScalars.map { scalar in
-            if "#;<>&%$".unicodeScalars.contains(scalar) { return "#\(scalar.value);" }
-            return scalar == "\n" ? "<br/>" : scalar == "`" ? "\"" : String(scalar)
-        }.joined()
+        var result = ""
+        for scalar in text.unicodeScalars {
+            switch scalar {
+            case "#", ";", "<", ">", "&", "%", "$": result += "#\(scalar.value);"
+            case "\n": result += "<br/>"
+            case "`": result += "\""
+            default: result.unicodeScalars.append(scalar)
+            }
+        }
+        return result
     }
 }

@@ -8,232 +8,345 @@ import Identifiers
 import TraceModel
 
 struct StepSlide {
+    /// A part of a lane (a member's vertical line) in one style. We can't draw it until we know where it ends.
+    private struct LaneSegment {
+        let style: StepDiagram.LaneStyle?
+        let top: Double
+    }
+
+    private static let minFontSize = 8.0
+    private static let fontSizeStep = 0.5
+    private static let minFigureFontSize = 4.0
+    private static let maxSpacing = 12.0
+    /// The badge holds a step's number, and the row labels start to its right.
+    private static let badgeX = 11.0
+    private static let badgeSize = 14.0
+    private static let labelX = 25.0
+    /// How much narrower a tile's box and its text are than their column.
+    private static let tileGap = 6.0
+    private static let tileTextInset = 7.0
+    /// The width of "committed", the longest word in a tile, as a multiple of the font size.
+    private static let longestWordWidth = 5.0
+    /// The vertical distance between arrows that share a label.
+    private static let arrowSpacing = 6.0
+    /// How far before a partition line a blocked arrow stops.
+    private static let partitionGap = 5.0
+    private static let doubleLineOffsets = [-1.1, 1.1]
+    /// A long diagram repeats its headers, since they scroll out of sight.
+    private static let stepsPerHeader = 10
+
     private(set) var page: SlidePage
-    /// The size of the sentences, and that of the words in the figure.
-    private let size: Double
-    private let small: Double
+    private let fontSize: Double
+    /// The font size for tiles and arrow labels, which shrinks further if the columns are narrow.
+    private let figureFontSize: Double
     private let spacing: Double
-    /// Where the columns begin, the width of each, and where the sentences begin.
-    private let left: Double
-    private let pitch: Double
-    private let right: Double
+    private let columns: Columns
     private let hasLanes: Bool
     private let laneCount: Int
-    /// The current style of each lane, and where it began.
-    private var lanes: [Int: (style: StepDiagram.LaneStyle?, start: Double)] = [:]
+    private var openSegments: [Int: LaneSegment] = [:]
 
     init(fitting diagram: StepDiagram) {
-        // The sentences of a ladder are close together, so they need the room more than the letters do.
-        var size = diagram.hasLanes ? 10.0 : 12.0
-        while size > 8, StepSlide(diagram, size: size, spacing: 0).page.bottom > SlidePage.height { size -= 0.5 }
-        let spare = SlidePage.height - StepSlide(diagram, size: size, spacing: 0).page.bottom
-        let gaps = Double(2 * diagram.steps.count + diagram.rows.count + 2)
-        self.init(diagram, size: size, spacing: max(0, min(12, spare / gaps)))
+        // A sequence diagram's sentences sit close together, so it gains more from spacing than from a large font.
+        var fontSize = diagram.hasLanes ? 10.0 : 12.0
+        while fontSize > Self.minFontSize, Self.minimumHeight(of: diagram, fontSize: fontSize) > SlidePage.height {
+            fontSize -= Self.fontSizeStep
+        }
+
+        // Divide the leftover height among the gaps: two per step, one per row, and two around the headers or table.
+        let spareHeight = SlidePage.height - Self.minimumHeight(of: diagram, fontSize: fontSize)
+        let gapCount = Double(2 * diagram.steps.count + diagram.rows.count + 2)
+        self.init(diagram, fontSize: fontSize, spacing: max(0, min(Self.maxSpacing, spareHeight / gapCount)))
         page.fillSlide()
     }
 
-    /// `spacing` is added to the height of each row, and twice more to that of each step.
-    init(_ diagram: StepDiagram, size: Double, spacing: Double) {
+    /// Lays out the diagram, however tall it gets. `spacing` is added to each row, and above and below each step.
+    init(_ diagram: StepDiagram, fontSize: Double, spacing: Double) {
         page = SlidePage(
-            answer: diagram.headline, summary: diagram.summary, about: diagram.steps.map(\.sentence), size: size)
-        let labels = diagram.rows.map { RichText($0.label, size: size - 1).width + 8 }
-        let count = Double(diagram.columnCount)
-        self.size = size
+            answer: diagram.headline, summary: diagram.summary, about: diagram.steps.map(\.sentence), size: fontSize)
+        self.fontSize = fontSize
         self.spacing = spacing
         hasLanes = diagram.hasLanes
         laneCount = hasLanes ? diagram.headers.count : 0
-        left = 24 + min(diagram.table.isEmpty ? 90 : 130, labels.max() ?? 0)
-        let end = diagram.headline.isEmpty ? SlidePage.width - 4 : count > 6 ? 420 : count > 4 ? 400.0 : 366
-        pitch =
-            diagram.table.isEmpty
-            ? min(diagram.headline.isEmpty ? 190 : 110, (end - left) / count)
-            : min(150, (SlidePage.width - 4 - left) / count)
-        right = diagram.table.isEmpty ? left + pitch * count + 10 : 25
-        // The longest word of a tile is `committed`.
-        small = max(4, min(size - 1, (pitch - 7) / 5))
+        columns = Columns(diagram, labelFontSize: fontSize - 1)
+        let largestFittingFont = (columns.width - Self.tileTextInset) / Self.longestWordWidth
+        figureFontSize = max(Self.minFigureFontSize, min(fontSize - 1, largestFittingFont))
+        draw(diagram)
+    }
+
+    static func minimumHeight(of diagram: StepDiagram, fontSize: Double) -> Double {
+        StepSlide(diagram, fontSize: fontSize, spacing: 0).page.bottom
+    }
+
+    private mutating func draw(_ diagram: StepDiagram) {
+        // Start with the column headers, or with the table and a blank row.
         page.bottom += 3 + spacing
-        for row in diagram.table.isEmpty ? [diagram.rows[0]] : diagram.table + [.init()] {
+        let openingRows = diagram.table.isEmpty ? [diagram.headerRow] : diagram.table + [StepDiagram.Row()]
+        for row in openingRows {
             let top = page.bottom
-            page.bottom += draw(row, at: top)
-            drawWalls(of: row, from: top)
+            page.bottom += drawRow(row, at: top)
+            drawPartitionLines(of: row, from: top)
         }
-        for (number, step) in diagram.steps.enumerated() {
-            // The heads of a long diagram would scroll out of sight.
-            if diagram.isLong, number > 0, number.isMultiple(of: 10) {
-                page.bottom += draw(diagram.rows[0], at: page.bottom)
+
+        for (index, step) in diagram.steps.enumerated() {
+            if diagram.isLong, index > 0, index.isMultiple(of: Self.stepsPerHeader) {
+                page.bottom += drawRow(diagram.headerRow, at: page.bottom)
             }
-            draw(step, number: number + 1)
+            for wait in step.waits { drawWaitBand(wait) }
+            drawStep(step, number: index + 1)
         }
-        for column in 0..<laneCount { endLane(column, at: page.bottom) }
+        for column in 0..<laneCount { drawOpenSegment(in: column, downTo: page.bottom) }
+
         page.bottom += 4
-        if diagram.headline.isEmpty { return }
-        page.paragraph(diagram.notes.joined(separator: " "), size: 8, Palette.muted)
-    }
-
-    private func x(_ column: Int) -> Double { left + (Double(column) + 0.5) * pitch }
-
-    private func words(_ tile: StepDiagram.Tile) -> RichText {
-        let width = pitch * Double(tile.span ?? 1) - 7
-        let joined = tile.text.split(separator: "\n").joined(separator: ", ")
-        let isShort = hasLanes && Typography.width(joined, size: small, isBold: tile.isBold) <= width - 8
-        return RichText(
-            wrapping: isShort ? joined : tile.text, width: width, size: small, tile.color, isBold: tile.isBold,
-            margin: 4)
-    }
-
-    private func label(_ row: StepDiagram.Row) -> RichText {
-        RichText(wrapping: row.label, width: left - 29, size: size - 1, Palette.text)
-    }
-
-    private mutating func draw(_ step: StepDiagram.Step, number: Int) {
-        for wait in step.waits { draw(wait: wait) }
-        let sentence = RichText(
-            wrapping: step.sentence, width: (SlidePage.width - right - 6) / 1.04, size: size, Palette.text)
-        let rows = step.rows.reduce(0) { $0 + height(of: $1) }
-        let top = page.bottom
-        page.bottom += max(rows, sentence.height, 14) + (hasLanes ? 1 : 4) + 2 * spacing
-        let middle = (top + page.bottom) / 2
-        page.canvas.arrow(from: Point(1, top), to: Point(SlidePage.width - 1, top), Palette.divider)
-        page.canvas.box(at: Point(11, middle), width: 14, height: 14, .rounded(fill: Palette.text, line: nil))
-        page.canvas.write(
-            RichText("\(number)", size: 10, color: Palette.white, isBold: true), at: Point(11, middle), .center)
-        page.canvas.write(sentence, at: Point(right, middle))
-        var y = middle - rows / 2
-        for (index, row) in step.rows.enumerated() {
-            let start = index == 0 ? top : y
-            y += draw(row, at: y)
-            drawLanes(of: row, from: start, to: index == step.rows.count - 1 ? page.bottom : y)
+        if !diagram.headline.isEmpty {
+            page.paragraph(diagram.notes.joined(separator: " "), size: Self.minFontSize, Palette.muted)
         }
-        if let first = step.rows.first { drawWalls(of: first, from: top) }
     }
 
-    /// A band across all lanes.
-    private mutating func draw(wait: String) {
-        let words = RichText(wait, size: size, color: Palette.voteText, isBold: true)
-        let height = words.height + 3
+    // MARK: - Steps
+
+    private mutating func drawStep(_ step: StepDiagram.Step, number: Int) {
+        // The step is as tall as its tallest part, and all parts are centered vertically.
+        let sentence = RichText(wrapping: step.sentence, width: columns.sentenceWidth, size: fontSize, Palette.text)
+        let rowsHeight = step.rows.reduce(0) { $0 + height(of: $1) }
+        let padding = hasLanes ? 1.0 : 4.0
+        let top = page.bottom
+        page.bottom += max(rowsHeight, sentence.height, Self.badgeSize) + padding + 2 * spacing
+        let middle = (top + page.bottom) / 2
+
+        page.canvas.arrow(from: Point(1, top), to: Point(SlidePage.width - 1, top), Palette.divider)
+        drawBadge(number, at: Point(Self.badgeX, middle))
+        page.canvas.write(sentence, at: Point(columns.sentenceX, middle))
+
+        // The first and last rows extend their lanes to the step's edges.
+        var y = middle - rowsHeight / 2
+        for (index, row) in step.rows.enumerated() {
+            let laneTop = index == 0 ? top : y
+            y += drawRow(row, at: y)
+            let laneBottom = index == step.rows.count - 1 ? page.bottom : y
+            extendLanes(through: row, from: laneTop, to: laneBottom)
+        }
+        if let firstRow = step.rows.first { drawPartitionLines(of: firstRow, from: top) }
+    }
+
+    private mutating func drawBadge(_ number: Int, at center: Point) {
+        let size = Self.badgeSize
+        page.canvas.box(at: center, width: size, height: size, .rounded(fill: Palette.text, line: nil))
+        page.canvas.write(RichText("\(number)", size: 10, color: Palette.white, isBold: true), at: center, .center)
+    }
+
+    /// Draws a highlighted band across the slide to point out a long wait.
+    private mutating func drawWaitBand(_ description: String) {
+        let label = RichText(description, size: fontSize, color: Palette.voteText, isBold: true)
+        let height = label.height + 3
         let middle = page.bottom + height / 2
         page.canvas.box(
             at: Point(SlidePage.width / 2, middle), width: SlidePage.width - 2, height: height, Palette.highlighted)
-        page.canvas.write(words, at: Point(max(words.width * 0.52 + 4, (left + right) / 2), middle), .center)
+
+        // Center the label on the columns, unless it would run off the left edge.
+        let x = max(label.reservedWidth / 2 + Columns.pageMargin, (columns.left + columns.sentenceX) / 2)
+        page.canvas.write(label, at: Point(x, middle), .center)
         page.bottom += height
     }
 
-    private mutating func drawLanes(of row: StepDiagram.Row, from top: Double, to end: Double) {
+    // MARK: - Lanes
+
+    /// Starts a new segment in each lane whose style changes in this row, and draws the one that ended.
+    private mutating func extendLanes(through row: StepDiagram.Row, from top: Double, to bottom: Double) {
         for column in 0..<laneCount {
-            // A new state begins behind its tile.
-            let turn = row.tiles[column] == nil ? top : (top + end) / 2
-            let old = lanes[column] ?? (row.lanes[column], top)
-            lanes[column] = old
-            guard old.style != row.lanes[column] else { continue }
-            endLane(column, at: turn)
-            lanes[column] = (row.lanes[column], turn)
+            let style = row.lanes[column]
+            guard let segment = openSegments[column] else {
+                openSegments[column] = LaneSegment(style: style, top: top)
+                continue
+            }
+            guard segment.style != style else { continue }
+
+            // If a tile announces the change, hide the joint behind it.
+            let jointY = row.tiles[column] == nil ? top : (top + bottom) / 2
+            drawOpenSegment(in: column, downTo: jointY)
+            openSegments[column] = LaneSegment(style: style, top: jointY)
         }
     }
 
-    private mutating func endLane(_ column: Int, at end: Double) {
-        guard let (style, start) = lanes[column], start < end else { return }
-        let look =
-            switch style {
+    private mutating func drawOpenSegment(in column: Int, downTo bottom: Double) {
+        guard let segment = openSegments[column], segment.top < bottom else { return }
+        let style =
+            switch segment.style {
             case .leader(let term): ArrowStyle(color: Palette.outline(ofTerm: term.rawValue), width: 2.4, head: .none)
             case .inactive: ArrowStyle(color: Palette.fault, width: 1.2, stroke: .dotted, head: .none)
             case nil: Palette.lane
             }
-        page.canvas.arrow(from: Point(x(column), start), to: Point(x(column), end), look)
+        let x = columns.center(of: column)
+        page.canvas.arrow(from: Point(x, segment.top), to: Point(x, bottom), style)
     }
 
-    private mutating func drawWalls(of row: StepDiagram.Row, from top: Double) {
-        for wall in row.partitionBoundaries {
-            for shift in [-1.1, 1.1] {
-                let center = Point(x(wall) + pitch / 2 + shift, (top + page.bottom) / 2)
+    private mutating func drawPartitionLines(of row: StepDiagram.Row, from top: Double) {
+        for column in row.partitionBoundaries {
+            for offset in Self.doubleLineOffsets {
+                let center = Point(columns.rightEdge(of: column) + offset, (top + page.bottom) / 2)
                 page.canvas.box(at: center, width: 1, height: page.bottom - top, Palette.partitionLine)
             }
         }
     }
 
-    /// The distance between two arrows with the same label.
-    private static let tierHeight = 6.0
+    // MARK: - Rows
+
+    private var arrowLabelHeight: Double { figureFontSize * SlideFont.lineHeight }
+
+    private func label(of row: StepDiagram.Row) -> RichText {
+        RichText(wrapping: row.label, width: columns.labelWidth, size: fontSize - 1, Palette.text)
+    }
+
+    /// Wraps a tile's text. In a sequence diagram, we save height by joining its lines if they fit comfortably on one.
+    private func text(of tile: StepDiagram.Tile) -> RichText {
+        let margin = 4.0
+        let width = columns.width * Double(tile.span ?? 1) - Self.tileTextInset
+        let singleLine = tile.text.split(separator: "\n").joined(separator: ", ")
+        let usesSingleLine =
+            hasLanes && Typography.width(singleLine, size: figureFontSize, isBold: tile.isBold) <= width - 2 * margin
+        let text = usesSingleLine ? singleLine : tile.text
+        return RichText(
+            wrapping: text, width: width, size: figureFontSize, tile.color, isBold: tile.isBold, margin: margin)
+    }
 
     private func height(of row: StepDiagram.Row) -> Double {
         if let messages = row.messages {
-            return small * 1.2 + Double(messages.arrowRows.count) * Self.tierHeight + spacing
+            return arrowLabelHeight + Double(messages.arrowRows.count) * Self.arrowSpacing + spacing
         }
-        let tiles = row.tiles.values.map { words($0).height }
-        return max(row.label.isEmpty ? 0 : label(row).height, tiles.max() ?? 0) + (hasLanes ? 4.5 : 6) + spacing
+        let tileHeight = row.tiles.values.map { text(of: $0).height }.max() ?? 0
+        let labelHeight = row.label.isEmpty ? 0 : label(of: row).height
+        let padding = hasLanes ? 4.5 : 6
+        return max(labelHeight, tileHeight) + padding + spacing
     }
 
-    /// Returns the height of the row.
-    private mutating func draw(_ row: StepDiagram.Row, at top: Double) -> Double {
+    /// Draws a row and returns its height.
+    private mutating func drawRow(_ row: StepDiagram.Row, at top: Double) -> Double {
         let height = height(of: row)
         let middle = top + height / 2
-        if let messages = row.messages { draw(messages, in: row, at: top + spacing / 2 + small * 1.2 + 2) }
-        if let column = row.highlightedColumn {
-            page.canvas.box(
-                at: Point(x(column), middle), width: pitch - 3, height: height, Palette.highlighted, isGround: true)
-        }
-        page.canvas.write(label(row), at: Point(25, middle))
-        for (column, tile) in row.tiles.sorted(by: { $0.key < $1.key }) {
-            let longer = pitch * Double((tile.span ?? 1) - 1)
-            // A white box hides the lane.
-            if let look = tile.style ?? (hasLanes ? Palette.blank : nil) {
-                let center = Point(x(column) + longer / 2, middle)
-                page.canvas.box(
-                    at: center, width: pitch + longer - 6, height: height - (hasLanes ? 1 : 2) - spacing / 3, look)
+        if let messages = row.messages {
+            let firstArrowY = top + spacing / 2 + arrowLabelHeight + 2
+            for (index, arrows) in messages.arrowRows.enumerated() {
+                let y = firstArrowY + Double(index) * Self.arrowSpacing
+                for arrow in arrows { drawArrow(arrow, style: messages.style, in: row, y: y) }
             }
-            let words = words(tile)
-            let overhang = longer > 0 ? max(0, words.width + 16 - pitch) : 0
-            page.canvas.write(words, at: Point(x(column) + overhang / 2, middle), .center)
+            drawLabel(of: messages, in: row, above: firstArrowY)
+        }
+        if let column = row.highlightedColumn {
+            let center = Point(columns.center(of: column), middle)
+            let width = columns.width - Self.tileGap / 2
+            page.canvas.box(at: center, width: width, height: height, Palette.highlighted, isGround: true)
+        }
+        page.canvas.write(label(of: row), at: Point(Self.labelX, middle))
+        for (column, tile) in row.tiles.sorted(by: { $0.key < $1.key }) {
+            drawTile(tile, at: Point(columns.center(of: column), middle), rowHeight: height)
         }
         return height
     }
 
-    private mutating func draw(_ messages: StepDiagram.MessageGroup, in row: StepDiagram.Row, at top: Double) {
-        var sides: [Double] = []
-        for (tier, arrows) in messages.arrowRows.enumerated() {
-            let y = top + Double(tier) * Self.tierHeight
-            for (from, to, fate) in arrows {
-                let wall = fate == .lost ? row.partitionBoundary(from: from, to: to) : nil
-                let gap = to > from ? -5.0 : 5
-                let end = Point(wall.map { x($0) + pitch / 2 + gap } ?? x(to), y)
-                var look = messages.style
-                if fate != .received { look.head = .none }
-                page.canvas.arrow(from: Point(x(from), y), to: end, look, classes: "message")
-                page.canvas.mark(.dot, at: Point(x(from), y), look.color, scale: 0.6)
-                if fate == .notRecorded { page.canvas.mark(.question, at: end, Palette.fault, scale: 0.75) }
-                if fate == .lost || fate == .neverSent { page.cross(at: end) }
-                if tier == 0, wall == nil { sides.append(max(from, to) > messages.hub ? 0.5 : -0.5) }
-            }
+    /// Draws a tile whose first column is centered on `point`.
+    private mutating func drawTile(_ tile: StepDiagram.Tile, at point: Point, rowHeight: Double) {
+        let extraWidth = columns.width * Double((tile.span ?? 1) - 1)
+
+        // Even an unstyled tile needs a white box, or the lane would run through its text.
+        let defaultStyle = hasLanes ? Palette.blank : nil
+        if let style = tile.style ?? defaultStyle {
+            let verticalGap = hasLanes ? 1.0 : 2.0
+            page.canvas.box(
+                at: Point(point.x + extraWidth / 2, point.y), width: columns.width + extraWidth - Self.tileGap,
+                height: rowHeight - verticalGap - spacing / 3, style)
         }
-        // The label is next to the hub, on both sides if there is space.
-        let label = RichText(messages.label, size: small, color: messages.style.color)
-        for side in sides.isEmpty ? [0] : sides.prefix(label.width + 4 < pitch ? 2 : 1) {
-            let center = Point(x(messages.hub) + side * pitch, top - 2.5 - label.height / 2)
+
+        // A bar's text stays in its first column if it can, and otherwise spills over to the right.
+        let text = text(of: tile)
+        let padding = 16.0
+        let overflow = extraWidth > 0 ? max(0, text.width + padding - columns.width) : 0
+        page.canvas.write(text, at: Point(point.x + overflow / 2, point.y), .center)
+    }
+
+    private mutating func drawArrow(_ arrow: StepDiagram.Arrow, style: ArrowStyle, in row: StepDiagram.Row, y: Double) {
+        let start = Point(columns.center(of: arrow.from), y)
+        var end = Point(columns.center(of: arrow.to), y)
+        if let boundary = row.partitionBoundary(blocking: arrow) {
+            end.x = columns.rightEdge(of: boundary) + (arrow.pointsRight ? -Self.partitionGap : Self.partitionGap)
+        }
+
+        var style = style
+        if arrow.status != .received { style.head = .none }
+        page.canvas.arrow(from: start, to: end, style, classes: "message")
+        page.canvas.mark(.dot, at: start, style.color, scale: 0.6)
+        switch arrow.status {
+        case .notRecorded: page.canvas.mark(.question, at: end, Palette.fault, scale: 0.75)
+        case .lost, .neverSent: page.cross(at: end)
+        case .received, .merged: break
+        }
+    }
+
+    /// Labels a group of messages next to its hub, the column that they all share.
+    private mutating func drawLabel(of messages: StepDiagram.MessageGroup, in row: StepDiagram.Row, above y: Double) {
+        // Label each side whose top arrow isn't cut short by a partition, or else the hub itself.
+        var offsets: [Double] = []
+        for arrow in messages.arrowRows.first ?? [] where row.partitionBoundary(blocking: arrow) == nil {
+            let isRightOfHub = max(arrow.from, arrow.to) > messages.hub
+            offsets.append(isRightOfHub ? columns.width / 2 : -columns.width / 2)
+        }
+        if offsets.isEmpty { offsets = [0] }
+
+        let label = RichText(messages.label, size: figureFontSize, color: messages.style.color)
+        let fitsTwice = label.width + 4 < columns.width
+        let labelBottom = y - 2.5
+        for offset in offsets.prefix(fitsTwice ? 2 : 1) {
+            let center = Point(columns.center(of: messages.hub) + offset, labelBottom - label.height / 2)
             page.canvas.box(at: center, width: label.width, height: label.height - 2, Palette.blank, isGround: true)
             page.canvas.write(label, at: center, .center)
         }
     }
 }
 
-extension RichText {
-    /// Breaks a text into lines of at most `width` points, and turns backticks into quotes.
-    init(wrapping text: String, width: Double, size: Double, _ color: Color, isBold: Bool = false, margin: Double = 0) {
-        let quoted = String(text.map { $0 == "`" ? "\"" : $0 })
-        let lines = StepDiagram.lines(quoted) { line in
-            // Only a word that cannot be broken may touch the edges.
-            Typography.width(line, size: size, isBold: isBold) <= width - (line.contains(" ") ? margin : 0)
-        }
-        self.init(lines.joined(separator: "\n"), size: size, color: color, isBold: isBold)
-    }
-}
+extension StepSlide {
+    /// Divides the slide's width among the row labels, the columns and the sentences.
+    private struct Columns {
+        static let pageMargin = 4.0
+        private static let badgeAreaWidth = 24.0
+        private static let labelPadding = 8.0
+        private static let gapBeforeSentence = 10.0
+        private static let gapAfterSentence = 6.0
+        /// These limits keep long labels from squeezing the columns, and a few columns from stretching too far.
+        private static let maxLabelWidth = (table: 130.0, sequence: 90.0)
+        private static let maxWidth = (table: 150.0, figureOnly: 190.0, besideSentences: 110.0)
 
-extension Canvas {
-    /// Each line is a text of its own, so that the distance of the lines does not depend on the font. A run with a
-    /// colour becomes a table in DOT, which Graphviz aligns exactly.
-    mutating func write(_ words: RichText, at point: Point, _ alignment: Alignment = .left) {
-        for (number, line) in words.lines.enumerated() {
-            let y = point.y - words.height / 2 + (Double(number) + 0.5) * words.size * 1.2
-            let runs = line.map { TextRun($0.text, color: words.color, isBold: $0.isBold) }
-            let line = RichText(lines: [runs], size: words.size)
-            text(line, at: Point(point.x, y + words.size / 12), alignment, slack: line.width * 0.04, classes: "note")
+        /// The left edge of the first column.
+        let left: Double
+        /// The width of each column.
+        let width: Double
+        let sentenceX: Double
+
+        init(_ diagram: StepDiagram, labelFontSize: Double) {
+            let isTable = !diagram.table.isEmpty
+            let labelWidths = diagram.rows.map { RichText($0.label, size: labelFontSize).width + Self.labelPadding }
+            let labelLimit = isTable ? Self.maxLabelWidth.table : Self.maxLabelWidth.sequence
+            left = Self.badgeAreaWidth + min(labelLimit, labelWidths.max() ?? 0)
+
+            let count = diagram.columnCount
+            if isTable || diagram.headline.isEmpty {
+                let limit = isTable ? Self.maxWidth.table : Self.maxWidth.figureOnly
+                width = min(limit, (SlidePage.width - Self.pageMargin - left) / Double(count))
+            } else {
+                width = min(Self.maxWidth.besideSentences, (Self.rightLimit(columnCount: count) - left) / Double(count))
+            }
+            sentenceX = isTable ? StepSlide.labelX : left + width * Double(count) + Self.gapBeforeSentence
         }
+
+        /// Returns how far right the columns may extend. Larger clusters take some space from the sentences.
+        private static func rightLimit(columnCount: Int) -> Double {
+            switch columnCount {
+            case ...4: 366
+            case ...6: 400
+            default: 420
+            }
+        }
+
+        var labelWidth: Double { left - (StepSlide.labelX + Self.labelPadding / 2) }
+        var sentenceWidth: Double { (SlidePage.width - sentenceX - Self.gapAfterSentence) / SlideFont.widthFactor }
+        func center(of column: Int) -> Double { left + (Double(column) + 0.5) * width }
+        func rightEdge(of column: Int) -> Double { center(of: column) + width / 2 }
     }
 }

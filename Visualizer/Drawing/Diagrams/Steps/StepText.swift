@@ -7,156 +7,242 @@ import TraceModel
 extension StepDiagram {
     func text(width: Int) -> TextPage {
         var page = TextPage(answer: headline, summary: summary, width: width)
-        let figure = TextFigure(self, width: page.width)
-        // Sentences interrupt the lanes of a long diagram, so each step has the heads.
-        let repeatsHeads = isLong && hasLanes
-        for row in table.isEmpty ? [Row(tiles: headerTiles)] : table where !repeatsHeads {
-            for line in figure.lines(of: row, number: nil, hasLanes: false) { page.line(line) }
+        let grid = StepGrid(self, width: page.width)
+        if !repeatsHeaders {
+            for row in table.isEmpty ? [headerRow] : table { grid.add(row, hasLanes: false, to: &page) }
         }
-        let blocks = (isLong ? [] : steps).enumerated().map { number, step in
-            step.rows.enumerated().flatMap {
-                figure.lines(of: $1, number: $0 == 0 ? number + 1 : nil, hasLanes: hasLanes)
-            }
-        }
-        for (step, block) in zip(steps, blocks) {
-            for wait in step.waits { page.line(figure.band(wait), .vote) }
-            for line in block { page.line(line) }
-        }
-        if !repeatsHeads { page.line() }
-        for (number, step) in steps.enumerated() where isLong || !headline.isEmpty {
-            for wait in step.waits where isLong { page.line(figure.band(wait), .vote) }
-            page.paragraph(step.sentence, indent: 3, start: TextPage.fitted("\(number + 1)", 3))
-            for row in (repeatsHeads ? [Row(tiles: headerTiles)] : []) + step.rows where isLong {
-                for line in figure.lines(of: row, number: nil, hasLanes: hasLanes) { page.line(line) }
-            }
-            if repeatsHeads || number == steps.count - 1 { page.line() }
+        if isLong {
+            addInterleavedSteps(on: grid, to: &page)
+        } else {
+            addFigureThenSentences(on: grid, to: &page)
         }
         return page
+    }
+
+    /// Whether every step gets its own column headers, which it needs when sentences interrupt the lanes.
+    private var repeatsHeaders: Bool { isLong && hasLanes }
+
+    private func addFigureThenSentences(on grid: StepGrid, to page: inout TextPage) {
+        for (index, step) in steps.enumerated() {
+            for wait in step.waits { page.line(grid.waitBand(wait), .vote) }
+            for (rowIndex, row) in step.rows.enumerated() {
+                grid.add(row, stepNumber: rowIndex == 0 ? index + 1 : nil, hasLanes: hasLanes, to: &page)
+            }
+        }
+        page.line()
+
+        guard !headline.isEmpty, !steps.isEmpty else { return }
+        for index in steps.indices { addSentence(ofStep: index, to: &page) }
+        page.line()
+    }
+
+    private func addInterleavedSteps(on grid: StepGrid, to page: inout TextPage) {
+        if !repeatsHeaders { page.line() }
+        for (index, step) in steps.enumerated() {
+            for wait in step.waits { page.line(grid.waitBand(wait), .vote) }
+            addSentence(ofStep: index, to: &page)
+            if repeatsHeaders { grid.add(headerRow, hasLanes: hasLanes, to: &page) }
+            for row in step.rows { grid.add(row, hasLanes: hasLanes, to: &page) }
+            if repeatsHeaders || index == steps.count - 1 { page.line() }
+        }
+    }
+
+    private func addSentence(ofStep index: Int, to page: inout TextPage) {
+        let number = TextPage.fitted("\(index + 1)", StepGrid.numberWidth)
+        page.paragraph(steps[index].sentence, indent: StepGrid.numberWidth, start: number)
     }
 }
 
 extension TextPage {
-    /// A page that begins with a headline and a summary, unless the headline is empty.
-    init(answer: String, summary: [String], width: Int) {
+    /// Starts a page with a headline and a summary, or a blank page if the headline is empty.
+    init(answer headline: String, summary: [String], width: Int) {
         self.init(width: width)
-        if answer.isEmpty { return }
+        if headline.isEmpty { return }
+
         let limit = self.width
-        for text in StepDiagram.lines(ofAnswer: answer, fit: { Self.displayWidth($0) <= limit }) { line(text, .bold) }
+        let headlineLines = StepDiagram.lines(ofAnswer: headline) { Self.displayWidth($0) <= limit }
+        for text in headlineLines { line(text, .bold) }
         if !summary.isEmpty { paragraph(summary.joined(separator: " ")) }
         line()
     }
 }
 
-private struct TextFigure {
+/// Renders a diagram's rows as text. All widths and offsets count character cells.
+private struct StepGrid {
+    /// A line of output with one span per cell, so that any part of it can be overwritten.
+    private struct Line {
+        var cells: [TextSpan]
+
+        /// Stores `text` in the cell at `start` and empties the others it covers. Does nothing if it doesn't fit.
+        mutating func put(_ text: String, at start: Int, _ color: TextColor = .plain) {
+            let end = start + TextPage.displayWidth(text)
+            guard start >= 0, start < end, end <= cells.count else { return }
+            for offset in start..<end { cells[offset] = TextSpan(offset == start ? text : "", color) }
+        }
+    }
+
+    static let numberWidth = 3
+    private static let minColumnWidth = 3
+    private static let maxColumnWidth = 25
+    /// The space we'd like to keep between a tile and its neighbors.
+    private static let tileGap = 3
+
     /// The width of the numbers and labels, and that of each column.
     private let margin: Int
-    private let pitch: Int
-    private let count: Int
+    private let columnWidth: Int
+    private let columnCount: Int
     /// In a table, words begin at the left edge of their column, where the bars begin.
     private let isTable: Bool
 
     init(_ diagram: StepDiagram, width: Int) {
         let labels = diagram.rows.flatMap { $0.label.split(separator: "\n") }
-        let label = min(width / 4, labels.map { TextPage.displayWidth($0) }.max() ?? 0)
+        let widestLabel = labels.map { TextPage.displayWidth($0) }.max() ?? 0
+        let labelWidth = min(width / 4, widestLabel)
+
+        margin = Self.numberWidth + (labelWidth > 0 ? labelWidth + 1 : 0)
+        columnCount = diagram.columnCount
+        columnWidth = max(Self.minColumnWidth, min(Self.maxColumnWidth, (width - margin) / columnCount))
         isTable = !diagram.table.isEmpty
-        margin = 3 + (label > 0 ? label + 1 : 0)
-        count = diagram.columnCount
-        pitch = max(3, min(25, (width - margin) / count))
     }
 
-    private func center(_ column: Int) -> Int { margin + column * pitch + (pitch - 1) / 2 }
+    private var totalWidth: Int { margin + columnCount * columnWidth }
+    private func firstCell(of column: Int) -> Int { margin + column * columnWidth }
+    private func centerCell(of column: Int) -> Int { firstCell(of: column) + (columnWidth - 1) / 2 }
+    private func lastCell(of column: Int) -> Int { firstCell(of: column + 1) - 1 }
 
-    /// A wait, across the whole figure.
-    func band(_ wait: String) -> String {
-        let width = margin + count * pitch - 1
-        let side = String(repeating: "░", count: max(0, width - TextPage.displayWidth(wait) - 2) / 2)
-        return TextPage.fitted("\(side) \(wait) \(side)", width)
+    /// Returns a shaded line across the figure, with a wait's description in the middle.
+    func waitBand(_ description: String) -> String {
+        let width = totalWidth - 1
+        let label = " \(description) "
+        let shading = String(repeating: "░", count: max(0, width - TextPage.displayWidth(label)) / 2)
+        return TextPage.fitted(shading + label + shading, width)
     }
 
-    /// One span for each column of the terminal.
-    private struct Line {
-        var spans: [TextSpan]
-
-        mutating func put(_ text: String, at start: Int, _ ink: TextColor = .plain) {
-            let end = start + TextPage.displayWidth(text)
-            guard start >= 0, start < end, end <= spans.count else { return }
-            for offset in start..<end { spans[offset] = TextSpan(offset == start ? text : "", ink) }
+    /// Appends a row to the page, on as many lines as it needs.
+    func add(_ row: StepDiagram.Row, stepNumber: Int? = nil, hasLanes: Bool, to page: inout TextPage) {
+        let background = background(of: row, hasLanes: hasLanes)
+        let labelLines = StepDiagram.lines(row.label) { TextPage.displayWidth($0) < margin - Self.numberWidth }
+        var lines: [Line]
+        if let messages = row.messages {
+            lines = messageLines(messages, in: row, on: background)
+        } else {
+            lines = tileLines(of: row, on: background, minimumCount: max(1, labelLines.count))
         }
+
+        for (index, label) in zip(lines.indices, labelLines) {
+            lines[index].put(label, at: isTable ? 0 : Self.numberWidth)
+        }
+        if let stepNumber { lines[0].put("\(stepNumber)", at: 0, .bold) }
+        for line in lines { page.line(line.cells) }
     }
 
-    func lines(of row: StepDiagram.Row, number: Int?, hasLanes: Bool) -> [[TextSpan]] {
-        var empty = Line(spans: Array(repeating: TextSpan(" "), count: margin + count * pitch))
-        for column in 0..<count where hasLanes && row.tiles[column] == nil {
+    /// Returns a line with only the row's lanes and partition boundaries.
+    private func background(of row: StepDiagram.Row, hasLanes: Bool) -> Line {
+        var line = Line(cells: Array(repeating: TextSpan(" "), count: totalWidth))
+        for column in 0..<columnCount where hasLanes && row.tiles[column] == nil {
             switch row.lanes[column] {
-            case .leader: empty.put("┃", at: center(column))
-            case .inactive: empty.put("┊", at: center(column), .failure)
-            case nil: empty.put("│", at: center(column), .muted)
+            case .leader: line.put("┃", at: centerCell(of: column))
+            case .inactive: line.put("┊", at: centerCell(of: column), .failure)
+            case nil: line.put("│", at: centerCell(of: column), .muted)
             }
         }
-        for wall in row.partitionBoundaries { empty.put("║", at: margin + (wall + 1) * pitch - 1, .failure) }
-        let labels = StepDiagram.lines(row.label) { TextPage.displayWidth($0) <= margin - 4 }
-        let texts = row.tiles.mapValues { self.lines(of: $0, in: row) }
-        var lines = Array(repeating: empty, count: max(1, labels.count, texts.values.map(\.count).max() ?? 0))
+        for column in row.partitionBoundaries { line.put("║", at: lastCell(of: column), .failure) }
+        return line
+    }
+
+    // MARK: - Tiles
+
+    private func tileLines(of row: StepDiagram.Row, on background: Line, minimumCount: Int) -> [Line] {
+        var lines = Array(repeating: background, count: minimumCount)
         for (column, tile) in row.tiles {
-            let left = margin + column * pitch
-            for (index, text) in (texts[column] ?? []).enumerated() {
+            let left = firstCell(of: column)
+            for (index, text) in wrap(tile, in: row).enumerated() {
+                if index == lines.count { lines.append(background) }
                 let length = TextPage.displayWidth(text)
-                lines[index].put(
-                    text, at: isTable ? left : min(left + (pitch - length) / 2, empty.spans.count - length),
-                    tile.isBold ? .bold : tile.color.terminalColor)
+                let centered = min(left + (columnWidth - length) / 2, totalWidth - length)
+                lines[index].put(text, at: isTable ? left : centered, tile.isBold ? .bold : tile.color.terminalColor)
+
+                // A bar's first line continues as a rule to the end of its last column.
                 guard index == 0, let span = tile.span else { continue }
-                for rest in stride(from: length + 1, to: span * pitch - 1, by: 1) { lines[0].put("─", at: left + rest) }
+                for offset in stride(from: length + 1, to: span * columnWidth - 1, by: 1) {
+                    lines[0].put("─", at: left + offset)
+                }
             }
         }
-        if let messages = row.messages { lines = self.lines(of: messages, in: row, on: empty) }
-        for (index, label) in zip(lines.indices, labels) { lines[index].put(label, at: isTable ? 0 : 3) }
-        if let number { lines[0].put("\(number)", at: 0, .bold) }
-        return lines.map(\.spans)
+        return lines
     }
 
-    private func lines(of tile: StepDiagram.Tile, in row: StepDiagram.Row) -> [String] {
-        if isTable { return StepDiagram.lines(tile.text) { TextPage.displayWidth($0) < pitch * (tile.span ?? 1) } }
+    private func wrap(_ tile: StepDiagram.Tile, in row: StepDiagram.Row) -> [String] {
+        if isTable {
+            return StepDiagram.lines(tile.text) { TextPage.displayWidth($0) < columnWidth * (tile.span ?? 1) }
+        }
 
-        // A tile that is alone in its row can use the room up to the next lanes.
+        // Try a single line first. A tile that has the row to itself can fill its column, or even spread out to the
+        // neighboring lanes if it has one on each side.
         let isAlone = row.tiles.count == 1
-        let isInner = row.tiles[0] == nil && row.tiles[count - 1] == nil
-        let room = isAlone && row.partitionBoundaries.isEmpty ? (isInner ? 2 * pitch - 3 : pitch) : pitch - 3
-        let joined = tile.text.split(separator: "\n").joined(separator: ", ")
-        if TextPage.displayWidth(joined) <= room { return [joined] }
+        var availableWidth = columnWidth - Self.tileGap
+        if isAlone, row.partitionBoundaries.isEmpty {
+            let isInnerColumn = row.tiles[0] == nil && row.tiles[columnCount - 1] == nil
+            availableWidth = isInnerColumn ? 2 * columnWidth - Self.tileGap : columnWidth
+        }
+        let singleLine = tile.text.split(separator: "\n").joined(separator: ", ")
+        if TextPage.displayWidth(singleLine) <= availableWidth { return [singleLine] }
 
-        // Touching a neighbor is better than breaking a word.
+        // Otherwise wrap it. A lone word gets a little extra, since touching a neighbor reads better than a split word.
+        let extraForWord = isAlone ? Self.tileGap : 1
         return StepDiagram.lines(tile.text) { line in
-            TextPage.displayWidth(line) < pitch + (line.contains(" ") ? 0 : isAlone ? 3 : 1)
+            TextPage.displayWidth(line) < columnWidth + (line.contains(" ") ? 0 : extraForWord)
         }
     }
 
-    /// A label that fits into none of its arrows gets a line of its own.
-    private func lines(of messages: StepDiagram.MessageGroup, in row: StepDiagram.Row, on empty: Line) -> [Line] {
-        let length = TextPage.displayWidth(messages.label)
-        var lines = messages.arrowRows.map { _ in empty }
-        var hasLabel = false
-        for (tier, arrows) in messages.arrowRows.enumerated() {
-            for (from, to, fate) in arrows {
-                let wall = fate == .lost ? row.partitionBoundary(from: from, to: to) : nil
-                let tip = (wall.map { margin + ($0 + 1) * pitch - 1 } ?? center(to)) + (to > from ? -1 : 1)
-                let extent = min(center(from), tip)...max(center(from), tip)
-                let head = to > from ? ">" : "<"
-                for offset in extent { lines[tier].put(messages.style.stroke == .solid ? "─" : "╌", at: offset) }
-                lines[tier].put("●", at: center(from))
-                lines[tier].put(fate == .notRecorded ? "?" : "×", at: tip, .failure)
-                if fate == .received { lines[tier].put(head, at: tip) }
-                guard length + 4 <= extent.count else { continue }
-                lines[tier].put(" \(messages.label) ", at: extent.lowerBound + (extent.count - length - 2) / 2)
-                hasLabel = true
+    // MARK: - Messages
+
+    private func messageLines(
+        _ messages: StepDiagram.MessageGroup, in row: StepDiagram.Row, on background: Line
+    ) -> [Line] {
+        // Write the label into every arrow that can hold it between its tail and its head.
+        let inlineLabel = " \(messages.label) "
+        let inlineWidth = TextPage.displayWidth(inlineLabel)
+        var lines: [Line] = []
+        var isLabeled = false
+        for arrows in messages.arrowRows {
+            var line = background
+            for arrow in arrows {
+                let cells = draw(arrow, stroke: messages.style.stroke, in: row, on: &line)
+                guard inlineWidth <= cells.count - 2 else { continue }
+                line.put(inlineLabel, at: cells.lowerBound + (cells.count - inlineWidth) / 2)
+                isLabeled = true
             }
+            lines.append(line)
         }
-        guard !hasLabel, let arrow = messages.arrowRows.first?.first else { return lines }
-        var above = empty
-        var start = center(min(arrow.from, arrow.to)) + 1
-        if arrow.to < arrow.from, let wall = row.partitionBoundary(from: arrow.from, to: arrow.to) {
-            start = margin + (wall + 1) * pitch
+        guard !isLabeled, let arrow = messages.arrowRows.first?.first else { return lines }
+
+        // None was long enough, so the label gets its own line, above the left end of the first arrow.
+        var start = centerCell(of: min(arrow.from, arrow.to)) + 1
+        if !arrow.pointsRight, let boundary = row.partitionBoundary(from: arrow.from, to: arrow.to) {
+            start = firstCell(of: boundary + 1)
         }
-        above.put(messages.label, at: min(start, empty.spans.count - length))
-        return [above] + lines
+        var labelLine = background
+        labelLine.put(messages.label, at: min(start, totalWidth - TextPage.displayWidth(messages.label)))
+        return [labelLine] + lines
+    }
+
+    /// Draws an arrow up to the receiver's lane, or to the partition that blocked it. Returns the cells it covers.
+    private func draw(
+        _ arrow: StepDiagram.Arrow, stroke: Stroke, in row: StepDiagram.Row, on line: inout Line
+    ) -> ClosedRange<Int> {
+        let tail = centerCell(of: arrow.from)
+        let target = row.partitionBoundary(blocking: arrow).map(lastCell) ?? centerCell(of: arrow.to)
+        let head = arrow.pointsRight ? target - 1 : target + 1
+        let cells = min(tail, head)...max(tail, head)
+
+        for cell in cells { line.put(stroke == .solid ? "─" : "╌", at: cell) }
+        line.put("●", at: tail)
+        switch arrow.status {
+        case .received: line.put(arrow.pointsRight ? ">" : "<", at: head)
+        case .notRecorded: line.put("?", at: head, .failure)
+        case .lost, .merged, .neverSent: line.put("×", at: head, .failure)
+        }
+        return cells
     }
 }

@@ -1,23 +1,3 @@
-// Waterfall.swift: where the time of a request went, as a waterfall diagram.
-//
-//     check                 12 µs  █
-//     wait for the log     110 µs   ███
-//     sync of the log     1.40 ms      ██████████████████████████████████
-//     apply                 30 µs                                        █
-//                         -------
-//                         1.55 ms
-//
-// Each part begins where the previous one ended, so their sum is the total time. The bars are drawn to scale. A part
-// that is too short to be visible still has its number.
-//
-// CLOCKS. A duration is the difference of two times from the same member. Times of different members are never
-// subtracted.
-//
-// READ NEXT  Canvas.swift
-
-import Identifiers
-import Trace
-package import TraceModel
 
 /// One part of the total time.
 package struct WaterfallSegment: Hashable, Sendable {
@@ -29,15 +9,18 @@ package struct WaterfallSegment: Hashable, Sendable {
 
 /// Consecutive parts of the time that a request took.
 package struct Waterfall: Hashable, Sendable {
-    package private(set) var segments: [WaterfallSegment] = []
     private static let caption = "what the request waited for, to scale"
+    /// About two years. Only a corrupt trace has a longer segment, and clamping it keeps `total` from overflowing.
+    private static let maxSegmentNanoseconds: Int64 = 1 << 56
+
+    package private(set) var segments: [WaterfallSegment] = []
 
     /// The total time in nanoseconds.
     package var total: Int64 { segments.reduce(0) { $0 + $1.nanoseconds } }
 
-    /// Only a damaged trace has a step of more than two years. The limit keeps `total` from overflowing.
-    mutating func add(_ name: String, _ nanoseconds: Int64, _ look: BoxStyle) {
-        segments.append(WaterfallSegment(name: name, nanoseconds: min(max(0, nanoseconds), 1 << 56), style: look))
+    mutating func add(_ name: String, _ nanoseconds: Int64, _ style: BoxStyle) {
+        let clamped = min(max(0, nanoseconds), Self.maxSegmentNanoseconds)
+        segments.append(WaterfallSegment(name: name, nanoseconds: clamped, style: style))
     }
 
     /// A duration in a suitable unit: `7 µs`, `412 µs`, `1.43 ms`, `2.1 s`.
@@ -55,140 +38,98 @@ package struct Waterfall: Hashable, Sendable {
     /// y of its lower edge.
     func add(to canvas: inout Canvas, _ page: inout TextPage, at corner: Point, width: Double) -> Double {
         if total == 0 { return corner.y }
-        lines(on: &page)
-        let left = corner.x + 232
-        let rowHeight = 15.0
-        let space = max(120, width - 232)
-        let bottom = corner.y + 20 + rowHeight * Double(segments.count)
-        canvas.text(RichText(Self.caption, size: 10, isBold: true), at: Point(corner.x, corner.y + 6))
-        for part in [0, 0.5, 1] {
-            let x = left + space * part
-            let line = ArrowStyle(color: Palette.gridLine, width: 0.6, stroke: .dotted, head: .none)
-            canvas.arrow(from: Point(x, corner.y + 16), to: Point(x, bottom), line)
-        }
-        var (start, y): (Int64, Double) = (0, corner.y + 20 + rowHeight / 2)
-        for stretch in segments {
-            let from = left + space * Double(start) / Double(total)
-            let length = max(1.2, space * Double(stretch.nanoseconds) / Double(total))
-            let number = Self.formatDuration(stretch.nanoseconds)
-            canvas.text(RichText(stretch.name), at: Point(corner.x, y))
-            canvas.text(RichText(number, isBold: true), at: Point(left - 10, y), .right)
-            canvas.box(
-                at: Point(from + length / 2, y), width: length, height: rowHeight - 4, stretch.style,
-                tooltip: "\(stretch.name): \(number)", classes: "stretch")
-            start += stretch.nanoseconds
-            y += rowHeight
-        }
-        canvas.text(RichText("total", color: Palette.muted), at: Point(corner.x, y + 2))
-        canvas.text(RichText(Self.formatDuration(total), isBold: true), at: Point(left - 10, y + 2), .right)
-        return y + rowHeight
+        write(to: &page)
+        return draw(on: &canvas, at: corner, width: width)
     }
 
-    private func lines(on page: inout TextPage) {
+    // MARK: - On a canvas
+
+    /// Lengths in points. Vertical positions are relative to the chart's top.
+    private enum CanvasLayout {
+        static let captionY = 6.0
+        static let gridTop = 16.0
+        static let rowsTop = 20.0
+        static let rowHeight = 15.0
+        static let barHeight = 11.0
+        static let gapAboveTotal = 2.0
+        /// The space left of the bars, for names and durations.
+        static let labelsWidth = 232.0
+        static let gapAfterDuration = 10.0
+        static let minPlotWidth = 120.0
+        static let minBarWidth = 1.2
+    }
+
+    private func draw(on canvas: inout Canvas, at corner: Point, width: Double) -> Double {
+        typealias Layout = CanvasLayout
+        let plotLeft = corner.x + Layout.labelsWidth
+        let plotWidth = max(Layout.minPlotWidth, width - Layout.labelsWidth)
+        let durationX = plotLeft - Layout.gapAfterDuration
+        canvas.text(RichText(Self.caption, size: 10, isBold: true), at: Point(corner.x, corner.y + Layout.captionY))
+
+        // Grid lines mark the request's start, midpoint and end.
+        let gridStyle = ArrowStyle(color: Palette.gridLine, width: 0.6, stroke: .dotted, head: .none)
+        let gridBottom = corner.y + Layout.rowsTop + Layout.rowHeight * Double(segments.count)
+        for fraction in [0, 0.5, 1] {
+            let x = plotLeft + plotWidth * fraction
+            canvas.arrow(from: Point(x, corner.y + Layout.gridTop), to: Point(x, gridBottom), gridStyle)
+        }
+
+        var elapsed: Int64 = 0
+        var y = corner.y + Layout.rowsTop + Layout.rowHeight / 2
+        for segment in segments {
+            let duration = Self.formatDuration(segment.nanoseconds)
+            canvas.text(RichText(segment.name), at: Point(corner.x, y))
+            canvas.text(RichText(duration, isBold: true), at: Point(durationX, y), .right)
+
+            let barLeft = plotLeft + plotWidth * Double(elapsed) / Double(total)
+            let barWidth = max(Layout.minBarWidth, plotWidth * Double(segment.nanoseconds) / Double(total))
+            canvas.box(
+                at: Point(barLeft + barWidth / 2, y), width: barWidth, height: Layout.barHeight, segment.style,
+                tooltip: "\(segment.name): \(duration)", classes: "stretch")
+            elapsed += segment.nanoseconds
+            y += Layout.rowHeight
+        }
+
+        let totalY = y + Layout.gapAboveTotal
+        canvas.text(RichText("total", color: Palette.muted), at: Point(corner.x, totalY))
+        canvas.text(RichText(Self.formatDuration(total), isBold: true), at: Point(durationX, totalY), .right)
+        return y + Layout.rowHeight
+    }
+
+    // MARK: - In a terminal
+
+    /// Widths in characters.
+    private enum TextWidth {
+        static let minName = 16
+        static let maxName = 34
+        static let duration = 10
+        static let plotMargins = 4
+        static let minPlot = 10
+    }
+
+    private func write(to page: inout TextPage) {
+        let nameWidth = min(TextWidth.maxName, max(TextWidth.minName, page.width / 3))
+        let plotWidth = max(TextWidth.minPlot, page.width - nameWidth - TextWidth.duration - TextWidth.plotMargins)
+
+        func row(_ name: String, _ color: TextColor, _ nanoseconds: Int64, bar: TextSpan) -> [TextSpan] {
+            let duration = Self.formatDuration(nanoseconds)
+            let padding = String(repeating: " ", count: max(0, TextWidth.duration - duration.count))
+            return [TextSpan(TextPage.fitted(name, nameWidth), color), TextSpan("\(padding)\(duration)  ", .bold), bar]
+        }
+        func scaled(_ nanoseconds: Int64) -> Double { Double(nanoseconds) / Double(total) * Double(plotWidth) }
+
         page.line()
         page.paragraph(Self.caption, .bold)
-        let names = min(34, max(16, page.width / 3))
-        let space = max(10, page.width - names - 14)
-        func row(_ name: String, _ ink: TextColor, _ nanoseconds: Int64, _ bar: TextSpan) {
-            let number = Self.formatDuration(nanoseconds)
-            let padding = String(repeating: " ", count: max(0, 10 - number.count))
-            page.line([TextSpan(TextPage.fitted(name, names), ink), TextSpan("\(padding)\(number)  ", .bold), bar])
+        var elapsed: Int64 = 0
+        for segment in segments {
+            // Every bar gets at least one character, and none may stick out of the plot.
+            let indent = min(Int(scaled(elapsed)), plotWidth - 1)
+            let length = max(1, Int(scaled(segment.nanoseconds).rounded()))
+            let bar =
+                String(repeating: " ", count: indent) + String(repeating: "█", count: min(length, plotWidth - indent))
+            page.line(row(segment.name, .plain, segment.nanoseconds, bar: TextSpan(bar, segment.textColor)))
+            elapsed += segment.nanoseconds
         }
-        var start: Int64 = 0
-        for stretch in segments {
-            let from = Int(Double(start) / Double(total) * Double(space))
-            let length = max(1, Int((Double(stretch.nanoseconds) / Double(total) * Double(space)).rounded()))
-            let bar = String(repeating: " ", count: min(from, space - 1)) + String(repeating: "█", count: length)
-            row(
-                stretch.name, .plain, stretch.nanoseconds,
-                TextSpan(String(bar.prefix(space)), stretch.style.terminalColor))
-            start += stretch.nanoseconds
-        }
-        row("total", .muted, total, TextSpan(""))
-    }
-}
-
-extension Waterfall {
-    /// Where the time of a write went. Empty if the trace has no times, or no reply.
-    package init(_ path: WritePath, in history: CausalHistory, _ names: MemberNames) {
-        guard path.replied != nil || path.rejected != nil else { return }
-        var watch = Stopwatch(history: history, measured: path.received)
-        if path.rejected != nil {
-            watch.add("check, reject", upTo: path.rejected, Palette.busy)
-        } else {
-            watch.add("check, batch, propose", upTo: path.proposed, Palette.busy)
-            if let follower = path.decidingFollower {
-                watch.add("send to the follower", upTo: follower.sent, Palette.busy)
-                watch.measure(follower, named: names[follower.member])
-            } else {
-                watch.add("pass to the WAL writer", upTo: path.issued, Palette.busy)
-                watch.measureOwnLog(path)
-            }
-            watch.add("commit", upTo: path.committed, Palette.busy)
-            watch.add(
-                path.index == .zero ? "leader: commit; here: apply" : "apply", upTo: path.applied, Palette.applying)
-            watch.add("reply", upTo: path.replied, Palette.busy)
-        }
-        watch.add("send the response", upTo: path.flushed, Palette.busy)
-        self = watch.waterfall
-    }
-
-    package init(_ path: ReadPath, in history: CausalHistory) {
-        guard let end = path.replied ?? path.rejected else { return }
-        var watch = Stopwatch(history: history, measured: path.received)
-        if path.queued != nil {
-            watch.add("wait for the batch", upTo: path.requested ?? path.queued, Palette.busy)
-            watch.add("get the read index", upTo: path.indexKnown ?? path.rejected, Palette.waiting)
-            watch.add("wait until it is applied", upTo: path.caughtUp, Palette.waiting)
-        }
-        watch.add(path.rejected == nil ? "read and reply" : "check, reject", upTo: end, Palette.reading)
-        watch.add("send the response", upTo: path.flushed, Palette.busy)
-        self = watch.waterfall
-    }
-}
-
-private struct Stopwatch {
-    let history: CausalHistory
-    /// The event at which the last part ended.
-    var measured: Int
-    var waterfall = Waterfall()
-
-    /// Adds the time from the end of the last part to an event of this member.
-    mutating func add(_ name: String, upTo event: Int?, _ look: BoxStyle) {
-        guard let event, event > measured, let nanoseconds = history.elapsed(from: measured, to: event) else { return }
-        waterfall.add(name, nanoseconds, look)
-        measured = event
-    }
-
-    /// Divides the time of the log write into the sync, as measured by the writer, and everything else.
-    mutating func measureOwnLog(_ path: WritePath) {
-        guard let synced = path.synced, synced > measured, let all = history.elapsed(from: measured, to: synced) else {
-            return
-        }
-        let sync = min(all, history.syncTime(at: synced))
-        if sync == 0 { return add("WAL: write + fsync", upTo: synced, Palette.syncing) }
-        waterfall.add("WAL: wait and write", all - sync, Palette.idle)
-        waterfall.add("WAL: fsync", sync, Palette.syncing)
-        measured = synced
-    }
-
-    /// The time in the network is the round trip as the leader measured it, minus what the follower measured for its part.
-    mutating func measure(_ follower: FollowerPath, named name: String) {
-        guard let replyReceived = follower.replyReceived,
-            let roundTrip = history.elapsed(from: follower.sent, to: replyReceived),
-            let there = history.elapsed(from: follower.received, to: follower.acknowledgmentSent)
-        else { return }
-        if history.isInferred(follower.member) {
-            waterfall.add("\(name) and the network", roundTrip, Palette.syncing)
-            measured = replyReceived
-            return
-        }
-        let disk = min(there, history.elapsed(from: follower.issued, to: follower.synced) ?? 0)
-        // The follower's clock may run slightly faster than the leader's. Its part must not exceed the round trip.
-        let inside = min(there, roundTrip)
-        waterfall.add("network round trip to \(name)", roundTrip - inside, Palette.idle)
-        waterfall.add("\(name): WAL write + fsync", min(disk, inside), Palette.syncing)
-        waterfall.add("\(name): everything else", inside - min(disk, inside), Palette.busy)
-        measured = replyReceived
+        page.line(row("total", .muted, total, bar: TextSpan("")))
     }
 }

@@ -11,76 +11,117 @@
 import TraceModel
 
 struct TimeAxis {
+    /// A point that the function passes through. We interpolate between these.
+    private struct Anchor {
+        let time: Int64
+        /// The distance from the axis's start, in nanoseconds after compression.
+        let offset: Double
+
+        /// Returns the anchor for a later time, with everything in between drawn to scale.
+        func advanced(to later: Int64) -> Anchor { Anchor(time: later, offset: offset + Double(later - time)) }
+    }
+
+    /// How much time stays to scale on each side of a break. Under load we keep more, so its throughput can be read.
+    private static let idleMargin = Timeline.second
+    private static let loadMargin = 3 * Timeline.second
+    /// A break makes the axis harder to read, so it has to hide more than this to be worthwhile.
+    private static let breakThreshold = 6 * Timeline.second
+    /// Every break is drawn as wide as this much time.
+    private static let breakWidth = Double(600 * Timeline.millisecond)
+    /// Keeps the search for a tick interval from overflowing.
+    private static let maxTickInterval: Int64 = 1 << 58
+    /// A tick is dropped if it's closer to the previous one than this fraction of the requested spacing.
+    private static let minTickSpacingFraction = 0.9
+
     /// The stretches that are folded.
     private(set) var breaks: [Interval<Void>] = []
-    /// Corners of the piecewise linear map from time to position. Positions are in nanoseconds until `x` scales them.
-    private var corners: [(time: Int64, position: Double)]
+    private var anchors: [Anchor]
     private let left: Double
     private let width: Double
-    private static let second: Int64 = 1_000_000_000
 
-    /// `events` are the moments that must stay outside the folds. `busy` has those of a load, sorted.
-    init(_ range: ClosedRange<Int64>, events: [Int64], busy: [Int64], left: Double, width: Double) {
+    /// Creates an axis on which none of `events` falls inside a break. `loadTimes` are the sorted start times of
+    /// background load requests, which may.
+    init(_ range: ClosedRange<Int64>, events: [Int64], loadTimes: [Int64], left: Double, width: Double) {
         self.left = left
         self.width = width
-        corners = [(range.lowerBound, 0)]
+        anchors = [Anchor(time: range.lowerBound, offset: 0)]
+
         for time in Set(events.filter(range.contains) + [range.upperBound]).sorted() {
-            var last = corners[corners.count - 1]
-            // A steady load gets more room than silence, so that its rate can be read.
-            let isBusy = busy.partitioningIndex { $0 > last.time } < busy.partitioningIndex { $0 >= time }
-            let margin = (isBusy ? 3 : 1) * Self.second
-            if time - last.time > 2 * margin + 6 * Self.second {
-                breaks.append(Interval(last.time + margin, time - margin, ()))
-                corners.append((last.time + margin, last.position + Double(margin)))
-                last = (time - margin, last.position + Double(margin) + 0.6e9)
-                corners.append(last)
+            let gapStart = lastAnchor.time
+            let nextRequest = loadTimes.partitioningIndex { $0 > gapStart }
+            let hasLoad = nextRequest < loadTimes.partitioningIndex { $0 >= time }
+            let margin = hasLoad ? Self.loadMargin : Self.idleMargin
+            if time - gapStart > 2 * margin + Self.breakThreshold {
+                addBreak(from: gapStart + margin, to: time - margin)
             }
-            if time > last.time { corners.append((time, last.position + Double(time - last.time))) }
+            if time > lastAnchor.time { anchors.append(lastAnchor.advanced(to: time)) }
         }
     }
 
-    private var scale: Double { width / max(1, corners[corners.count - 1].position) }
+    private mutating func addBreak(from start: Int64, to end: Int64) {
+        breaks.append(Interval(start, end, ()))
+        anchors.append(lastAnchor.advanced(to: start))
+        anchors.append(Anchor(time: end, offset: lastAnchor.offset + Self.breakWidth))
+    }
+
+    private var lastAnchor: Anchor { anchors[anchors.count - 1] }
+    private var pointsPerNanosecond: Double { width / max(1, lastAnchor.offset) }
 
     func x(_ time: Int64) -> Double {
-        let next = corners.partitioningIndex { $0.time > time }
-        guard next > 0, next < corners.count else { return next == 0 ? left : left + width }
-        let from = corners[next - 1]
-        let to = corners[next]
-        let part = Double(time - from.time) / Double(to.time - from.time)
-        return left + scale * (from.position + part * (to.position - from.position))
+        let index = anchors.partitioningIndex { $0.time > time }
+        if index == 0 { return left }
+        if index == anchors.count { return left + width }
+
+        let before = anchors[index - 1]
+        let after = anchors[index]
+        let fraction = Double(time - before.time) / Double(after.time - before.time)
+        return left + pointsPerNanosecond * (before.offset + fraction * (after.offset - before.offset))
     }
 
     /// The inverse of `x`.
     func time(at x: Double) -> Int64 {
-        let position = (x - left) / scale
-        let next = corners.partitioningIndex { $0.position > position }
-        guard next > 0, next < corners.count else { return corners[max(0, next - 1)].time }
-        let from = corners[next - 1]
-        let to = corners[next]
-        return from.time
-            + Int64(Double(to.time - from.time) * (position - from.position) / (to.position - from.position))
+        let offset = (x - left) / pointsPerNanosecond
+        let index = anchors.partitioningIndex { $0.offset > offset }
+        if index == 0 { return anchors[0].time }
+        if index == anchors.count { return lastAnchor.time }
+
+        let before = anchors[index - 1]
+        let after = anchors[index]
+        let duration = Double(after.time - before.time)
+        return before.time + Int64(duration * (offset - before.offset) / (after.offset - before.offset))
     }
 
-    /// Round times that are at least `spacing` points apart. Each stretch between two folds gets one if there's room.
-    func ticks(from origin: Int64, spacing: Double, finest: Int64) -> [Int64] {
-        var step = finest
-        var factors: [Int64] = [4, 5, 4]
-        // The steps go 1, 2, 5, 10, 20, 50, and so on.
-        while Double(step) * scale < spacing, step < 1 << 58 {
-            step = step * factors[0] / 2
-            factors.append(factors.removeFirst())
-        }
+    /// Returns the times to label. They're round numbers counted from `origin`, about `spacing` points apart or more.
+    func ticks(from origin: Int64, spacing: Double, minInterval: Int64) -> [Int64] {
+        func roundedUp(_ time: Int64, to unit: Int64) -> Int64 { time + (unit - (time - origin) % unit) % unit }
+
+        let interval = tickInterval(spacing: spacing, minInterval: minInterval)
+        let sectionStarts = [anchors[0].time] + breaks.map(\.end)
+        let sectionEnds = breaks.map(\.start) + [lastAnchor.time]
         var ticks: [Int64] = []
-        for (start, end) in zip(
-            [corners[0].time] + breaks.map(\.end), breaks.map(\.start) + [corners[corners.count - 1].time])
-        {
-            let roundedUp = { (unit: Int64) in start + (unit - (start - origin) % unit) % unit }
-            var time = roundedUp(step) <= end ? roundedUp(step) : roundedUp(Self.second)
+        for (start, end) in zip(sectionStarts, sectionEnds) {
+            // A short section between two breaks may contain no multiple of the interval. A whole second will do.
+            var time = roundedUp(start, to: interval)
+            if time > end { time = roundedUp(start, to: Timeline.second) }
+
             while time <= end {
-                if ticks.last.map({ x(time) - x($0) >= spacing * 0.9 }) ?? true { ticks.append(time) }
-                time += step
+                let distance = ticks.last.map { x(time) - x($0) } ?? .infinity
+                if distance >= spacing * Self.minTickSpacingFraction { ticks.append(time) }
+                time += interval
             }
         }
         return ticks
+    }
+
+    /// Returns the first of 1, 2, 5, 10, 20, 50... times `minInterval` that's at least `spacing` points wide.
+    private func tickInterval(spacing: Double, minInterval: Int64) -> Int64 {
+        var magnitude = minInterval
+        while true {
+            for interval in [magnitude, 2 * magnitude, 5 * magnitude] {
+                let isWideEnough = Double(interval) * pointsPerNanosecond >= spacing
+                if isWideEnough || interval >= Self.maxTickInterval { return interval }
+            }
+            magnitude *= 10
+        }
     }
 }

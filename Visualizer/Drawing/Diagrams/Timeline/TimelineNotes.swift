@@ -9,11 +9,15 @@ import Trace
 package import TraceModel
 
 extension Timeline {
-    mutating func addNotes(about all: [Interval<Phase>]) {
-        for change in all.changes(of: names.members) {
-            guard let text = text(of: change) else { continue }
+    /// Members briefly have no leader in every election, so we only report periods longer than this.
+    private static let leaderlessThreshold = 2 * second
+
+    mutating func addStateChangeNotes(from allPhases: [Interval<Phase>]) {
+        for change in allPhases.changes(of: names.members) {
+            guard let text = describe(change) else { continue }
             var note = Note(time: change.moment, text: text, color: change.isFault ? .failure : .plain)
             note.members = change.member == .none ? names.members : [change.member]
+
             switch change.kind {
             case .won, .leads:
                 note.color = .success
@@ -24,10 +28,10 @@ extension Timeline {
             }
             notes.append(note)
         }
-        addAlarmNotes(about: all)
     }
 
-    private func text(of change: PhaseChange) -> String? {
+    /// Returns the text for a change's note, or nil if it doesn't get one here.
+    private func describe(_ change: PhaseChange) -> String? {
         let name = names[change.member]
         return switch change.kind {
         case .added(let isLearner): isLearner ? "\(name) added as a learner" : "\(name) added"
@@ -41,8 +45,8 @@ extension Timeline {
         case .resumed: "\(name) resumes"
         case .becameUnknown: "\(name)'s state is unknown from here"
         case .becameKnown: "\(name)'s state is known again"
-        case .impaired(let impairment): name + impairment.beginning
-        case .recovered(let impairment): name + impairment.ending
+        case .impaired(let impairment): name + impairment.onsetPhrase
+        case .recovered(let impairment): name + impairment.recoveryPhrase
         case .won(let term): "\(name) wins term \(term)"
         case .leads(let term): "\(name) leads term \(term)"
         case .steppedDown: "\(name) steps down"
@@ -56,33 +60,31 @@ extension Timeline {
         }
     }
 
-    /// Logs don't record faults, so a member that lacks a leader may be the only sign of trouble.
-    mutating func addLeaderlessIntervals() {
+    /// Notes each member's long leaderless periods. Logs don't record faults, so that may be the only sign of one.
+    mutating func addLeaderlessNotes() {
         for member in members {
-            let leaderlessIntervals = phases.joined { phase in
-                phase.members[member].map { $0.isUp && $0.leader == .none }
-            }
-            for interval in leaderlessIntervals where interval.value && interval.length > 2_000_000_000 {
-                notes.append(
-                    Note(
-                        time: interval.start,
-                        text: "\(names[member]) has no leader "
-                            + (interval.end == range.upperBound
-                                ? "from here on" : "for \(Self.duration(interval.length))")))
+            let intervals = phases.joined { phase in phase.members[member].map { $0.isUp && $0.leader == .none } }
+            for interval in intervals {
+                let isLeaderless = interval.value
+                guard isLeaderless, interval.length > Self.leaderlessThreshold else { continue }
+                let period = interval.end == range.upperBound ? "from here on" : "for \(Self.duration(interval.length))"
+                notes.append(Note(time: interval.start, text: "\(names[member]) has no leader \(period)"))
             }
         }
     }
 
-    private mutating func addAlarmNotes(about all: [Interval<Phase>]) {
-        var active: [TraceAlarm] = []
-        for alarms in all.joined(by: { $0.alarms }) {
-            for alarm in alarms.value where !active.contains(alarm) {
-                addFlag("\(alarm.label) alarm raised", at: alarms.start)
+    /// Notes each time that an alarm, which signals a full or corrupt database, was raised or cleared.
+    mutating func addAlarmNotes(from allPhases: [Interval<Phase>]) {
+        var previousAlarms: [TraceAlarm] = []
+        for interval in allPhases.joined(by: { $0.alarms }) {
+            let alarms = interval.value
+            for alarm in alarms where !previousAlarms.contains(alarm) {
+                addFlag("\(alarm.label) alarm raised", at: interval.start)
             }
-            for alarm in active where !alarms.value.contains(alarm) {
-                notes.append(Note(time: alarms.start, text: "\(alarm.label) alarm cleared", rank: .flag))
+            for alarm in previousAlarms where !alarms.contains(alarm) {
+                notes.append(Note(time: interval.start, text: "\(alarm.label) alarm cleared", rank: .flag))
             }
-            active = alarms.value
+            previousAlarms = alarms
         }
     }
 
@@ -90,17 +92,19 @@ extension Timeline {
 
     /// `n1 isolated`, `partition n1 n2 | n3 n4 n5` or `link n1-n2 cut`.
     private func describe(cutting links: [MemberLink], _ phase: Phase) -> String {
+        // Start with the members that these cuts have isolated completely.
+        var parts: [String] = []
         let isolated = names.members.filter { member in
             phase.isIsolated(member) && links.contains { $0.one == member || $0.other == member }
         }
-        var parts = isolated.isEmpty ? [] : [CaptionFormatter.list(isolated.map { names[$0] }) + " isolated"]
-        let others = links.filter { !isolated.contains($0.one) && !isolated.contains($0.other) }
-        if others.isEmpty { return parts.joined() }
+        if !isolated.isEmpty { parts.append(CaptionFormatter.list(isolated.map { names[$0] }) + " isolated") }
 
-        if others.count > 1, let sides = phase.sides(among: names.members.filter { !phase.isIsolated($0) }) {
+        // If the remaining cuts split the cluster cleanly, name the sides. Otherwise list the links.
+        let remainingLinks = links.filter { !isolated.contains($0.one) && !isolated.contains($0.other) }
+        if remainingLinks.count > 1, let sides = phase.sides(among: names.members.filter { !phase.isIsolated($0) }) {
             parts.append("partition " + sides.map(names.list).sorted().joined(separator: " | "))
-        } else {
-            parts.append(names.list(others) + " cut")
+        } else if !remainingLinks.isEmpty {
+            parts.append(names.list(remainingLinks) + " cut")
         }
         return parts.joined(separator: ", ")
     }
@@ -130,7 +134,8 @@ extension Impairment {
         }
     }
 
-    fileprivate var beginning: String {
+    /// What follows the member's name in the note about the impairment starting.
+    fileprivate var onsetPhrase: String {
         switch self {
         case .stalled: " stalls"
         case .waitingForDisk: " waits for its disk"
@@ -140,7 +145,8 @@ extension Impairment {
         }
     }
 
-    fileprivate var ending: String {
+    /// What follows the member's name in the note about its recovery.
+    fileprivate var recoveryPhrase: String {
         switch self {
         case .stalled: " runs again"
         case .waitingForDisk: "'s fsync completes"

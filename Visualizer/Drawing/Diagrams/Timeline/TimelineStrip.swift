@@ -60,69 +60,87 @@ package struct TimelineStrip: Sendable {
         }
     }
 
+    /// What a role's bar shows. A new bar starts whenever any of this changes.
+    private struct Role: Equatable {
+        let labels: [String]
+        let style: String
+        let term: Term
+        let isUnknown: Bool
+    }
+
+    /// Load requests up to this far apart are drawn as one continuous band.
+    private static let maxLoadGap = 1500 * Timeline.millisecond
+
     package private(set) var items: [Item] = []
 
     /// `omissions` are the stretches for which the page has no messages.
     package init(_ request: DiagramRequest, omissions: [ClosedRange<Int64>]) {
-        var request = request
-        request.filter = Filter()
-        guard let timeline = try? Timeline(request) else { return }
-        for member in timeline.members { addLane(of: member, timeline) }
-        // Unlike a slide, a strip shows the final shutdown as an outage, because the run may go on.
-        let led = Array(timeline.phases.drop { $0.value.leader == nil })
-        items += led.joined { $0.isOutage ? true : nil }.map { Item(.outage, $0) } + timeline.calls
-        add(.load, timeline.load.map { $0.start...$0.start }, joiningWithin: 1_500_000_000)
-        add(.omitted, omissions.sorted { $0.lowerBound < $1.lowerBound }, joiningWithin: 0)
+        var unfiltered = request
+        unfiltered.filter = Filter()
+        guard let timeline = try? Timeline(unfiltered) else { return }
 
-        // A load has its own band, and every delivery to a watcher would hide the write that caused it.
-        for note in timeline.notes.sorted(by: { $0.time < $1.time })
-        where note.color != .entry && !(note.color == .muted && note.rank == .minor) {
+        for member in timeline.members { addLane(of: member, from: timeline) }
+        addOutages(from: timeline)
+        items += timeline.stripRequests
+        addBands(.load, covering: timeline.load.map { $0.start...$0.start }, maxGap: Self.maxLoadGap)
+        addBands(.omitted, covering: omissions.sorted { $0.lowerBound < $1.lowerBound }, maxGap: 0)
+        addNotes(from: timeline)
+    }
+
+    private mutating func addLane(of member: MemberID, from timeline: Timeline) {
+        let name = timeline.names[member]
+        let roles = timeline.phases.joined { phase -> Role? in
+            guard let state = phase.members[member], let bar = timeline.names.bar(of: member, in: phase) else {
+                return nil
+            }
+            let isUnknown = state.presence == .unknown
+            return Role(labels: bar.labels, style: Self.style(of: state), term: state.term, isUnknown: isUnknown)
+        }
+        for interval in roles {
+            let role = interval.value
+            let term = Int(clamping: role.term.rawValue)
+            var item = Item(.role, interval, member: name, role.labels, style: role.style, number: term)
+            item.isUnknown = role.isUnknown
+            items.append(item)
+        }
+
+        let faults = timeline.phases.joined { timeline.names.fault(of: member, in: $0) }
+        for fault in faults { items.append(Item(.fault, fault, member: name, [fault.value])) }
+    }
+
+    private static func style(of state: MemberState) -> String {
+        if state.presence != .running || state.impairment == .stalled { return "away" }
+        if state.leads { return "leader" }
+        return state.leader == .none ? "leaderless" : "follower"
+    }
+
+    /// Adds the outages since the first election. Unlike the timeline's own list, this counts a final shutdown as one,
+    /// because a live run may still continue.
+    private mutating func addOutages(from timeline: Timeline) {
+        let sinceFirstLeader = Array(timeline.phases.drop { $0.value.leader == nil })
+        let outages = sinceFirstLeader.joined { phase in phase.isOutage ? true : nil }
+        items += outages.map { Item(.outage, $0) }
+    }
+
+    /// Adds an item for each of the sorted `periods`, merging those that are at most `maxGap` nanoseconds apart.
+    private mutating func addBands(_ kind: Kind, covering periods: [ClosedRange<Int64>], maxGap: Int64) {
+        for period in periods {
+            if let last = items.last, last.kind == kind, period.lowerBound - last.end <= maxGap {
+                items[items.count - 1].end = max(last.end, period.upperBound)
+            } else {
+                items.append(Item(kind, Interval(period.lowerBound, period.upperBound, ())))
+            }
+        }
+    }
+
+    private mutating func addNotes(from timeline: Timeline) {
+        for note in timeline.notes.sorted(by: { $0.time < $1.time }) where note.appearsInStrip {
             let moment = Interval(note.time, note.time, ())
             var item = Item(.note, moment, [note.text], style: note.rank == .flag ? "flag" : "")
             item.namesLeader = note.namesLeader
             item.endsWithLatency = note.endsWithLatency
             items.append(item)
-            items += note.numbers.map { Item(.episode, moment, [note.text], number: $0) }
-        }
-    }
-
-    private mutating func addLane(of member: MemberID, _ timeline: Timeline) {
-        struct Role: Equatable {
-            let labels: [String]
-            let style: String
-            let term: Term
-            let isUnknown: Bool
-        }
-        let roles = timeline.phases.joined { phase -> Role? in
-            guard let state = phase.members[member], let labels = timeline.names.bar(of: member, in: phase)?.labels
-            else {
-                return nil
-            }
-            let style =
-                state.presence != .running || state.impairment == .stalled
-                ? "away" : state.leads ? "leader" : state.leader == .none ? "leaderless" : "follower"
-            return Role(labels: labels, style: style, term: state.term, isUnknown: state.presence == .unknown)
-        }
-        let name = timeline.names[member]
-        items += roles.map {
-            var item = Item(
-                .role, $0, member: name, $0.value.labels, style: $0.value.style,
-                number: Int(clamping: $0.value.term.rawValue))
-            item.isUnknown = $0.value.isUnknown
-            return item
-        }
-        items += timeline.phases.joined { timeline.names.fault(of: member, in: $0) }.map {
-            Item(.fault, $0, member: name, [$0.value])
-        }
-    }
-
-    private mutating func add(_ kind: Kind, _ stretches: [ClosedRange<Int64>], joiningWithin gap: Int64) {
-        for stretch in stretches {
-            if let last = items.last, last.kind == kind, stretch.lowerBound - last.end <= gap {
-                items[items.count - 1].end = max(last.end, stretch.upperBound)
-            } else {
-                items.append(Item(kind, Interval(stretch.lowerBound, stretch.upperBound, ())))
-            }
+            items += note.episodeNumbers.map { Item(.episode, moment, [note.text], number: $0) }
         }
     }
 }

@@ -1,0 +1,114 @@
+// WaterfallTiming.swift: breaks a read's or write's latency down into the segments of a waterfall chart.
+//
+// A `WritePath` or `ReadPath` lists the trace events that a request passed through, such as being proposed, committed
+// and applied. We walk through them like a stopwatch taking lap times. If an event is missing, its time simply counts
+// toward the next segment.
+//
+// Members' clocks aren't synchronized, so we only ever subtract two timestamps from the same member. To find the time
+// spent on the network, we take the leader's round-trip time and subtract the follower's processing time.
+//
+// READ NEXT  Canvas.swift
+
+import Identifiers
+import Trace
+package import TraceModel
+
+extension Waterfall {
+    /// Measures a write. The result is empty if the trace has no timestamps or no reply.
+    package init(_ path: WritePath, in history: CausalHistory, _ names: MemberNames) {
+        guard path.replied != nil || path.rejected != nil else { return }
+        var stopwatch = Stopwatch(history: history, lastEvent: path.received)
+        if path.rejected != nil {
+            stopwatch.lap("check, reject", upTo: path.rejected, Palette.busy)
+        } else {
+            stopwatch.lap("check, batch, propose", upTo: path.proposed, Palette.busy)
+
+            // The members save the entry to their write-ahead logs (WALs) in parallel. If a follower's reply completed
+            // the quorum, that's what the request waited for. Otherwise we show the local WAL write.
+            if let follower = path.decidingFollower {
+                stopwatch.lap("send to the follower", upTo: follower.sent, Palette.busy)
+                stopwatch.measureRoundTrip(to: follower, named: names[follower.member])
+            } else {
+                stopwatch.lap("pass to the WAL writer", upTo: path.issued, Palette.busy)
+                stopwatch.measureLocalWALWrite(path)
+            }
+
+            let applyName = path.index == .zero ? "leader: commit; here: apply" : "apply"
+            stopwatch.lap("commit", upTo: path.committed, Palette.busy)
+            stopwatch.lap(applyName, upTo: path.applied, Palette.applying)
+            stopwatch.lap("reply", upTo: path.replied, Palette.busy)
+        }
+        stopwatch.lap("send the response", upTo: path.flushed, Palette.busy)
+        self = stopwatch.waterfall
+    }
+
+    /// Measures a read. The result is empty if the trace has no timestamps or no reply.
+    package init(_ path: ReadPath, in history: CausalHistory) {
+        guard let end = path.replied ?? path.rejected else { return }
+        var stopwatch = Stopwatch(history: history, lastEvent: path.received)
+
+        // A linearizable read first learns the leader's commit index (the read index), and then waits until the member
+        // has applied the log that far.
+        if path.queued != nil {
+            stopwatch.lap("wait for the batch", upTo: path.requested ?? path.queued, Palette.busy)
+            stopwatch.lap("get the read index", upTo: path.indexKnown ?? path.rejected, Palette.waiting)
+            stopwatch.lap("wait until it is applied", upTo: path.caughtUp, Palette.waiting)
+        }
+        stopwatch.lap(path.rejected == nil ? "read and reply" : "check, reject", upTo: end, Palette.reading)
+        stopwatch.lap("send the response", upTo: path.flushed, Palette.busy)
+        self = stopwatch.waterfall
+    }
+}
+
+/// Builds a waterfall from consecutive events on one member. Events are indexes into the history.
+private struct Stopwatch {
+    let history: CausalHistory
+    /// The event at which the next segment starts.
+    var lastEvent: Int
+    var waterfall = Waterfall()
+
+    /// Adds a segment that ends at `event`. Does nothing if the event is missing, already passed or can't be timed.
+    mutating func lap(_ name: String, upTo event: Int?, _ style: BoxStyle) {
+        guard let event, event > lastEvent else { return }
+        guard let nanoseconds = history.elapsed(from: lastEvent, to: event) else { return }
+        waterfall.add(name, nanoseconds, style)
+        lastEvent = event
+    }
+
+    /// Adds the member's own WAL write, with a separate segment for the fsync if the WAL writer timed it.
+    mutating func measureLocalWALWrite(_ path: WritePath) {
+        guard let synced = path.synced, synced > lastEvent else { return }
+        guard let totalTime = history.elapsed(from: lastEvent, to: synced) else { return }
+        lastEvent = synced
+
+        let fsyncTime = min(totalTime, history.syncTime(at: synced))
+        if fsyncTime == 0 {
+            waterfall.add("WAL: write + fsync", totalTime, Palette.syncing)
+        } else {
+            waterfall.add("WAL: wait and write", totalTime - fsyncTime, Palette.idle)
+            waterfall.add("WAL: fsync", fsyncTime, Palette.syncing)
+        }
+    }
+
+    /// Adds the round trip to a follower, split into the network, the follower's disk and its other work.
+    mutating func measureRoundTrip(to follower: FollowerPath, named name: String) {
+        guard let replyReceived = follower.replyReceived,
+            let roundTrip = history.elapsed(from: follower.sent, to: replyReceived),
+            let reportedTime = history.elapsed(from: follower.received, to: follower.acknowledgmentSent)
+        else { return }
+        lastEvent = replyReceived
+
+        // Without the follower's own trace, we can't tell its share from the network's.
+        if history.isInferred(follower.member) {
+            waterfall.add("\(name) and the network", roundTrip, Palette.syncing)
+            return
+        }
+
+        // The follower's clock may run slightly faster than the leader's, so cap its share at the round-trip time.
+        let followerTime = min(reportedTime, roundTrip)
+        let diskTime = min(followerTime, history.elapsed(from: follower.issued, to: follower.synced) ?? 0)
+        waterfall.add("network round trip to \(name)", roundTrip - followerTime, Palette.idle)
+        waterfall.add("\(name): WAL write + fsync", diskTime, Palette.syncing)
+        waterfall.add("\(name): everything else", followerTime - diskTime, Palette.busy)
+    }
+}
