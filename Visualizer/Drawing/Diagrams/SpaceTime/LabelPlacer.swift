@@ -1,7 +1,8 @@
-// LabelPlacer.swift: finds room for labels between the arrows of a space-time diagram.
+// LabelPlacer.swift: finds free space for labels between the arrows of a space-time diagram.
 //
-// Placement is greedy. The caller registers everything that's fixed, and then offers each label a few positions, most
-// important label first. A label takes the first position at which it covers nothing, and becomes an obstacle itself.
+// Placement is greedy. The caller first registers the shapes that labels mustn't cover. It then offers a few candidate
+// positions for each label, starting with the most important label. A label takes the first position where it covers
+// nothing, and becomes an obstacle for later ones. A slide has few enough shapes that we can simply test them all.
 //
 // READ NEXT  LogFigure.swift
 
@@ -17,6 +18,7 @@ struct LabelPlacer {
         }
     }
 
+    /// A rectangle on the canvas.
     struct Area {
         let x: ClosedRange<Double>
         let y: ClosedRange<Double>
@@ -48,11 +50,13 @@ struct LabelPlacer {
     /// Points taken off a label's height, which already includes blank line spacing.
     private static let verticalTrim = 1.0
 
+    /// The x coordinates that labels must stay within.
     let extent: ClosedRange<Double>
+    /// The obstacles, including the labels placed so far.
     var areas: [Area] = []
     var lines: [Line] = []
 
-    /// Returns the center that the label got, or nil if there's no room at any of them.
+    /// Reserves space for a label at the first of `centers` that's free, and returns it. Returns nil if none is.
     mutating func place(_ label: RichText, at centers: [Point]) -> Point? {
         let width = label.reservedWidth + Self.horizontalPadding
         let height = label.height - Self.verticalTrim

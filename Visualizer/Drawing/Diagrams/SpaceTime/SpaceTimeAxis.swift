@@ -1,12 +1,14 @@
-// SpaceTimeAxis.swift: the horizontal position of each instant in a space-time diagram.
+// SpaceTimeAxis.swift: maps time to horizontal positions in a space-time diagram.
 //
 // A linear axis doesn't work: an election waits a second for a timer, and then exchanges all its messages in a
-// millisecond. So we keep the order of the instants and bend the scale in two ways:
+// millisecond. So we keep events in order, but distort the scale in two ways:
 //
-//     - Some pairs of instants get a minimum distance, so that a message has a slope and two marks don't collide.
-//     - A long wait is folded. It gets several times the room of all the short gaps together, however long it was.
+//     - A long gap between events becomes an axis break, whose width doesn't depend on how long it lasted. Short gaps
+//       share the remaining space in proportion to their duration.
+//     - Some pairs of events get a minimum distance, so that arrows have a visible slope and dots don't collide.
 //
-// The short gaps share their room in proportion to their length.
+// A moment is a timestamp in nanoseconds. An `Instant` adds a tiebreaker, so events with the same timestamp still have
+// an order and can get separate positions. Positions are in points.
 //
 // READ NEXT  LabelPlacer.swift
 
@@ -22,6 +24,7 @@ struct SpaceTimeAxis {
         let distance: Double
     }
 
+    /// Gaps of at least this many nanoseconds (50 ms) become axis breaks.
     static let shortestBreak: Int64 = 50_000_000
     /// A break's share of the axis, relative to all the short gaps together.
     private static let breakWeight = 4.0
@@ -30,6 +33,7 @@ struct SpaceTimeAxis {
     /// Enough to narrow the scale down to about a hundredth of a point.
     private static let searchIterations = 16
 
+    /// The instants that have a position, in order.
     private let instants: [Instant]
     private let constraintsByEnd: [Instant: [Constraint]]
     private var positions: [Instant: Double] = [:]
@@ -85,9 +89,10 @@ struct SpaceTimeAxis {
         return positions
     }
 
+    /// The last moment on the axis.
     var end: Int64 { instants.last?.moment ?? 0 }
 
-    /// The positions of the folded waits.
+    /// The position of each axis break's center.
     var breaks: [Double] {
         zip(instants, instants.dropFirst()).compactMap { earlier, later in
             guard later.moment - earlier.moment >= Self.shortestBreak else { return nil }
@@ -97,7 +102,7 @@ struct SpaceTimeAxis {
 
     func x(_ instant: Instant) -> Double { positions[instant] ?? x(at: instant.moment) }
 
-    /// Interpolates between the instants around a moment.
+    /// Returns a moment's position by interpolating between the instants around it. Clamps to the axis's ends.
     func x(at moment: Int64) -> Double {
         guard let first = instants.first, let last = instants.last else { return 0 }
         guard let previous = instants.last(where: { $0.moment < moment }) else { return x(first) }
@@ -108,7 +113,7 @@ struct SpaceTimeAxis {
     }
 }
 
-// MARK: The minimum distances
+// MARK: - Choosing the constraints
 
 extension SpaceTimeAxis {
     /// How many points each kind of shape needs, including its label.
@@ -127,12 +132,12 @@ extension SpaceTimeAxis {
     private static let electionMargins = (left: 40.0, right: 54.0)
     private static let requestMargins = (left: 16.0, right: 36.0)
 
-    /// `lanes` is the extent of the lanes, which begin before the first step and end after the last.
+    /// Creates the axis for an election or a request, given the x coordinates that its lanes cover.
     init(_ figure: EpisodeFigure, across lanes: ClosedRange<Double>) {
         let list = figure.stepList
         let isElection = figure.client == nil
 
-        // Next to a request's long wait, quick things have to look short.
+        // If a request had a long wait, its messages and fsyncs should look short by comparison.
         let isCompact = !isElection && list.longestWait != nil
         let messages = list.steps.flatMap { $0.incoming + $0.outgoing }
         var constraints = messages.flatMap { Self.constraints(for: $0, in: list, isCompact: isCompact) }

@@ -1,7 +1,11 @@
-// SpaceTimeLabels.swift: the words inside a space-time diagram, and its time axis.
+// SpaceTimeLabels.swift: labels the shapes in a space-time diagram, and draws its time axis.
 //
-// A label that finds no free spot (LabelPlacer.swift) falls back to a shorter text, and is left out if that doesn't fit
-// either. A missing label is easier to read around than two on top of each other.
+// By now the lanes, arrows and dots are on the canvas, and there's rarely enough space to label them all. So we go
+// through the labels in order of importance and list candidate positions for each, best first. `LabelPlacer` picks the
+// first one that's free. If none is, we try a shorter text where there is one, and finally drop the label. A missing
+// label is less confusing than two on top of each other.
+//
+// All lengths are in points.
 //
 // READ NEXT  SpaceTimeAxis.swift
 
@@ -58,7 +62,6 @@ extension SpaceTimeLanes {
         var label = RichText(shortLabel, size: Self.fontSize, color: step.color, isBold: true)
 
         if let fsync = step.fsync {
-            // If the bar is too short for its label, that goes beside it.
             let extent = extent(of: fsync, in: step)
             let fsyncText = formatter.label(of: fsync)
             let fitsInside = labelBar(extent, y: anchor.y, text: fsyncText)
@@ -123,6 +126,7 @@ extension SpaceTimeLanes {
         guard deltaY != 0 else { return false }
 
         for text in choices {
+            // The flatter the arrow, the further the label has to move sideways for its corner to clear the line.
             let label = RichText(text, size: Self.fontSize, color: arrow.color)
             let cornerClearance = abs(deltaX / deltaY) * label.height / 2
             let distance = label.reservedWidth / 2 + cornerClearance + Self.labelGap
@@ -174,7 +178,7 @@ extension SpaceTimeLanes {
         }
     }
 
-    // MARK: The axis
+    // MARK: - The time axis
 
     private enum AxisLayout {
         static let gapAbove = 15.0
@@ -189,6 +193,7 @@ extension SpaceTimeLanes {
         static let maxWaitLabelOverhang = 10.0
     }
 
+    /// Draws the axis below the lanes if the traces have timestamps, and moves the page's bottom past the figure.
     mutating func drawAxis() {
         let lastLaneY = members.last.map(laneY) ?? firstLaneY
         let y = lastLaneY + Self.laneHeight / 2 + AxisLayout.gapAbove
@@ -241,11 +246,13 @@ extension SpaceTimeLanes {
         guard let wait = figure.stepList.longestWait else { return }
         let top = firstLaneY - Self.laneHeight / 2 - 2
         for leg in wait.legs {
+            // Several events can share the starting timestamp. Adding a nanosecond starts the band after all of them.
             let start = axis.x(at: leg.start + 1)
             let end = max(start, axis.x(at: leg.end))
             drawBar(start...end, y: (top + axisY) / 2, height: axisY - top, Palette.longestWait, isBackground: true)
 
             for text in [formatter.phrase(waiting: leg.length, for: leg.value), CaptionFormatter.duration(leg.length)] {
+                // With several bands, a label has to be about as narrow as its own to show which one it belongs to.
                 let label = RichText(text, size: Self.fontSize, color: Palette.voteText, isBold: true)
                 let fitsBand = label.width < end - start + AxisLayout.maxWaitLabelOverhang
                 guard wait.legs.count == 1 || fitsBand else { continue }

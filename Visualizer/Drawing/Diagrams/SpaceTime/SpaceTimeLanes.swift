@@ -1,7 +1,16 @@
-// SpaceTimeLanes.swift: the figure of a space-time diagram, starting with its lanes.
+// SpaceTimeLanes.swift: draws the figure of a space-time diagram, starting with the members' lanes.
 //
-// We draw all the shapes first, because their positions are fixed by the axis. The labels then take the room that's
-// left, starting with those a reader needs most.
+// A lane is a horizontal strip that shows one member's role over time, outlined in red while it has a fault. A double
+// line between two lanes is a network partition:
+//
+//     n1   [ LEADER, term 2         ][ follower, isolated          ]
+//                  ================= links cut ====================
+//     n2   [ follower, term 2   ][ candidate ][ LEADER, term 3     ]
+//
+// All of this comes from the run's phases, the intervals in which no member's state changes.
+//
+// Shapes are drawn first, because the time axis fixes their positions: the lanes here, then arrows and dots in
+// SpaceTimeMarks.swift. SpaceTimeLabels.swift fits labels into the remaining space. All lengths are in points.
 //
 // READ NEXT  SpaceTimeMarks.swift
 
@@ -38,6 +47,7 @@ struct SpaceTimeLanes {
 
     var page: SlidePage
     let figure: EpisodeFigure
+    /// The members from top to bottom. If there's a client, its lane is above them.
     let members: [MemberID]
     let axis: SpaceTimeAxis
     /// The center of the top lane, and the distance from one lane's center to the next.
@@ -78,7 +88,7 @@ struct SpaceTimeLanes {
         drawAxis()
     }
 
-    // MARK: Positions
+    // MARK: - Vertical positions
 
     /// Orders the lanes so that few arrows have to cross one, and each side of a partition stays together.
     private static func laneOrder(of figure: EpisodeFigure) -> [MemberID] {
@@ -118,6 +128,7 @@ struct SpaceTimeLanes {
         Point(axis.x(step.instant), step.isAtClient ? firstLaneY : laneY(of: step.member))
     }
 
+    // MARK: - From phases to horizontal spans
 
     func roleSpans(of member: MemberID) -> [LaneSpan<Timeline.Bar>] {
         spans(for: member) { roleBar(of: member, in: $0) }
@@ -201,8 +212,9 @@ struct SpaceTimeLanes {
         return Timeline.Bar(labels: labels, style: style, color: Palette.muted)
     }
 
-    // MARK: Shapes
+    // MARK: - Drawing
 
+    /// Draws a bar that's vertically centered on `y`, and returns the area it covers.
     @discardableResult
     mutating func drawBar(
         _ extent: ClosedRange<Double>, y: Double, height: Double = laneHeight, _ style: BoxStyle,

@@ -1,7 +1,13 @@
-// SpaceTimeMarks.swift: the arrows, fsync bars and dots of a space-time diagram.
+// SpaceTimeMarks.swift: draws the client, the message arrows, the fsync bars and the dots of a space-time diagram.
 //
-// An arrow runs from the instant its message left to the instant it arrived. Traces don't see the client, so its two
-// arrows just get a small fixed slope.
+//     client   [ put x 1                      ] OK       the client's wait
+//               \                            /
+//     n1      ==(1)=[ fsync ]========(2)=========        a dot for each step, and a bar for each fsync
+//                  \                /
+//     n2      ------[ fsync ]--------------------        an arrow runs from when it was sent to when it arrived
+//
+// These shapes go on top of the members' lanes. Each is also registered as an obstacle, so that the labels added
+// afterward won't cover it. All lengths are in points.
 //
 // READ NEXT  SpaceTimeLabels.swift
 
@@ -10,13 +16,13 @@ import Trace
 import TraceModel
 
 extension SpaceTimeLanes {
-    /// An arrow that has been drawn, and still needs its label.
+    /// An arrow that has been drawn but not yet labeled.
     struct Arrow {
         let start: Point
         let end: Point
         let color: Color
         let prefersLabelOnRight: Bool
-        /// Longest first. The first that fits is used.
+        /// Alternative labels, longest first.
         let labels: [String]
     }
 
@@ -108,7 +114,7 @@ extension SpaceTimeLanes {
         static let questionMarkOffset = 3.5
     }
 
-    /// Returns the arrows, grouped by message type, with those that mattered first.
+    /// Draws a step's messages. Returns their arrows grouped by message type, with the best one to label first.
     mutating func drawArrows(of step: EpisodeStep) -> [[Arrow]] {
         let messages = (step.incoming + step.outgoing).filter {
             members.contains($0.content.from) && members.contains($0.content.to)
@@ -123,6 +129,7 @@ extension SpaceTimeLanes {
     }
 
     private mutating func drawArrow(_ message: StepMessage, of step: EpisodeStep) -> Arrow {
+        // An arrow connects the edges of the two lanes that face each other.
         let content = message.content
         let pointsDown = laneY(of: content.to) > laneY(of: content.from)
         let edgeOffset = pointsDown ? Self.laneHeight / 2 : -Self.laneHeight / 2
@@ -201,6 +208,7 @@ extension SpaceTimeLanes {
     private static let unfinishedFsyncEnd = right - 8
     private static let continuationArrow = (start: unfinishedFsyncEnd - 4, end: right + 1)
 
+    /// Returns the x coordinates that an fsync's bar covers.
     func extent(of fsync: EpisodeStep.Fsync, in step: EpisodeStep) -> ClosedRange<Double> {
         let start = axis.x(fsync.start)
         if let end = fsync.end, !step.isUnfinishedFsync { return start...max(start, axis.x(end)) }
@@ -211,12 +219,14 @@ extension SpaceTimeLanes {
         return start...(nextDowntime?.lowerBound ?? Self.unfinishedFsyncEnd)
     }
 
+    /// Draws a step's fsync bar and dot. The dot shows `number` if the step has a caption, and is otherwise a ring.
     mutating func drawMark(of step: EpisodeStep, number: Int?) {
         guard hasLane(for: step) else { return }
         let point = position(of: step)
         if let fsync = step.fsync { drawFsync(fsync, of: step, y: point.y) }
 
         if let number {
+            // A slightly larger white dot sets the badge off from the lane.
             page.canvas.mark(.dot, at: point, Palette.white, scale: 1.9)
             page.badge(number, at: point, step.color)
         } else {
@@ -267,7 +277,7 @@ extension EpisodeStep {
         }
     }
 
-    /// Whether the fsync's bar is all there is to draw.
+    /// Whether the step is nothing but an fsync, as opposed to an action, such as voting, that involves one.
     var isOnlyFsync: Bool {
         switch kind {
         case .fsync, .voteSaved: true

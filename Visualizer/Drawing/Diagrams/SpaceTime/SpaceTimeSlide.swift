@@ -1,15 +1,17 @@
-// SpaceTimeSlide.swift: an episode as a space-time diagram, with time running to the right.
+// SpaceTimeSlide.swift: fits an election, write or read on a slide as a space-time diagram (`--lecture`).
+//
+// A space-time diagram has a horizontal lane for each member, with time running to the right:
 //
 //     n2 follower  ----------------[ fsync 1.7 ms ]--------------------
 //                   AppendEntries /                \ success
 //     n1 LEADER    ============(1)=[ fsync 1 ms ]===(3)=====(4)========
 //                            entry 5               commit   apply
 //
-// Anything that lasts is a bar: a role, a fault, an fsync or the client's wait. Anything that happens at an instant is
-// a dot, which is numbered if it has a caption below the figure. A change of state only gets one if it explains the
-// outcome, because the lanes already show it.
+// Anything that lasts is a bar: a role, a fault, an fsync or the client's wait. Anything instantaneous is a dot, which
+// is numbered if it has a caption below the figure.
 //
-// This file divides up the slide, and SpaceTimeLanes.swift draws the figure in its middle.
+// A slide can't hold every message and caption. This file decides which ones to keep and divides the height between
+// the captions and the figure, which SpaceTimeLanes.swift draws.
 //
 // READ NEXT  SpaceTimeLanes.swift
 
@@ -160,8 +162,9 @@ struct SpaceTimeSlide {
         steps.reduce(0) { count, step in count + step.incoming.count + step.outgoing.count }
     }
 
+    // MARK: - Choosing captions
 
-    /// The most important steps, without those that the figure already explains or that repeat a lesson.
+    /// Picks up to `limit` steps that most need a caption, and returns their indexes in chronological order.
     private static func stepsToCaption(in figure: EpisodeFigure, limit: Int) -> [Int] {
         let steps = figure.stepList.steps
         let byPriority = steps.indices.sorted { hasPriority(steps[$0], over: steps[$1]) }
@@ -173,6 +176,7 @@ struct SpaceTimeSlide {
             // The lanes already show state changes, so we only caption a member's change that explains the outcome.
             case .change: return step.importance == .decisive && step.member != .none
 
+            // These are obvious from their arrows.
             case .request, .reply(.success), .lastContact: return false
 
             // These have no messages left to explain after `simplifyElection`.
@@ -183,6 +187,7 @@ struct SpaceTimeSlide {
             case .campaign where step.importance >= .decisive: return true
             case .timeout, .repeatedTimeout, .refusal: return step.importance > .minor
 
+            // Any other step gets one unless it would repeat an explanation.
             default:
                 let explanation = figure.formatter.caption(of: step).explanation
                 return explanation.isEmpty || usedExplanations.insert(explanation).inserted
@@ -199,5 +204,6 @@ struct SpaceTimeSlide {
 }
 
 extension EpisodeStep {
+    /// The color of the step's dot and label on a slide.
     var color: Color { textColor == .failure ? Palette.fault : textColor.canvasColor }
 }

@@ -1,4 +1,8 @@
-// CaptionFormatter.swift: how diagrams spell members, times and commands.
+// CaptionFormatter.swift: formats member lists, durations and commands for a diagram's sentences.
+//
+// Headlines, captions and the timeline all mention the same members, times and requests. They share this formatter so
+// that a reader can recognize `put x 1` or `1.2 s` from one diagram to the next. Keys and values are arbitrary bytes of
+// any length, so they're escaped and truncated here. Captions.swift builds whole sentences from these parts.
 //
 // READ NEXT  StepText.swift
 
@@ -18,7 +22,7 @@ struct CaptionFormatter {
         level = request.level
     }
 
-    /// The words for a beginner at the first level, and otherwise those of the Raft paper.
+    /// Picks the beginner's wording by default, and the Raft paper's with `--lecture` or `--details`.
     func wording(_ plain: String, or paper: String) -> String { level == .plain ? plain : paper }
 
     // MARK: - Lists
@@ -31,6 +35,7 @@ struct CaptionFormatter {
         return items.dropLast().joined(separator: ", ") + conjunction + lastItem
     }
 
+    /// Lists members by name, in alphabetical order and without duplicates.
     func list(_ members: [MemberID]) -> String { Self.list(Set(members).map { names[$0] }.sorted()) }
 
     /// Formats a count such as `2 of 3 members`.
@@ -40,7 +45,7 @@ struct CaptionFormatter {
 
     // MARK: - Times
 
-    /// `0.4 ms`, `31 ms` or `1.2 s`.
+    /// Formats a duration with few digits, such as `0.4 ms`, `31 ms` or `1.2 s`. Negative durations count as zero.
     static func duration(_ nanoseconds: Int64) -> String {
         let milliseconds = Double(max(0, nanoseconds)) / 1e6
         switch milliseconds {
@@ -53,16 +58,18 @@ struct CaptionFormatter {
         }
     }
 
-    /// A duration with words around it. Empty if the trace has no times.
+    /// Returns a phrase such as " (took 2 ms)", or an empty string if the traces have no timestamps.
     func time(_ prefix: String, _ nanoseconds: Int64, _ suffix: String = "") -> String {
         history.hasTimes ? prefix + Self.duration(nanoseconds) + suffix : ""
     }
 
-    /// The time of a step. It keeps its milliseconds, because the steps after a long wait are only that far apart.
+    /// Formats a step's time relative to the diagram's origin. Empty if the traces have no timestamps.
     func timestamp(_ nanoseconds: Int64) -> String {
         guard history.hasTimes else { return "" }
         if nanoseconds < 0 { return "-" + timestamp(-nanoseconds) }
 
+        // The steps after a long wait are only milliseconds apart, so `duration` would round them all to the same
+        // value. Between 1 and 100 seconds, we print three decimals instead.
         let milliseconds = (nanoseconds + 500_000) / 1_000_000
         guard (1000..<100_000).contains(milliseconds) else { return Self.duration(nanoseconds) }
         return "\(milliseconds / 1000).\(String(milliseconds).suffix(3)) s"
@@ -78,18 +85,19 @@ struct CaptionFormatter {
         /// `RequestFormatter` shortens a value in the middle. We want its start, so we ask for more than we'll show.
         static let valueBeforeTruncation = 200
     }
-    // MARK: Commands
 
-    /// Of a long value, the beginning.
+    /// Formats a written value, truncated to `limit` characters.
     static func value(_ written: RevisionWritten, limit: Int = 24) -> String {
         if written.valueBytes == 0 { return "(empty)" }
         return truncated(of: RequestFormatter.value(written, limit: MaxLength.valueBeforeTruncation), limit: limit)
     }
 
+    /// Cuts text down to `limit` characters, including the ellipsis.
     static func truncated(of text: String, limit: Int) -> String {
         text.count > limit ? text.prefix(limit - 1) + "…" : text
     }
 
+    /// Formats a change to a key as a put or delete command.
     static func command(_ written: RevisionWritten) -> String {
         let key = RequestFormatter.key(written.key, limit: MaxLength.key)
         return written.change == .put ? "put \(key) \(value(written))" : "delete \(key)"
@@ -100,31 +108,33 @@ struct CaptionFormatter {
         truncated(of: Typography.printable(request.arguments.joined(separator: " ")), limit: MaxLength.promptCommand)
     }
 
-    /// As the user typed it, or else as far as the trace has it.
+    /// Formats a request as the user entered it, or else reconstructs it from the trace. `arrival` is its event index.
     func command(_ request: RequestReceived, arrival: Int) -> String {
         if let promptRequest = history.promptRequest(at: arrival) { return Self.command(promptRequest) }
         let commandLine = RequestFormatter.commandLine(request, limit: MaxLength.key)
         return commandLine.isEmpty ? "request" : commandLine
     }
 
-    /// A trace has the value of a put only if it was applied.
+    /// Formats a write's command. Traces only record a put's value when it's applied, so we prefer the applied change.
     func command(_ write: WriteEpisode) -> String {
         if write.path.request.method == .put, let written = write.changes.first { return Self.command(written) }
         return command(write.path.request, arrival: write.client.arrival)
     }
 
+    /// Returns a noun phrase for an error, quoting its message if we know it.
     static func error(_ message: String?) -> String {
         guard let message else { return "an error" }
         return "the error `\(truncated(of: Typography.printable(message), limit: MaxLength.errorMessage))`"
     }
 
+    // MARK: - Raft
 
-    /// What a follower must have to accept an append.
+    /// Names the entry that a follower's log must contain for it to accept an append (paper, 5.3).
     static func previousEntry(_ append: TraceMessage) -> String {
         "prevLogIndex \(append.index), prevLogTerm \(append.logTerm)"
     }
 
-    /// Nil unless the traces prove that the members broke a rule.
+    /// A warning if the traces prove that one of Raft's safety guarantees was violated, and nil otherwise.
     var violationWarning: String? {
         switch history.safetyViolation {
         case .twoLeaders(let members, let term): "Raft safety was violated: \(list(members)) both led term \(term)."

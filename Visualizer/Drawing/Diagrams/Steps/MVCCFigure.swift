@@ -1,12 +1,16 @@
-// MVCCFigure.swift: which values did the keys have, and which of them can still be read?
+// MVCCFigure.swift: a table of the values that keys have had, and which of them can still be read.
+//
+// etcd uses multi-version concurrency control (MVCC). Instead of overwriting a value, each write adds a record under a
+// new revision number, and clients can read old revisions until a compaction removes them. This figure shows that with
+// a column per revision and a row per key:
 //
 //     revision   2        ║3         4         5
-//     color      (red) ───║blue ────────────── × deleted        a bar is the life of one value
+//     color      (red) ───║blue ────────────── × deleted        a bar is the lifetime of one value
 //     size                ║          big ───────────────
 //                         ║          ^ read                     a read sees the bars in its column
 //
-// The double line is the compaction. The second level adds versions and the records in the file. The third has more keys and
-// revisions, in several blocks, and lists reads and watchers.
+// Revisions left of the double line have been compacted. `--lecture` adds version numbers and the records in the
+// database file. `--details` also shows more keys and revisions, in several blocks, and lists reads and watchers.
 //
 // READ NEXT  Waterfall.swift
 
@@ -59,6 +63,7 @@ struct MVCCFigure {
 
     private var keyspace: Keyspace { store.keyspace }
 
+    /// Builds the diagram from the latest changes that match the request's filter. Throws if there are none.
     static func draw(_ request: DiagramRequest) throws(DiagramError) -> StepDiagram {
         let store = try mostCompleteStore(for: request)
         let records = store.keyspace.records.filter { matches($0, request.filter, in: store) }
@@ -148,7 +153,7 @@ struct MVCCFigure {
         }
     }
 
-    // MARK: Sentences
+    // MARK: - The table
 
     private mutating func addTable(highlighting readRevision: Revision?) {
         for start in stride(from: 0, to: revisions.count, by: Self.revisionsPerBlock) {
@@ -319,7 +324,7 @@ struct MVCCFigure {
         return (.put, "`\(CaptionFormatter.command(written))` \(effect)\(leaseSuffix)")
     }
 
-    /// The newest reads, each result only once, and the watchers of the keys.
+    /// Lists the most recent reads, without repeats, and the most recent watchers of the table's keys.
     private mutating func listClients() {
         let limit = Self.maxListedClients
         var reads: [String] = []
@@ -373,7 +378,6 @@ struct MVCCFigure {
         if omittedRevisions > 0 { omissions.append(Typography.pluralized(omittedRevisions, "older revision")) }
         if omittedKeys > 0 { omissions.append(Typography.pluralized(omittedKeys, "other key")) }
         if !omissions.isEmpty { diagram.notes.append("Not shown: \(CaptionFormatter.list(omissions)).") }
-    // MARK: The table
 
         if filter.keys.isEmpty, keyspace.records.contains(where: { !filter.allows(key: $0.written.key) }) {
             diagram.notes.append("Keys that start with \(CaptionFormatter.list(filter.hiddenKeys)) are left out.")

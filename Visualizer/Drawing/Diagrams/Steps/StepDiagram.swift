@@ -1,18 +1,21 @@
-// StepDiagram.swift: the form in which an episode is drawn: an answer, and numbered steps in one figure.
+// StepDiagram.swift: a diagram made of a headline and numbered steps, before it's laid out.
 //
-//     `put x 1` succeeded in 2 ms.                              the answer
+// Elections, writes, reads and key histories are all explained the same way:
 //
-//          client       n1 (leader)     n2 (follower)           heads
-//     1      ●─── put ──────>│                │                 a step has rows: messages,
-//     2      │           entry 5              │                 or tiles
+//     `put x 1` succeeded in 2 ms.                              a headline
 //
-//     1  The client sent ...                                    and one or two sentences
+//          client       n1 (leader)     n2 (follower)           column headers
+//     1      ●─── put ──────>│                │                 a row of messages
+//     2      │           entry 5              │                 a row of tiles (short texts in a column)
 //
-// SequenceLayout.swift fills in this form for elections, writes and reads, and MVCCFigure.swift for MVCC. StepText.swift,
-// StepSlide.swift and StepMermaid.swift lay it out.
+//     1  The client sent ...                                    a sentence or two for each step
 //
-// RULES    The first two levels fit 80 columns and about 40 lines, and a slide of 1280 x 720 pixels. Each message that
-//          arrives is an arrow of its own. A colour is a term, and red is a fault (Palette.swift).
+// A `StepDiagram` holds that content without any coordinates, so that every output format can share it.
+// SequenceLayout.swift fills one in for an election, write or read, and MVCCFigure.swift for a key history.
+// StepText.swift, StepSlide.swift and StepMermaid.swift then lay it out for a terminal, an image and Mermaid.
+//
+// RULES      Without `--details`, a diagram fits a terminal of 80 x 46 characters and a slide of 1280 x 720 pixels.
+//            Each message that arrives gets its own arrow. Colors identify terms, and red is a fault (Palette.swift).
 // SHOWN BY   PlainDiagramsTests, test_true_pictures.py
 // READ NEXT  CaptionFormatter.swift
 
@@ -20,13 +23,13 @@ import Identifiers
 import TraceModel
 
 struct StepDiagram {
-    /// A few words in one column.
+    /// A short text in one column, optionally in a box.
     struct Tile: Hashable {
         var text: String
         var style: BoxStyle?
         var color = Palette.text
         var isBold = false
-        /// If it is a bar: how many columns it covers.
+        /// If set, the tile is drawn as a bar across this many columns.
         var span: Int?
     }
 
@@ -39,13 +42,13 @@ struct StepDiagram {
         var pointsRight: Bool { to > from }
     }
 
-    /// Equal messages between one column, the hub, and some others.
+    /// Messages with the same label between one column (the hub) and others, such as a leader's broadcast.
     struct MessageGroup {
         var label: String
         var hub: Int
-        /// What became of the message to or from each other column.
+        /// Each message's delivery status, keyed by the column at its other end.
         var fates: [Int: DeliveryStatus]
-        /// Whether the messages go to the hub.
+        /// Whether the hub receives the messages rather than sending them.
         var isInward = false
         var style = Palette.message
 
@@ -68,24 +71,26 @@ struct StepDiagram {
         }
     }
 
-    /// The line below a member's head, if it isn't a plain one.
+    /// A special style for a lane, the vertical line below a member's header.
     enum LaneStyle: Equatable {
         case leader(Term)
         /// The member is down or frozen.
         case inactive
     }
 
+    /// A horizontal slice of the figure. Its dictionaries are keyed by column.
     struct Row {
+        /// Text for the left margin, such as a timestamp or a key.
         var label = ""
         var tiles: [Int: Tile] = [:]
         var messages: MessageGroup?
-        /// A double line runs between each of these columns and the next.
+        /// The columns that have a double line on their right, in ascending order.
         var partitionBoundaries: [Int] = []
-        /// The column that stands out.
         var highlightedColumn: Int?
+        /// Lanes without an entry are drawn as plain lines.
         var lanes: [Int: LaneStyle] = [:]
 
-        /// The wall at which a lost message ends.
+        /// Returns the first partition boundary on the way from one column to another, if there is one.
         func partitionBoundary(from: Int, to: Int) -> Int? {
             let crossed = partitionBoundaries.filter { (min(from, to)..<max(from, to)).contains($0) }
             return to > from ? crossed.first : crossed.last
@@ -100,25 +105,27 @@ struct StepDiagram {
     struct Step {
         var sentence: String
         var rows: [Row]
-        /// The waits that end with this step and should stand out.
+        /// Descriptions of long waits that ended with this step. Each is drawn as a highlighted band above it.
         var waits: [String] = []
     }
 
+    /// The outcome in a sentence or two. Empty if only the figure is drawn.
     var headline = ""
-    /// What else a reader must know before the figure.
+    /// Background sentences that go between the headline and the figure.
     var summary: [String] = []
     var headers: [Tile] = []
-    /// Whether the columns are members, each with a line along which time runs down.
+    /// Whether the columns are members, each with a vertical line along which time runs down.
     var hasLanes = true
-    /// Whether it has many steps. In a terminal, each sentence is then directly above its rows.
+    /// Whether the reader will have to scroll. If so, headers repeat, and a terminal puts each sentence above its rows.
     var isLong = false
-    /// A figure that takes the whole width. Its steps have no rows, and follow below it.
+    /// A full-width table to draw as the figure. The steps then have no rows, and are listed below it.
     var table: [Row] = []
     var steps: [Step] = []
-    /// Explanations of signs, and of omissions.
+    /// Footnotes that explain symbols and say what was omitted.
     var notes: [String] = []
-    /// Where the time went. Only the third level has it.
+    /// A request's latency breakdown, only drawn with `--details`.
     var waterfall = Waterfall()
+    /// The facts that the diagram states, which tests compare with the simulator's.
     var claims: [Claim] = []
 
     var headerRow: Row { Row(tiles: Dictionary(uniqueKeysWithValues: zip(headers.indices, headers))) }
@@ -134,6 +141,7 @@ struct StepDiagram {
     private static let screenColumns = 80
     private static let screenLines = 46
 
+    /// Lays the diagram out in every format. `width` is the terminal's width in characters.
     func diagram(_ request: DiagramRequest, width: Int) -> Diagram {
         let content = request.isFigureOnly ? withoutSentences : annotated(for: request)
         var diagram = content.laidOut(request, width: width)
@@ -181,7 +189,7 @@ struct StepDiagram {
         return StepDiagram(headers: headers, hasLanes: hasLanes, isLong: isLong, table: table, steps: drawnSteps)
     }
 
-    /// With the user's title, and with notes about its signs and its traces.
+    /// Returns a copy with the user's title, a legend, and notes about gaps in the traces.
     private func annotated(for request: DiagramRequest) -> StepDiagram {
         let heading = request.heading(headline, summary)
         var copy = self
@@ -214,13 +222,13 @@ extension StepDiagram.Tile {
     static func neutral(_ text: String) -> Self { Self(text: text, style: Palette.laneHeader) }
     static func fault(_ text: String) -> Self { Self(text: text, style: Palette.faulty, color: Palette.fault) }
 
-    /// A leader.
+    /// A tile filled with a term's color, used for that term's leader.
     static func filled(_ text: String, _ term: Term) -> Self {
         let color = Palette.outline(ofTerm: term.rawValue)
         return Self(text: text, style: .rounded(fill: color, line: color), color: Palette.white, isBold: true)
     }
 
-    /// A candidate, a vote, or an entry that is not committed.
+    /// A tile outlined in a term's color, used for a candidate, a vote or an uncommitted entry.
     static func outlined(_ text: String, _ term: Term) -> Self {
         var style = Palette.entry(ofTerm: term.rawValue, isCommitted: false, isDurable: true)
         style.isRounded = true
@@ -236,7 +244,7 @@ extension DiagramRequest {
         return (title, [headline] + summary)
     }
 
-    /// What the traces lack. With `--details`, the footnotes say more.
+    /// Brief notes about what's missing from the traces.
     var traceNotes: [String] {
         var notes: [String] = []
         if history.mayContinue { notes.append("Only part of these long traces was loaded.") }

@@ -1,8 +1,12 @@
-// StepMermaid.swift: an election, read or write as a Mermaid sequence diagram.
+// StepMermaid.swift: exports an election, read or write as a Mermaid sequence diagram.
 //
-// Our DOT pins every shape to a position, so you can't add a message by hand without moving everything below it. Mermaid has one
-// line per message and does its own layout, which suits teachers who want to edit a diagram. Columns become participants, tiles
-// become notes, and each step's sentence becomes a note across all columns.
+// Our Graphviz output pins every shape to a position, so you can't add a message by hand without moving everything
+// below it. Mermaid has one line per message and does its own layout, which suits teachers who want to edit a diagram.
+//
+//     participant p1 as n1                     column 1
+//     Note over p0,p2: 1. The client sent...   a step's sentence, across all columns
+//     p0->>p1: put x 1                         a message
+//     Note over p1: entry 5                    a tile (a short text in one column)
 //
 // READ NEXT  MVCCFigure.swift
 
@@ -13,7 +17,7 @@ extension StepDiagram {
     private static let noteWidthPerGap = 24
     private static let minNoteWidth = 40
 
-    /// Nil if the columns aren't members.
+    /// The diagram's Mermaid source, or nil if its columns aren't members.
     var mermaid: String? {
         guard hasLanes, !headers.isEmpty else { return nil }
 
@@ -73,7 +77,7 @@ extension StepDiagram {
         return "p\(arrow.from)\(shaft)\(head)p\(arrow.to): \(escaped(label))"
     }
 
-    /// Keys and values can contain characters that Mermaid treats as syntax or HTML. It reads `#59;` as character 59.
+    /// Escapes characters that Mermaid would treat as syntax or HTML. It reads `#59;` as the character with code 59.
     private static func escaped(_ text: String) -> String {
         var result = ""
         for scalar in text.unicodeScalars {

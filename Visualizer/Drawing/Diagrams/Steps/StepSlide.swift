@@ -1,8 +1,15 @@
-// StepSlide.swift: a diagram of steps on one slide. The sentence of each step is next to its rows.
+// StepSlide.swift: lays out a step diagram on a slide, for SVG, PNG and PDF output.
 //
-// The letters are as large as the slide allows.
+// The slide is filled from top to bottom. Each step is a horizontal band with its sentence next to its rows:
 //
-// READ NEXT  StepMermaid.swift
+//     number  label   columns                            sentence
+//      (1)    0 ms    ●─── put ───>┃            │        The client sent ...
+//      (2)    0.1 ms  │        [entry 5]        │        n1 appended ...
+//
+// If the figure is a table, it takes the full width and the sentences go below it. Either way, the height depends on
+// how the text wraps, so we find the largest font that fits by trial layout. All lengths are in points.
+//
+// READ NEXT  WrappedText.swift
 
 import Identifiers
 import TraceModel
@@ -45,6 +52,7 @@ struct StepSlide {
     private let laneCount: Int
     private var openSegments: [Int: LaneSegment] = [:]
 
+    /// Lays out the diagram in the largest font that fits, and spreads it over the slide.
     init(fitting diagram: StepDiagram) {
         // A sequence diagram's sentences sit close together, so it gains more from spacing than from a large font.
         var fontSize = diagram.hasLanes ? 10.0 : 12.0

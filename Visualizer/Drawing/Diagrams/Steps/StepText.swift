@@ -1,10 +1,21 @@
-// StepText.swift: a diagram of steps in a terminal. The sentences follow the figure, unless the diagram is long.
+// StepText.swift: lays out a step diagram for a terminal.
+//
+// The figure is a character grid with a left margin for step numbers and labels, followed by equally wide columns:
+//
+//     |<- margin ->|<-- column -->|<-- column -->|
+//     4  1.9 ms           ┃         fsync 1.7 ms        a tile
+//     5                   ┃<╌ I have it ╌●              a message
+//
+// Each line starts out with only the lanes (the members' vertical lines), and tiles and arrows are written over them.
+// The steps' sentences normally follow the figure. In a long diagram that would mean scrolling back and forth, so there
+// each sentence goes directly above its rows.
 //
 // READ NEXT  StepSlide.swift
 
 import TraceModel
 
 extension StepDiagram {
+    /// Renders the diagram, without its footnotes, for a terminal that's `width` characters wide.
     func text(width: Int) -> TextPage {
         var page = TextPage(answer: headline, summary: summary, width: width)
         let grid = StepGrid(self, width: page.width)
@@ -87,14 +98,14 @@ private struct StepGrid {
     /// The space we'd like to keep between a tile and its neighbors.
     private static let tileGap = 3
 
-    /// The width of the numbers and labels, and that of each column.
     private let margin: Int
     private let columnWidth: Int
     private let columnCount: Int
-    /// In a table, words begin at the left edge of their column, where the bars begin.
+    /// A table's tiles are left-aligned, so that they mark where their bars start. Other tiles are centered.
     private let isTable: Bool
 
     init(_ diagram: StepDiagram, width: Int) {
+        // Row labels may take up a quarter of the terminal, and wrap beyond that.
         let labels = diagram.rows.flatMap { $0.label.split(separator: "\n") }
         let widestLabel = labels.map { TextPage.displayWidth($0) }.max() ?? 0
         let labelWidth = min(width / 4, widestLabel)

@@ -1,5 +1,18 @@
+// Waterfall.swift: draws a request's latency breakdown as a waterfall chart.
+//
+//     check, batch, propose     12 µs  █
+//     WAL: wait and write      110 µs   ███
+//     WAL: fsync               1.4 ms      ██████████████████████████████████
+//     apply                     30 µs                                        █
+//     total                   1.55 ms
+//
+// Each segment starts where the previous one ended, so they add up to the request's latency. The bars are to scale,
+// except that very short ones are widened enough to be visible. Reads and writes get this chart with `--details`.
+// WaterfallTiming.swift measures the segments.
+//
+// READ NEXT  WaterfallTiming.swift
 
-/// One part of the total time.
+/// One stage of a request, and how long it took.
 package struct WaterfallSegment: Hashable, Sendable {
     package let name: String
     package let nanoseconds: Int64
@@ -7,7 +20,7 @@ package struct WaterfallSegment: Hashable, Sendable {
     package var textColor: TextColor { style.terminalColor }
 }
 
-/// Consecutive parts of the time that a request took.
+/// A request's latency, divided into consecutive segments.
 package struct Waterfall: Hashable, Sendable {
     private static let caption = "what the request waited for, to scale"
     /// About two years. Only a corrupt trace has a longer segment, and clamping it keeps `total` from overflowing.
@@ -15,7 +28,7 @@ package struct Waterfall: Hashable, Sendable {
 
     package private(set) var segments: [WaterfallSegment] = []
 
-    /// The total time in nanoseconds.
+    /// The total latency in nanoseconds.
     package var total: Int64 { segments.reduce(0) { $0 + $1.nanoseconds } }
 
     mutating func add(_ name: String, _ nanoseconds: Int64, _ style: BoxStyle) {
@@ -23,7 +36,7 @@ package struct Waterfall: Hashable, Sendable {
         segments.append(WaterfallSegment(name: name, nanoseconds: clamped, style: style))
     }
 
-    /// A duration in a suitable unit: `7 µs`, `412 µs`, `1.43 ms`, `2.1 s`.
+    /// Formats a duration in a suitable unit, such as `412 µs`, `1.43 ms` or `2.1 s`.
     package static func formatDuration(_ nanoseconds: Int64) -> String {
         switch nanoseconds {
         case ..<1000: "\(nanoseconds) ns"
@@ -34,8 +47,8 @@ package struct Waterfall: Hashable, Sendable {
         }
     }
 
-    /// Adds the waterfall to both forms of a diagram, on the canvas with its upper left corner at `corner`. Returns the
-    /// y of its lower edge.
+    /// Draws the chart on a canvas and a terminal page, unless the total is zero. `corner` is its top left on the
+    /// canvas. Returns the y coordinate of its bottom edge.
     func add(to canvas: inout Canvas, _ page: inout TextPage, at corner: Point, width: Double) -> Double {
         if total == 0 { return corner.y }
         write(to: &page)

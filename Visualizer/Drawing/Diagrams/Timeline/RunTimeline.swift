@@ -1,8 +1,16 @@
-// RunTimeline.swift: fills in a timeline from traces, with episodes, requests, leases, locks, watches and keys.
+// RunTimeline.swift: builds a timeline from the members' traces.
 //
-// Most things are added twice: as a bar for the slide, and as a note or two for the text.
+// Any timeline shows the members' roles and faults. Traces record much more than that, and `RunSummary` has already
+// analyzed them, so here we add its findings:
 //
-// READ NEXT  TimelineText.swift
+//     elections and catch-ups               this file
+//     client requests and load              TimelineRequests.swift
+//     leases, locks, watches and keys       TimelineStore.swift
+//
+// Elections, catch-ups and notable requests are episodes. Each has a number that the user can pass to `draw` to see it
+// in detail. Where possible, we attach that number to the note about the episode's cause, as in "[2] n1 crashes".
+//
+// READ NEXT  TimelineRequests.swift
 
 import Identifiers
 import Trace
@@ -16,6 +24,7 @@ extension Timeline {
         try request.requireKeys()
         let run = RunSummary(request.history)
 
+        // Outages are detected from symptoms that members report, so we may miss some if a leader wasn't traced.
         let hasUntracedLeader = run.phases.contains { $0.value.leader.map(run.history.isInferred) == true }
         let hasSymptoms = run.history.membersWithoutSymptoms.isEmpty && !hasUntracedLeader
         try self.init(run.phases, request.names, request.filter, hasSymptoms: hasSymptoms)
@@ -114,7 +123,7 @@ extension Timeline {
         }
     }
 
-    // MARK: Episodes
+    // MARK: - Episodes
 
     /// The event that an episode's number should go on.
     private struct EpisodeCause {
@@ -200,7 +209,6 @@ extension Timeline {
     private func closestNote(to cause: EpisodeCause, flagsOnly: Bool) -> Int? {
         func distance(_ index: Int) -> Int64 { abs(notes[index].time - cause.time) }
         func isFlag(_ index: Int) -> Bool { notes[index].rank == .flag }
-    // MARK: Leases, locks, watches and keys
 
         let candidates = notes.indices.filter { index in
             if flagsOnly, !isFlag(index) { return false }
@@ -214,7 +222,7 @@ extension Timeline {
 }
 
 extension ElectionEpisode {
-    /// What to call the episode. Many faults and membership changes pass without an election.
+    /// What the caption calls this episode. The type also covers faults and membership changes that led to no election.
     fileprivate var topic: String {
         if stages.contains(where: { $0.isElection || $0.isCampaign }) { return "election" }
         switch stages.first(where: \.isDisturbance)?.kind {

@@ -1,10 +1,12 @@
-// TimeAxis.swift: a time axis that folds the stretches in which nothing changes.
+// TimeAxis.swift: the timeline slide's time axis, which compresses long idle periods.
 //
-// A real run has minutes of typing between events that last milliseconds. Drawn to scale, it would be nearly empty. So we keep a
-// second on either side of every event to scale, and squeeze the middle of each long gap into a narrow fold:
+// A real run has minutes of typing between events that last milliseconds. Drawn to scale, it would be nearly empty. So
+// we keep a margin around every event (e) to scale, and squeeze the middle of each long gap into a narrow axis break:
 //
 //     real     |-e-e--------------------------------e--e-------------------e-|
 //     drawn    |--e--e--/ 30 s /--e----e--/ 18 s /--e--|
+//
+// The result is a piecewise linear function from time (in nanoseconds) to x coordinates (in points).
 //
 // READ NEXT  TimelineSlide.swift
 
@@ -33,7 +35,7 @@ struct TimeAxis {
     /// A tick is dropped if it's closer to the previous one than this fraction of the requested spacing.
     private static let minTickSpacingFraction = 0.9
 
-    /// The stretches that are folded.
+    /// The periods that are compressed, in order.
     private(set) var breaks: [Interval<Void>] = []
     private var anchors: [Anchor]
     private let left: Double
@@ -67,6 +69,7 @@ struct TimeAxis {
     private var lastAnchor: Anchor { anchors[anchors.count - 1] }
     private var pointsPerNanosecond: Double { width / max(1, lastAnchor.offset) }
 
+    /// Returns a time's x coordinate, clamped to the axis.
     func x(_ time: Int64) -> Double {
         let index = anchors.partitioningIndex { $0.time > time }
         if index == 0 { return left }
@@ -78,7 +81,7 @@ struct TimeAxis {
         return left + pointsPerNanosecond * (before.offset + fraction * (after.offset - before.offset))
     }
 
-    /// The inverse of `x`.
+    /// Returns the time at an x coordinate, clamped to the axis.
     func time(at x: Double) -> Int64 {
         let offset = (x - left) / pointsPerNanosecond
         let index = anchors.partitioningIndex { $0.offset > offset }

@@ -1,12 +1,16 @@
-// Timeline.swift: a whole run on one screen or slide.
+// Timeline.swift: an overview of a cluster's whole run, on one screen or slide.
+//
+// The timeline shows who led when, which faults occurred and how clients were affected. It also numbers the episodes
+// (elections, requests and catch-ups) that can be opened as diagrams of their own.
 //
 // A `Timeline` says what to draw without saying where. That lets two sources share three layouts:
 //
 //     traces --RunTimeline.swift--.               .--TimelineText.swift--> rows, with time running down
-//                                 +--> Timeline --+--TimelineStrip.swift-> the scrubber of the web pages
+//                                 +--> Timeline --+--TimelineStrip.swift-> the web pages' scrubber
 //     logs ----LogTimeline.swift--'               '--TimelineSlide.swift-> lanes, with time running right
 //
-// Everything about the members and the outages comes from the run's phases (MemberIntervals.swift).
+// Both sources start by dividing the run into phases, the intervals in which no member's state changes. The members'
+// roles and the outages are derived from those. All times are in nanoseconds.
 //
 // SHOWN BY   TimelineTests, test_timeline.py
 // READ NEXT  TimelineNotes.swift
@@ -15,7 +19,7 @@ import Identifiers
 package import TraceModel
 
 package struct Timeline {
-    /// Something that happened at one moment. Each is a row of the text.
+    /// Something that happened at one moment. It becomes a row in a terminal.
     struct Note {
         enum Rank: Comparable {
             /// Routine, and the first to be merged with its neighbors when space runs out.
@@ -29,6 +33,7 @@ package struct Timeline {
         var text: String
         var color = TextColor.plain
         var rank = Rank.major
+        /// The members it's about, for matching it to an episode.
         var members: [MemberID] = []
         var episodeNumbers: [Int] = []
         /// A terminal draws a bracket between notes with the same ID, such as the start and end of a slow request.
@@ -41,23 +46,26 @@ package struct Timeline {
         var appearsInStrip = true
     }
 
+    /// The appearance of something that lasts, such as a role, a request or a lease.
     struct Bar: Equatable {
-        /// Longest first. The slide uses the first one that fits.
+        /// Alternative labels, longest first. The slide uses the first one that fits.
         var labels: [String]
         var style: BoxStyle
+        /// The label's color.
         var color = Palette.text
         var episodeNumber: Int?
-        /// Drawn after the bar's end.
+        /// Text to put after the bar, saying how it ended.
         var endLabel = ""
 
         /// White text on a dark bar is set in bold.
         var isBold: Bool { color == Palette.white }
     }
 
+    /// A labeled row of bars on the slide.
     struct Lane {
         var label: String
         var bars: [Interval<Bar>]
-        /// Renewals of a lease, or deliveries to a watcher.
+        /// The times of a lease's renewals, or of deliveries to a watcher.
         var dots: [Int64] = []
     }
 
@@ -82,23 +90,30 @@ package struct Timeline {
     /// The members that get a lane.
     let members: [MemberID]
     let phases: [Interval<Phase>]
+    /// The periods in which writes were unavailable.
     let outages: [Interval<Outage>]
-    /// The part that is drawn, and the moment that the axis calls 0.
+    /// The part of the run to draw.
     let range: ClosedRange<Int64>
+    /// The time that the axis labels as zero.
     let origin: Int64
-    /// Logs have the time of day on their axis, and support weaker claims about availability than traces.
+    /// A timeline from server logs shows the time of day, and makes weaker claims about availability.
     let isFromLogs: Bool
     /// Whether the sources may have missed part of an outage, which makes outage durations lower bounds.
     let mayUnderstateOutages: Bool
     var notes: [Note] = []
+    /// Individual client requests, as bars for the slide and as items for the web pages.
     var requests: [Interval<Bar>] = []
     var stripRequests: [TimelineStrip.Item] = []
+    /// Background load, which has too many requests to show individually.
     var load: [Interval<LoadRequest>] = []
+    /// Extra lanes below the members', for leases, locks, watches, keys or evidence.
     var lanes: [Lane] = []
     var captions: [NumberedCaption] = []
 
-    /// `midnight` is only given for logs. It's the start of their first day. `hasSymptoms` is false if some of the
-    /// sources can't show stalls or silence.
+    /// Creates a timeline with the members' states, notes about their changes, and a headline.
+    ///
+    /// Only pass `midnight` for server logs, where it's the start of their first day. `hasSymptoms` says whether all
+    /// the sources can report signs of trouble, such as a stall or a silent peer.
     package init(
         _ allPhases: [Interval<Phase>], _ names: MemberNames, _ filter: Filter, midnight: Int64? = nil,
         hasSymptoms: Bool = false
@@ -128,6 +143,7 @@ package struct Timeline {
         title = headline
     }
 
+    /// Lays the timeline out as a slide, and as text for a terminal that's `width` characters wide.
     package func diagram(width: Int, isFigureOnly: Bool = false) -> Diagram {
         // Sorting is stable, so notes with the same time keep their order.
         var visible = self
@@ -142,7 +158,7 @@ package struct Timeline {
             text: visible.text(width: width, isFigureOnly: isFigureOnly))
     }
 
-    /// Adds a note that stands out.
+    /// Adds a note about a problem, which the slide shows as a red flag.
     package mutating func addFlag(_ text: String, at time: Int64) {
         notes.append(Note(time: time, text: Typography.printable(text), color: .failure, rank: .flag))
     }
@@ -158,11 +174,11 @@ package struct Timeline {
 
     /// An ID for a bracket between notes that are about to be added. It's unique because notes are never removed.
     var nextBracketID: Int { notes.count }
-    // MARK: Time
 
     /// Returns whether any part of an interval falls in the range that's drawn.
     func isVisible<Value>(_ interval: Interval<Value>) -> Bool { interval.clipped(to: range) != nil }
 
+    /// What the legend calls an outage.
     var outageLegend: String { isFromLogs ? "no leader in the logs" : "writes unavailable" }
 
     // MARK: - The headline
@@ -172,6 +188,7 @@ package struct Timeline {
 
     private var hasUnknownStates: Bool { phases.contains(where: \.value.hasUnknown) }
 
+    /// Says who led, and for how long writes were unavailable.
     private var headline: String {
         guard let lastOutage = outages.last, !isFromLogs else { return leadershipSummary }
         if lastOutage.end == range.upperBound { return leadershipSummary + " Writes are unavailable at the end." }
@@ -200,6 +217,7 @@ package struct Timeline {
         var leaders: [String] = []
         var previousName = ""
         for phase in phases {
+            // A phase can have several leaders, since a replaced one may not have noticed yet.
             let leading = phase.value.members.filter(\.value.leads)
             for (member, state) in leading.sorted(by: { ($0.value.term, $0.key) < ($1.value.term, $1.key) }) {
                 // It isn't a leader change if an old leader wakes up in its old term, or the current one is reelected.
@@ -214,6 +232,7 @@ package struct Timeline {
 }
 
 extension Interval {
+    /// Returns the part of the interval that lies in `range`, or nil if there's none.
     func clipped(to range: ClosedRange<Int64>) -> Interval? {
         range.overlaps(start...end) ? Interval(max(start, range.lowerBound), min(end, range.upperBound), value) : nil
     }

@@ -1,8 +1,10 @@
-// TimelineNotes.swift: a timeline's notes about the members, the network and alarms.
+// TimelineNotes.swift: describes changes to the members, the network and alarms as one-line timeline notes.
 //
-// Most notes put one change between two phases (PhaseChanges.swift) into a few words.
+// A run is divided into phases, the intervals in which no member's state changes. Comparing each phase with the next
+// gives a list of `PhaseChange` values, and this file turns them into notes such as "n1 crashes" or "n2 wins term 3".
+// It needs nothing but the phases, so it works for timelines from both traces and server logs.
 //
-// READ NEXT  RunTimeline.swift
+// READ NEXT  MemberBars.swift
 
 import Identifiers
 import Trace
@@ -18,6 +20,7 @@ extension Timeline {
             var note = Note(time: change.moment, text: text, color: change.isFault ? .failure : .plain)
             note.members = change.member == .none ? names.members : [change.member]
 
+            // Leadership and gaps in the record are clear from the slide's lanes. Everything else gets a flag.
             switch change.kind {
             case .won, .leads:
                 note.color = .success
@@ -55,7 +58,7 @@ extension Timeline {
         case .diskRecovered: "\(name)'s disk recovers"
         case .cut(let links): describe(cutting: links, change.after.value)
         case .restored(let links): describe(restoring: links, change.after.value)
-        // The run's remarks have a delay, together with any packet loss that came with it.
+        // `addPointFault` reports a delay, together with any packet loss that came with it.
         case .delayed: nil
         }
     }
@@ -88,9 +91,10 @@ extension Timeline {
         }
     }
 
-    // MARK: The network
+    // MARK: - The network
 
-    /// `n1 isolated`, `partition n1 n2 | n3 n4 n5` or `link n1-n2 cut`.
+    /// Summarizes newly cut links as `n1 isolated`, `partition n1 n2 | n3 n4 n5` or `link n1-n2 cut`. `phase` is the
+    /// state afterward.
     private func describe(cutting links: [MemberLink], _ phase: Phase) -> String {
         // Start with the members that these cuts have isolated completely.
         var parts: [String] = []
@@ -115,15 +119,17 @@ extension Timeline {
 }
 
 extension MemberNames {
+    /// Formats links as `link n1-n2` or `links n1-n2, n1-n3`.
     func list(_ links: [MemberLink]) -> String {
         let pairs = links.map { "\(self[$0.one])-\(self[$0.other])" }.sorted()
         return (links.count > 1 ? "links " : "link ") + pairs.joined(separator: ", ")
     }
 }
 
-// MARK: Wording
+// MARK: - Wording
 
 extension Impairment {
+    /// A short description for the member's lane.
     var label: String {
         switch self {
         case .stalled: "stalled"
@@ -157,7 +163,7 @@ extension Impairment {
 }
 
 extension Outage {
-    /// Can be followed by a duration.
+    /// The outage's cause, worded so that a duration such as "for 2 s" can follow.
     package var label: String {
         switch self {
         case .noQuorum: "No leader with a quorum"

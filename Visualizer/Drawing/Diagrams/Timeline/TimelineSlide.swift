@@ -1,10 +1,18 @@
-// TimelineSlide.swift: a timeline on one slide, with time running to the right.
+// TimelineSlide.swift: fits a timeline on one slide, with time running to the right.
 //
-// From top to bottom: the headline, flags for faults and episodes, a lane per member, the requests, lanes for leases, locks,
-// watches and keys, the axis, and a caption per episode. We start with generous sizes and shrink them until everything fits.
-// After that we drop the oldest captions, since the flags still carry their numbers.
+// From top to bottom, the slide has:
 //
-// READ NEXT  TimelineStrip.swift
+//     a headline and summary
+//     flags for faults and numbered episodes            TimelineFlags.swift
+//     a lane per member                                 TimelineLanes.swift
+//     client requests and a throughput histogram        TimelineTraffic.swift
+//     lanes for leases, locks, watches and keys         TimelineLanes.swift
+//     the time axis, a legend and a caption per episode
+//
+// Each part draws itself at `bottom` and moves that down. We only learn the total height by drawing everything, so we
+// try increasingly compact layouts until one fits. Lengths are in points, and most scale with the font size.
+//
+// READ NEXT  TimelineFlags.swift
 
 import Identifiers
 import TraceModel
@@ -45,6 +53,7 @@ struct TimelineSlide {
     var rowHeight: Double { fontSize * Self.rowHeightFactor }
     static let rowHeightFactor = 1.45
 
+    /// Draws the timeline in the first layout that fits. If none does, the slide grows to hold the most compact one.
     init(fitting timeline: Timeline, isFigureOnly: Bool) {
         let layouts = Self.layouts(for: timeline)
         self.init(timeline, layout: layouts[0], isFigureOnly: isFigureOnly)
@@ -88,7 +97,6 @@ struct TimelineSlide {
         let laneNames = timeline.members.map { timeline.names[$0] } + timeline.lanes.map(\.label) + ["requests"]
         let widestName = laneNames.map { Typography.width($0, size: layout.fontSize + 1, isBold: true) }.max() ?? 0
         left = Self.laneNamePadding + min(Self.maxLaneNameWidth, widestName)
-    // MARK: Pieces
 
         // The axis compresses idle time, so it has to know when anything starts or ends.
         var events = timeline.notes.map(\.time)
@@ -108,7 +116,7 @@ struct TimelineSlide {
         }
     }
 
-    // MARK: Lanes
+    // MARK: - Sections
 
     private mutating func drawHeading() {
         let titleSize = (oneLine: 15.0, long: 12.0)
@@ -197,6 +205,7 @@ struct TimelineSlide {
         return legend
     }
 
+    /// Lists captions in three columns: number, topic and text.
     private mutating func drawCaptions(last count: Int) {
         let gapAbove = fontSize * 0.4
         let topicWidth = fontSize * 6.5

@@ -1,23 +1,25 @@
-// TimelineStrip.swift: a timeline for the bottom of a web page.
+// TimelineStrip.swift: the data for the scrubber along the bottom of the web pages.
 //
-// Only the browser knows how wide the strip is, so we hand it a flat list of labeled intervals and Timeline.js positions them. The
-// page never works out for itself who led or when writes were unavailable, so it can't disagree with `draw`.
+// The strip is a compact timeline that you drag to move through a run. Only the browser knows how wide it is, so we
+// flatten a `Timeline` into a list of labeled intervals and let Timeline.js position them. The page never works out for
+// itself who led or when writes were unavailable, so it can't disagree with the `draw` command.
 //
-// READ NEXT  EventList.swift
+// READ NEXT  TimelineTimes.swift
 
 import Identifiers
 import Trace
 import TraceModel
 
 package struct TimelineStrip: Sendable {
+    /// What an item shows, which determines the meaning of its texts and number.
     package enum Kind: String, Sendable {
-        /// Bars in a member's lane. Their texts are labels, longest first, and a role's number is its term.
+        /// Bars in a member's lane. The texts are alternative labels, longest first, and a role's number is its term.
         case role, fault
-        /// Stretches that concern the whole cluster.
+        /// Cluster-wide periods: writes were unavailable, background load ran, or the page has no messages to show.
         case outage, load, omitted
-        /// A milestone, and the numbered episode that begins with one.
+        /// Something that happened at one moment, and a numbered episode (such as an election) that started with it.
         case note, episode
-        /// A request. Its texts are the command, the result and the latency.
+        /// A client request. The texts are its command, result and latency, and the number is its episode's, or 0.
         case call
     }
 
@@ -32,13 +34,16 @@ package struct TimelineStrip: Sendable {
 
     package struct Item: Sendable {
         package let kind: Kind
+        /// In nanoseconds. A note or episode ends when it starts.
         package let start: Int64
         package var end: Int64
+        /// The member's name, or empty if the item isn't about one.
         package let member: String
         package let texts: [String]
+        /// Tells the page how to draw the item, such as "leader" or "failed".
         package let style: String
         package let number: Int
-        /// For a role: whether the traces don't show the member's state.
+        /// For a role: whether the member's state is missing from the traces.
         package var isUnknown = false
         /// For a note: what its text already says, so that the page's caption doesn't repeat it.
         package var namesLeader = false
@@ -73,7 +78,8 @@ package struct TimelineStrip: Sendable {
 
     package private(set) var items: [Item] = []
 
-    /// `omissions` are the stretches for which the page has no messages.
+    /// Builds the strip for the whole run, ignoring the request's filter. It's empty if there's no timeline to draw.
+    /// `omissions` are the periods for which the page has no messages.
     package init(_ request: DiagramRequest, omissions: [ClosedRange<Int64>]) {
         var unfiltered = request
         unfiltered.filter = Filter()

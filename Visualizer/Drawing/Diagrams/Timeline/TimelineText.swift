@@ -1,14 +1,15 @@
-// TimelineText.swift: a timeline in a terminal, with one row per note and time running down.
+// TimelineText.swift: fits a timeline on one terminal screen, with time running down.
 //
 //       time     n1    n2    n3
 //      0.0 s     █2    │2    │2    [1]    n1 wins term 2
 //      4.0 s !   ×     │     │     [2]    n1 crashes
 //      4.4 s     ×     █3    │3           n2 wins term 3
 //
-// Idle time takes no rows. If there are still too many for a screen, we merge neighbors: first routine requests, then whatever
-// happened closest together.
+// Each note (something that happened) gets a row, so idle time takes no space. If there are still too many rows, we
+// merge neighbors: first routine notes, such as quick successful requests, then whatever happened closest together.
+// This file chooses the rows and adds the heading and legend. TimelineTable.swift formats the rows themselves.
 //
-// READ NEXT  TimeAxis.swift
+// READ NEXT  TimelineTable.swift
 
 import TraceModel
 
@@ -34,6 +35,7 @@ extension Timeline {
         return attempts
     }
 
+    /// Renders the timeline with as little merging as it takes to fit. The notes must be sorted by time.
     func text(width: Int, isFigureOnly: Bool) -> TextPage {
         var page = TextPage(width: width)
         for windows in Self.mergeAttempts {
