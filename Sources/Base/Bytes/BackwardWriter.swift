@@ -100,16 +100,16 @@ public struct BackwardWriter: ~Copyable {
         bits = (bits & 0x0000_3FFF_0000_3FFF) | (bits & 0x0FFF_C000_0FFF_C000) << 2
         bits = (bits & 0x007F_007F_007F_007F) | (bits & 0x3F80_3F80_3F80_3F80) << 1
         // Every byte except the last has its top bit set.
-        let more: UInt64 = 0x8080_8080_8080_8080
+        let continuationBits: UInt64 = 0x8080_8080_8080_8080
         // SAFETY: [cursor - 10, cursor) is unused memory of this writer, checked above. storeBytes needs no alignment.
         if size <= 8 {
-            bits |= more & (1 << UInt64(8 * (size - 1)) - 1)
+            bits |= continuationBits & (1 << UInt64(8 * (size - 1)) - 1)
             unsafe (cursor - 8).storeBytes(of: (bits << UInt64(8 * (8 - size))).littleEndian, as: UInt64.self)
         } else {
             let high = UInt16(truncatingIfNeeded: number >> 56)
             let last = size == 9 ? high << 8 : (high & 0x7F | 0x80) | 0x100
             unsafe (cursor - 2).storeBytes(of: last.littleEndian, as: UInt16.self)
-            unsafe (cursor - size).storeBytes(of: (bits | more).littleEndian, as: UInt64.self)
+            unsafe (cursor - size).storeBytes(of: (bits | continuationBits).littleEndian, as: UInt64.self)
         }
         unsafe cursor -= size
     }

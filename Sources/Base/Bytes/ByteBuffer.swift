@@ -41,11 +41,14 @@ public struct ByteBuffer: ~Copyable, @unchecked Sendable {
         precondition(capacity >= 0, "a buffer of \(capacity) bytes")
         self.capacity = capacity
         // SAFETY: nothing is read or written at this address, since a block with capacity 0 has no bytes (Bytes-B1).
-        unsafe base = capacity > 0 ? .allocate(byteCount: capacity, alignment: 16) : Self.nowhere
+        unsafe base = capacity > 0 ? .allocate(byteCount: capacity, alignment: 16) : Self.placeholderAddress
     }
 
+    /// The smallest block that growing or shrinking allocates, in bytes.
+    private static var minimumCapacity: Int { 16 }
+
     /// A non-null address for buffers that have allocated nothing.
-    private static var nowhere: UnsafeMutableRawPointer { unsafe UnsafeMutableRawPointer(bitPattern: 16)! }
+    private static var placeholderAddress: UnsafeMutableRawPointer { unsafe UnsafeMutableRawPointer(bitPattern: 16)! }
 
     // SAFETY: the buffer is the only owner, and its views are invalid from here on (Bytes-V1). With capacity 0 nothing
     // was allocated.
@@ -131,7 +134,7 @@ public struct ByteBuffer: ~Copyable, @unchecked Sendable {
             head = 0
             tail = length
         } else {
-            reallocate(max(capacity * 2, length + extra, 16))
+            reallocate(max(capacity * 2, length + extra, Self.minimumCapacity))
         }
     }
 
@@ -144,14 +147,15 @@ public struct ByteBuffer: ~Copyable, @unchecked Sendable {
         if capacity > 0 { unsafe base.deallocate() }
         unsafe base = block
         capacity = size
-        (head, tail) = (0, count)
+        tail = count
+        head = 0
     }
 
     /// Reduces the capacity to `limit`, for example after an unusually large message. Does nothing if the readable
     /// bytes do not fit into `limit`.
     public mutating func shrink(to limit: Int) {
-        guard capacity > max(limit, 16), count <= limit else { return }
-        reallocate(max(limit, 16))
+        guard capacity > max(limit, Self.minimumCapacity), count <= limit else { return }
+        reallocate(max(limit, Self.minimumCapacity))
     }
 
     @inlinable

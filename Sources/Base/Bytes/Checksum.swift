@@ -78,9 +78,11 @@ public enum CRC32C {
 /// B+tree file.
 public enum FNV1a {
     public static func checksum64(_ bytes: ByteView) -> UInt64 {
-        var sum: UInt64 = 0xCBF2_9CE4_8422_2325
+        let offsetBasis: UInt64 = 0xCBF2_9CE4_8422_2325
+        let prime: UInt64 = 0x0000_0100_0000_01B3
+        var sum = offsetBasis
         for index in 0..<bytes.count {
-            sum = (sum ^ UInt64(bytes[index])) &* 0x0000_0100_0000_01B3
+            sum = (sum ^ UInt64(bytes[index])) &* prime
         }
         return sum
     }

@@ -32,9 +32,9 @@ extension ByteBuffer {
         if number >= 100_000_000 { return append(manyDigits: number) }
         let digits = Self.eightDigits(number)
         // `1 << 56` marks the last digit as significant, so that at least one digit is written.
-        let zeroes = (digits | 1 << 56).trailingZeroBitCount >> 3
-        store(((digits | Self.zeroes) &>> UInt64(zeroes &* 8)).littleEndian)
-        tail &-= zeroes
+        let leadingZeros = (digits | 1 << 56).trailingZeroBitCount >> 3
+        store(((digits | Self.asciiZeros) &>> UInt64(leadingZeros &* 8)).littleEndian)
+        tail &-= leadingZeros
     }
 
     /// More than eight digits: first those in front of the last eight.
@@ -42,11 +42,11 @@ extension ByteBuffer {
     private mutating func append(manyDigits number: UInt64) {
         let (front, back) = number.quotientAndRemainder(dividingBy: 100_000_000)
         append(decimal: front)
-        store((Self.eightDigits(back) | Self.zeroes).littleEndian)
+        store((Self.eightDigits(back) | Self.asciiZeros).littleEndian)
     }
 
     /// The character "0" in each byte.
-    private static var zeroes: UInt64 { 0x3030_3030_3030_3030 }
+    private static var asciiZeros: UInt64 { 0x3030_3030_3030_3030 }
 
     /// The digits of a number below 100,000,000 as values 0...9, one per byte, with the first digit in the lowest byte.
     @inline(__always)
@@ -64,7 +64,7 @@ extension ByteBuffer {
     public mutating func overwrite(sixDigits number: UInt32, at offset: Int) {
         precondition(number < 1_000_000, "six digits hold no more")
         precondition(offset >= 0 && count - offset >= 6, "Bytes-B1: overwriting outside the buffer")
-        let digits = (Self.eightDigits(UInt64(number)) | Self.zeroes) >> 16
+        let digits = (Self.eightDigits(UInt64(number)) | Self.asciiZeros) >> 16
         // SAFETY: the six bytes are readable, checked above.
         unsafe base.storeBytes(
             of: UInt32(truncatingIfNeeded: digits).littleEndian, toByteOffset: head + offset, as: UInt32.self)
@@ -78,9 +78,9 @@ extension ByteBuffer {
         let digits = max(1, (67 - number.leadingZeroBitCount) >> 2)
         // SAFETY: reserve made space for 48 bytes. All sixteen digits are first written at 16..<32 after the end of the
         // readable bytes. Then 16 bytes, starting at the first significant digit, are moved down to the end.
-        unsafe base.storeBytes(of: Self.digits(UInt32(number >> 32)), toByteOffset: tail + 16, as: UInt64.self)
+        unsafe base.storeBytes(of: Self.hexDigits(UInt32(number >> 32)), toByteOffset: tail + 16, as: UInt64.self)
         unsafe base.storeBytes(
-            of: Self.digits(UInt32(truncatingIfNeeded: number)), toByteOffset: tail + 24, as: UInt64.self)
+            of: Self.hexDigits(UInt32(truncatingIfNeeded: number)), toByteOffset: tail + 24, as: UInt64.self)
         let position = tail + 32 - digits
         unsafe move(from: position, at: 0)
         unsafe move(from: position, at: 8)
@@ -105,7 +105,7 @@ extension ByteBuffer {
     ///     + "0" each       35 3c 31 3f
     ///     + 0x27 for digits from 10 to 15:  35 63 31 66      "5c1f"
     @inline(__always)
-    private static func digits(_ number: UInt32) -> UInt64 {
+    private static func hexDigits(_ number: UInt32) -> UInt64 {
         // Reversing the bytes puts the first digits into the lowest byte. Then each byte is split into two, upper half
         // first.
         var spread = UInt64(number.byteSwapped)
@@ -114,7 +114,7 @@ extension ByteBuffer {
         spread = (spread >> 4 | spread << 8) & 0x0F0F_0F0F_0F0F_0F0F
         // Adding 6 sets bit 4 of each byte that is 10 or more, which needs a letter.
         let letters = (spread &+ 0x0606_0606_0606_0606) >> 4 & 0x0101_0101_0101_0101
-        return (spread &+ 0x3030_3030_3030_3030 &+ letters &* 0x27).littleEndian
+        return (spread &+ asciiZeros &+ letters &* 0x27).littleEndian
     }
 
     /// Appends `"name":`, with a comma in front if requested. The name must be ASCII without characters that JSON
@@ -130,7 +130,8 @@ extension ByteBuffer {
         }
         unsafe base.storeBytes(of: UInt8(ascii: "\""), toByteOffset: tail, as: UInt8.self)
         unsafe (base + tail + 1).copyMemory(from: name.utf8Start, byteCount: length)
-        unsafe base.storeBytes(of: (0x3A22 as UInt16).littleEndian, toByteOffset: tail + length + 1, as: UInt16.self)
+        let quoteAndColon: UInt16 = 0x3A22
+        unsafe base.storeBytes(of: quoteAndColon.littleEndian, toByteOffset: tail + length + 1, as: UInt16.self)
         tail += length + 3
     }
 }

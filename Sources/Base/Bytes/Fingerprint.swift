@@ -36,8 +36,10 @@ extension ByteView {
         } else {
             last = 0
         }
-        return ByteView.fold(
-            ByteView.fold(state ^ last, 0x9FB2_1C65_1E98_DF25) ^ 0xD6E8_FEB8_6659_FD93, 0xC2B2_AE3D_27D4_EB4F)
+
+        // Mix in the last word, then run one more round to spread its bits.
+        state = ByteView.fold(state ^ last, 0x9FB2_1C65_1E98_DF25)
+        return ByteView.fold(state ^ 0xD6E8_FEB8_6659_FD93, 0xC2B2_AE3D_27D4_EB4F)
     }
 
     @inlinable @inline(__always)

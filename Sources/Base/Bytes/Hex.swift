@@ -44,24 +44,24 @@ extension ByteView {
     public func hexDump(from address: Int = 0) -> String {
         var lines: [String] = []
         var previous: ByteView?
-        var folded = false
+        var isSkippingRepeats = false
         for offset in stride(from: 0, to: count, by: 16) {
             let row = self[offset..<min(offset + 16, count)]
             if row == previous, row.count == 16 {
-                if !folded { lines.append("*") }
-                folded = true
+                if !isSkippingRepeats { lines.append("*") }
+                isSkippingRepeats = true
                 continue
             }
-            folded = false
+            isSkippingRepeats = false
             previous = row
             lines.append(row.dumpLine(address: address + offset))
         }
-        lines.append(Self.padded(address + count))
+        lines.append(Self.formatAddress(address + count))
         return lines.joined(separator: "\n") + "\n"
     }
 
     private func dumpLine(address: Int) -> String {
-        var line = Self.padded(address) + " "
+        var line = Self.formatAddress(address) + " "
         for column in 0..<16 {
             if column == 8 { line += " " }
             line += column < count ? " " + self[column..<(column + 1)].hex : "   "
@@ -70,7 +70,7 @@ extension ByteView {
         return line + "  |" + String(decoding: text, as: UTF8.self) + "|"
     }
 
-    private static func padded(_ number: Int) -> String {
+    private static func formatAddress(_ number: Int) -> String {
         let text = String(number, radix: 16)
         return String(repeating: "0", count: max(0, 8 - text.count)) + text
     }

@@ -27,6 +27,9 @@ internal import CChecksum
 /// The size of the header in front of each block. It holds the block's length; 16 bytes keep the block itself aligned.
 @usableFromInline let blockHeaderBytes = 16
 
+/// Marks a table entry as frozen. Blocks are aligned, so the lowest bit of their address is free for this.
+@inlinable var frozenBit: UInt { 1 }
+
 /// The changed pages of one file.
 ///
 /// SAFETY (`@safe`): the table and the blocks are allocated and freed only here, and every index is checked against the
@@ -61,7 +64,7 @@ public struct PageMemory: ~Copyable {
     deinit {
         for index in 0..<tableCount {
             // SAFETY: a word of the table is zero or the address of a block allocated here.
-            if let block = unsafe UnsafeMutableRawPointer(bitPattern: table[index] & ~1) {
+            if let block = unsafe UnsafeMutableRawPointer(bitPattern: table[index] & ~frozenBit) {
                 unsafe free(block - blockHeaderBytes)
             }
         }
@@ -95,8 +98,8 @@ public struct PageMemory: ~Copyable {
     public func writable(_ page: UInt64) -> WritableView? {
         guard page < UInt64(tableCount) else { return nil }
         let word = unsafe table[Int(page)]
-        // SAFETY: a word that is neither zero nor odd is the address of a block allocated here.
-        guard word & 1 == 0, let block = unsafe UnsafeMutableRawPointer(bitPattern: word) else { return nil }
+        // SAFETY: a word that is neither zero nor frozen is the address of a block allocated here.
+        guard word & frozenBit == 0, let block = unsafe UnsafeMutableRawPointer(bitPattern: word) else { return nil }
         return unsafe WritableView(unsafeStart: block, count: byteCount(of: block) + slack)
     }
 
@@ -116,14 +119,14 @@ public struct PageMemory: ~Copyable {
     public mutating func freeze(_ page: UInt64) {
         // SAFETY: the word is read only after `page` was checked against the table's length.
         precondition(unsafe page < UInt64(tableCount) && table[Int(page)] != 0, "Bytes-M1: page \(page) has no block")
-        unsafe table[Int(page)] |= 1
+        unsafe table[Int(page)] |= frozenBit
     }
 
     /// Frees the block of `page`, or keeps it as a spare.
     public mutating func drop(_ page: UInt64) {
         precondition(page < UInt64(tableCount), "Bytes-M1: page \(page) has no block")
         // SAFETY: as in `writable`.
-        guard let block = unsafe UnsafeMutableRawPointer(bitPattern: table[Int(page)] & ~1) else {
+        guard let block = unsafe UnsafeMutableRawPointer(bitPattern: table[Int(page)] & ~frozenBit) else {
             preconditionFailure("Bytes-M1: page \(page) has no block")
         }
         unsafe table[Int(page)] = 0
@@ -210,7 +213,7 @@ public struct PageLookup {
     public func bytes(of page: UInt64) -> ByteView? {
         guard page < UInt64(truncatingIfNeeded: count), let table = unsafe table else { return nil }
         // SAFETY: page < count, and a word that is not zero is the address of a block with a header.
-        guard let block = unsafe UnsafeRawPointer(bitPattern: table[Int(truncatingIfNeeded: page)] & ~1) else {
+        guard let block = unsafe UnsafeRawPointer(bitPattern: table[Int(truncatingIfNeeded: page)] & ~frozenBit) else {
             return nil
         }
         return unsafe ByteView(unsafeStart: block, count: (block - blockHeaderBytes).load(as: Int.self))

@@ -230,9 +230,8 @@ public struct RecordCursor {
     @inline(__always) @unsafe
     private func copyEnds<Word: BitwiseCopyable>(of word: Word.Type, _ source: UnsafeRawPointer, _ count: Int) {
         let last = count &- MemoryLayout<Word>.size
-        let (front, back) = unsafe (
-            source.loadUnaligned(as: word), source.loadUnaligned(fromByteOffset: last, as: word)
-        )
+        let front = unsafe source.loadUnaligned(as: word)
+        let back = unsafe source.loadUnaligned(fromByteOffset: last, as: word)
         unsafe pointer.storeBytes(of: front, as: word)
         unsafe pointer.storeBytes(of: back, toByteOffset: last, as: word)
     }
@@ -245,7 +244,7 @@ extension ByteView {
     public func number(at offset: inout Int) -> UInt64? {
         // If at least nine bytes remain, which is nearly always true, read eight bytes after the length and mask the
         // unused ones.
-        guard offset >= 0, count - offset >= 9 else { return lastNumber(at: &offset) }
+        guard offset >= 0, count - offset >= 9 else { return numberNearEnd(at: &offset) }
         let length = self[offset]
         guard length <= 8 else { return nil }
         let number: UInt64 = littleEndian(at: offset + 1)
@@ -256,15 +255,15 @@ extension ByteView {
     /// The same near the end of the view. It reads the last eight bytes up to the end of the number and shifts out
     /// those in front of it. If there are fewer than eight, it reads byte by byte.
     @usableFromInline @inline(never)
-    func lastNumber(at offset: inout Int) -> UInt64? {
+    func numberNearEnd(at offset: inout Int) -> UInt64? {
         guard offset >= 0, offset < count else { return nil }
         let length = Int(self[offset])
         let end = offset + 1 + length
         guard length <= 8, end <= count else { return nil }
         var number: UInt64 = 0
         if end >= 8 {
-            let eight: UInt64 = littleEndian(at: end - 8)
-            number = length == 0 ? 0 : eight &>> (64 &- UInt64(length) &* 8)
+            let word: UInt64 = littleEndian(at: end - 8)
+            number = length == 0 ? 0 : word &>> (64 &- UInt64(length) &* 8)
         } else {
             for byte in 0..<length { number |= UInt64(self[offset + 1 + byte]) << UInt64(byte * 8) }
         }

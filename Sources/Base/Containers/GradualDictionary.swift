@@ -52,12 +52,16 @@ public struct GradualDictionary<Key: NumericKey, Value> {
 
     @inlinable
     func part(of key: Key) -> Int {
-        let mask = 1 << (Int.bitWidth - (parts.count - 1).leadingZeroBitCount) - 1
+        let indexBits = Int.bitWidth - (parts.count - 1).leadingZeroBitCount
+        let mask = (1 << indexBits) - 1
+
         // A multiplication by the golden ratio distributes numbers that follow each other (Knuth).
         // The upper half of the product distributes those that differ only in their highest bits.
         let product = (key.number ^ seed).multipliedFullWidth(by: 0x9E37_79B9_7F4A_7C15)
         let part = Int(truncatingIfNeeded: (product.high ^ product.low) >> 32) & mask
-        return part < parts.count ? part : part & mask >> 1
+
+        // If that part doesn't exist yet, the key is still in the one it will be split from, so drop the top bit.
+        return part < parts.count ? part : part & (mask >> 1)
     }
 
     @inlinable
@@ -65,9 +69,9 @@ public struct GradualDictionary<Key: NumericKey, Value> {
         get { parts[part(of: key)][key] }
         set {
             let part = part(of: key)
-            let before = parts[part].count
+            let oldCount = parts[part].count
             parts[part][key] = newValue
-            size += parts[part].count - before
+            size += parts[part].count - oldCount
             if size > parts.count * elementsPerPart { split() }
         }
     }
@@ -88,11 +92,14 @@ public struct GradualDictionary<Key: NumericKey, Value> {
 
     @inlinable
     mutating func split() {
-        let new = parts.count
-        let old = new - 1 << (Int.bitWidth - 1 - new.leadingZeroBitCount)
+        // The part to split has the new part's index with the highest bit cleared.
+        let newPart = parts.count
+        let highestBit = 1 << (Int.bitWidth - 1 - newPart.leadingZeroBitCount)
+        let splitPart = newPart - highestBit
+
         parts.append([:])
         var elements: [Key: Value] = [:]
-        swap(&elements, &parts[old])
+        swap(&elements, &parts[splitPart])
         for (key, value) in elements { parts[part(of: key)][key] = value }
     }
 }

@@ -37,10 +37,15 @@ public struct GradualMerge<Element> {
         if left.isEmpty, right.isEmpty {
             guard let list = lists.popFirst() else { return .finished }
             add(exchange(&merged, with: []))
-            (left, right) = (list[...], (lists.popFirst() ?? [])[...])
+            let secondList = lists.popFirst() ?? []
+            left = list[...]
+            right = secondList[...]
         }
-        let takesRight = left.isEmpty || !right.isEmpty && comesBefore(right[right.startIndex], left[left.startIndex])
+
+        // Take the smaller of the two front elements.
+        let takesRight = left.isEmpty || (!right.isEmpty && comesBefore(right[right.startIndex], left[left.startIndex]))
         let element = takesRight ? right.removeFirst() : left.removeFirst()
+
         if lists.isEmpty { return .next(element) }
         merged.append(element)
         return .moved(element)

@@ -43,22 +43,26 @@ public struct KeyArena: ~Copyable, @unchecked Sendable {
     }
 
     @usableFromInline var chunks: UnsafeMutablePointer<Chunk>
-    private var chunkLimit = 64
+    private var tableCapacity = 64
     @usableFromInline var chunkCount = 0
     /// The next unused unit for small keys, and how many units remain in its chunk.
-    private var position = 0
-    private var left = 0
-    /// Heads of the free lists: `free[n]` is 1 + the offset of the first free slot with n units, or 0 if the list is
-    /// empty.
-    private var free = InlineArray<65, UInt64>(repeating: 0)
+    private var nextUnit = 0
+    private var unitsLeft = 0
+    /// Heads of the free lists: `freeLists[n]` is 1 + the offset of the first free slot with n units, or 0 if the list
+    /// is empty.
+    private var freeLists = InlineArray<65, UInt64>(repeating: 0)
     /// The indexes of chunks whose large key was removed.
-    private var vacant: [Int] = []
+    private var vacantChunks: [Int] = []
     /// The memory allocated for chunks, in bytes.
     public private(set) var byteCount = 0
 
-    @inlinable static var shift: Int { 17 }
+    /// A unit is 2^3 = 8 bytes.
+    @inlinable static var unitShift: Int { 3 }
+    /// A chunk of small keys is 2^17 bytes = 128 KiB.
+    @inlinable static var chunkShift: Int { 17 }
     @inlinable static var lengthBits: UInt64 { 28 }
-    private static let smallUnits = 64
+    /// A key with more units than this gets its own chunk.
+    private static let maxSmallUnits = 64
 
     /// The maximum length of a key, in bytes.
     public static let maximumLength = (1 << 28) - 1
@@ -74,8 +78,8 @@ public struct KeyArena: ~Copyable, @unchecked Sendable {
     /// Copies `key`, which must not be empty, and returns its handle.
     public mutating func insert(_ key: ByteView) -> UInt64 {
         precondition(1...Self.maximumLength ~= key.count, "Containers-A2: a key of \(key.count) bytes")
-        let units = (key.count + 7) >> 3
-        let unit = units > Self.smallUnits ? largeUnit(units) : smallUnit(units)
+        let units = (key.count + 7) >> Self.unitShift
+        let unit = units > Self.maxSmallUnits ? allocateLarge(units) : allocateSmall(units)
         // SAFETY: the slot has `units` units, which were unused until now.
         unsafe key.withUnsafeBytes { source in
             if let start = source.baseAddress { unsafe address(unit).copyMemory(from: start, byteCount: source.count) }
@@ -86,9 +90,9 @@ public struct KeyArena: ~Copyable, @unchecked Sendable {
     @inlinable @inline(__always)
     public func view(_ handle: UInt64) -> ByteView {
         let count = Int(handle & ((1 << Self.lengthBits) - 1))
-        let offset = Int(handle >> Self.lengthBits) << 3
-        let index = offset >> Self.shift
-        let start = offset & ((1 << Self.shift) - 1)
+        let offset = Int(handle >> Self.lengthBits) << Self.unitShift
+        let index = offset >> Self.chunkShift
+        let start = offset & ((1 << Self.chunkShift) - 1)
         precondition(index < chunkCount, "Containers-A1: no such chunk")
         let chunk = unsafe chunks[index]
         // SAFETY: the range is inside the chunk, checked here.
@@ -101,57 +105,59 @@ public struct KeyArena: ~Copyable, @unchecked Sendable {
     /// Frees the key's memory for reuse. The handle is invalid afterwards.
     public mutating func remove(_ handle: UInt64) {
         let unit = handle >> Self.lengthBits
-        let units = (Int(handle & ((1 << Self.lengthBits) - 1)) + 7) >> 3
+        let units = (Int(handle & ((1 << Self.lengthBits) - 1)) + 7) >> Self.unitShift
         // SAFETY: these are the units that `insert` reserved for this key.
-        if Poison.isOn { unsafe Poison.fill(address(unit), count: units << 3) }
-        if units > Self.smallUnits {
-            let index = Int(unit) >> (Self.shift - 3)
+        if Poison.isOn { unsafe Poison.fill(address(unit), count: units << Self.unitShift) }
+        if units > Self.maxSmallUnits {
+            let index = Int(unit) >> (Self.chunkShift - Self.unitShift)
             precondition(index < chunkCount, "Containers-A1: no such chunk")
             byteCount -= unsafe chunks[index].count
             // SAFETY: a large key is the only one in its chunk.
             unsafe chunks[index].start?.deallocate()
             unsafe chunks[index] = Chunk(start: nil, count: 0)
-            vacant.append(index)
+            vacantChunks.append(index)
         } else {
             // SAFETY: every slot has at least one unit, which holds the link to the next free slot.
-            unsafe address(unit).storeBytes(of: free[units], as: UInt64.self)
-            free[units] = unit + 1
+            unsafe address(unit).storeBytes(of: freeLists[units], as: UInt64.self)
+            freeLists[units] = unit + 1
         }
     }
 
     // MARK: Slots
 
     private func address(_ unit: UInt64) -> UnsafeMutableRawPointer {
-        let offset = Int(unit) << 3
-        precondition(offset >> Self.shift < chunkCount, "Containers-A1: no such chunk")
+        let offset = Int(unit) << Self.unitShift
+        precondition(offset >> Self.chunkShift < chunkCount, "Containers-A1: no such chunk")
         // SAFETY: the chunk exists, and the caller has checked or allocated the slot.
-        guard let base = unsafe chunks[offset >> Self.shift].start else {
+        guard let base = unsafe chunks[offset >> Self.chunkShift].start else {
             preconditionFailure("Containers-A1: a vacant chunk")
         }
-        return unsafe base + (offset & ((1 << Self.shift) - 1))
+        return unsafe base + (offset & ((1 << Self.chunkShift) - 1))
     }
 
-    private mutating func smallUnit(_ units: Int) -> UInt64 {
-        if free[units] != 0 {
-            let unit = free[units] - 1
+    /// Reuses a free slot of this size, or else takes unused space. Returns the slot's offset in units.
+    private mutating func allocateSmall(_ units: Int) -> UInt64 {
+        if freeLists[units] != 0 {
+            let unit = freeLists[units] - 1
             // SAFETY: the first unit of a free slot holds the link to the next one.
-            free[units] = unsafe address(unit).load(as: UInt64.self)
+            freeLists[units] = unsafe address(unit).load(as: UInt64.self)
             return unit
         }
-        if left < units {
-            let index = addChunk(bytes: 1 << Self.shift)
-            position = index << (Self.shift - 3)
-            left = 1 << (Self.shift - 3)
+        if unitsLeft < units {
+            let index = addChunk(bytes: 1 << Self.chunkShift)
+            nextUnit = index << (Self.chunkShift - Self.unitShift)
+            unitsLeft = 1 << (Self.chunkShift - Self.unitShift)
         }
         defer {
-            position += units
-            left -= units
+            nextUnit += units
+            unitsLeft -= units
         }
-        return UInt64(position)
+        return UInt64(nextUnit)
     }
 
-    private mutating func largeUnit(_ units: Int) -> UInt64 {
-        UInt64(addChunk(bytes: units << 3)) << UInt64(Self.shift - 3)
+    /// Allocates a chunk for a single key, and returns its offset in units.
+    private mutating func allocateLarge(_ units: Int) -> UInt64 {
+        UInt64(addChunk(bytes: units << Self.unitShift)) << UInt64(Self.chunkShift - Self.unitShift)
     }
 
     // SAFETY: the new chunk has exactly one entry in the table: the entry of a removed one or the next unused entry,
@@ -159,17 +165,17 @@ public struct KeyArena: ~Copyable, @unchecked Sendable {
     private mutating func addChunk(bytes: Int) -> Int {
         let chunk = unsafe Chunk(start: .allocate(byteCount: bytes, alignment: 16), count: bytes)
         byteCount += bytes
-        if bytes != 1 << Self.shift, let index = vacant.popLast() {
+        if bytes != 1 << Self.chunkShift, let index = vacantChunks.popLast() {
             unsafe chunks[index] = chunk
             return index
         }
-        if chunkCount == chunkLimit {
-            let larger = UnsafeMutablePointer<Chunk>.allocate(capacity: chunkLimit * 2)
+        if chunkCount == tableCapacity {
+            let larger = UnsafeMutablePointer<Chunk>.allocate(capacity: tableCapacity * 2)
             // SAFETY: the new table has space for all entries of the old one, which is not used again.
             unsafe larger.initialize(from: chunks, count: chunkCount)
             unsafe chunks.deallocate()
             unsafe chunks = larger
-            chunkLimit *= 2
+            tableCapacity *= 2
         }
         // SAFETY: chunkCount < chunkLimit.
         unsafe (chunks + chunkCount).initialize(to: chunk)

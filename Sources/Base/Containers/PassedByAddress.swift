@@ -16,7 +16,7 @@
 
 /// Add a property of this type to a large struct, and Swift passes the struct by address.
 public struct PassedByAddress: Sendable {
-    private let nothing: (any Sendable)? = nil
+    private let existential: (any Sendable)? = nil
 
     public init() {}
 }

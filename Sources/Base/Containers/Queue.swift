@@ -17,6 +17,11 @@ public struct Queue<Element> {
     @usableFromInline var elements: [Element?] = []
     @usableFromInline var head = 0
 
+    /// A drained queue keeps its memory only if it was using fewer slots than this.
+    @inlinable static var retainedSlotLimit: Int { 1024 }
+    /// Up to this many unused slots aren't worth moving the remaining elements for.
+    @inlinable static var compactionThreshold: Int { 64 }
+
     public init() {}
 
     @inlinable public var isEmpty: Bool { head == elements.count }
@@ -37,10 +42,11 @@ public struct Queue<Element> {
     public mutating func popFirst() -> Element? {
         guard head < elements.count, let first = elements[head].take() else { return nil }
         head += 1
+
         if head == elements.count {
-            elements.removeAll(keepingCapacity: head < 1024)
+            elements.removeAll(keepingCapacity: head < Self.retainedSlotLimit)
             head = 0
-        } else if head > 64, head * 2 > elements.count {
+        } else if head > Self.compactionThreshold, head * 2 > elements.count {
             elements.removeFirst(head)
             head = 0
         }
@@ -50,7 +56,7 @@ public struct Queue<Element> {
 
 /// A queue whose owners take turns.
 public struct FairQueue<Owner: Hashable, Element> {
-    @usableFromInline var lists: [Owner: Queue<Element>] = [:]
+    @usableFromInline var queues: [Owner: Queue<Element>] = [:]
     /// The owners that have elements. The first one is served next.
     @usableFromInline var owners = Queue<Owner>()
 
@@ -60,14 +66,16 @@ public struct FairQueue<Owner: Hashable, Element> {
 
     @inlinable
     public mutating func append(_ element: Element, of owner: Owner) {
-        if lists[owner] == nil { owners.append(owner) }
-        lists[owner, default: Queue()].append(element)
+        if queues[owner] == nil { owners.append(owner) }
+        queues[owner, default: Queue()].append(element)
     }
 
     @inlinable
     public mutating func popFirst() -> (owner: Owner, element: Element)? {
-        guard let owner = owners.popFirst(), let element = lists[owner]?.popFirst() else { return nil }
-        if lists[owner]?.isEmpty ?? true { lists[owner] = nil } else { owners.append(owner) }
+        guard let owner = owners.popFirst(), let element = queues[owner]?.popFirst() else { return nil }
+
+        // An owner with more elements goes to the back of the rotation.
+        if queues[owner]?.isEmpty ?? true { queues[owner] = nil } else { owners.append(owner) }
         return (owner, element)
     }
 }

@@ -27,17 +27,18 @@
 @frozen @safe
 public struct Slab<Element: BitwiseCopyable>: ~Copyable, @unchecked Sendable {
     @usableFromInline var chunks: UnsafeMutablePointer<UnsafeMutablePointer<Element>>
-    @usableFromInline var chunkLimit: Int
+    @usableFromInline var tableCapacity: Int
     @usableFromInline var size = 0
 
     @inlinable public var count: Int { size }
 
-    @inlinable static var shift: Int { 12 }
+    /// A chunk holds 2^12 = 4096 elements.
+    @inlinable static var chunkShift: Int { 12 }
     /// The number of elements per chunk. `move` and `copy` work only on runs that do not cross a multiple of it.
-    @inlinable public static var chunkLength: Int { 1 << shift }
+    @inlinable public static var chunkLength: Int { 1 << chunkShift }
 
     public init() {
-        chunkLimit = 16
+        tableCapacity = 16
         unsafe chunks = .allocate(capacity: 16)
     }
 
@@ -47,7 +48,7 @@ public struct Slab<Element: BitwiseCopyable>: ~Copyable, @unchecked Sendable {
         unsafe chunks.deallocate()
     }
 
-    @usableFromInline var chunksInUse: Int { (size + Self.chunkLength - 1) >> Self.shift }
+    @usableFromInline var chunksInUse: Int { (size + Self.chunkLength - 1) >> Self.chunkShift }
 
     /// The memory of all chunks in use, in bytes.
     public var byteCount: Int { chunksInUse * Self.chunkLength * MemoryLayout<Element>.stride }
@@ -56,7 +57,7 @@ public struct Slab<Element: BitwiseCopyable>: ~Copyable, @unchecked Sendable {
     func address(_ index: Int) -> UnsafeMutablePointer<Element> {
         precondition(UInt(bitPattern: index) < UInt(bitPattern: size), "Containers-L1: no element of this number")
         // SAFETY: index < size, so its chunk exists and the element is initialized.
-        return unsafe chunks[index >> Self.shift] + (index & (Self.chunkLength - 1))
+        return unsafe chunks[index >> Self.chunkShift] + (index & (Self.chunkLength - 1))
     }
 
     @inlinable
@@ -77,7 +78,7 @@ public struct Slab<Element: BitwiseCopyable>: ~Copyable, @unchecked Sendable {
     public mutating func append(_ element: Element) -> Int {
         if size & (Self.chunkLength - 1) == 0 { addChunk() }
         // SAFETY: the chunk for index `size` exists now.
-        unsafe (chunks[size >> Self.shift] + (size & (Self.chunkLength - 1))).initialize(to: element)
+        unsafe (chunks[size >> Self.chunkShift] + (size & (Self.chunkLength - 1))).initialize(to: element)
         size += 1
         return size - 1
     }
@@ -92,14 +93,14 @@ public struct Slab<Element: BitwiseCopyable>: ~Copyable, @unchecked Sendable {
 
     @usableFromInline
     mutating func addChunk() {
-        let next = size >> Self.shift
-        if next == chunkLimit {
-            let larger = UnsafeMutablePointer<UnsafeMutablePointer<Element>>.allocate(capacity: chunkLimit * 2)
+        let next = size >> Self.chunkShift
+        if next == tableCapacity {
+            let larger = UnsafeMutablePointer<UnsafeMutablePointer<Element>>.allocate(capacity: tableCapacity * 2)
             // SAFETY: the new table has space for all entries of the old one, which is not used again.
             unsafe larger.initialize(from: chunks, count: next)
             unsafe chunks.deallocate()
             unsafe chunks = larger
-            chunkLimit *= 2
+            tableCapacity *= 2
         }
         // SAFETY: next < chunkLimit.
         unsafe (chunks + next).initialize(to: .allocate(capacity: Self.chunkLength))
@@ -109,10 +110,10 @@ public struct Slab<Element: BitwiseCopyable>: ~Copyable, @unchecked Sendable {
     @inlinable
     public mutating func move(from source: Int, to target: Int, count: Int) {
         guard count > 0 else { return }
-        let chunk = source >> Self.shift
+        let chunk = source >> Self.chunkShift
         precondition(
-            count > 0 && source >= 0 && target >= 0 && (source + count - 1) >> Self.shift == chunk
-                && target >> Self.shift == chunk && (target + count - 1) >> Self.shift == chunk
+            count > 0 && source >= 0 && target >= 0 && (source + count - 1) >> Self.chunkShift == chunk
+                && target >> Self.chunkShift == chunk && (target + count - 1) >> Self.chunkShift == chunk
                 && max(source, target) + count <= size, "Containers-L1: a run outside its chunk")
         // SAFETY: both runs are in one chunk and below `size`, and `update` allows overlap.
         unsafe address(target).update(from: address(source), count: count)
@@ -123,8 +124,8 @@ public struct Slab<Element: BitwiseCopyable>: ~Copyable, @unchecked Sendable {
     public mutating func copy(from source: Int, to target: Int, count: Int) {
         guard count > 0 else { return }
         precondition(
-            source >> Self.shift == (source + count - 1) >> Self.shift
-                && target >> Self.shift == (target + count - 1) >> Self.shift
+            source >> Self.chunkShift == (source + count - 1) >> Self.chunkShift
+                && target >> Self.chunkShift == (target + count - 1) >> Self.chunkShift
                 && max(source, target) + count <= size, "Containers-L1: a run outside its chunk")
         // SAFETY: each run is inside one chunk and below `size`.
         unsafe address(target).update(from: address(source), count: count)

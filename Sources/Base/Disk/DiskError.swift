@@ -69,7 +69,8 @@ extension DiskError: CustomStringConvertible {
     /// For example `write /data/wal: no space is left on the device (errno 28); free ...`
     package var description: String {
         let number = code == 0 ? "" : " (errno \(code))"
-        return "\(call.rawValue) \(path): \(meaning)\(number)\(remedy.map { "; \($0)" } ?? "")"
+        let advice = if let remedy { "; \(remedy)" } else { "" }
+        return "\(call.rawValue) \(path): \(meaning)\(number)\(advice)"
     }
 
     private var meaning: String {

@@ -51,17 +51,18 @@ extension Disk {
         throws(DiskError)
     {
         var missing: [String] = []
-        var location = path
+        var ancestor = path
         while true {
-            if let status = try status(of: location) {
-                guard status.isDirectory else { throw DiskError(.mkdir, location, .notADirectory) }
+            if let status = try status(of: ancestor) {
+                guard status.isDirectory else { throw DiskError(.mkdir, ancestor, .notADirectory) }
                 break
             }
-            missing.append(location)
-            let parent = parentPath(of: location)
-            if parent == location { break }
-            location = parent
+            missing.append(ancestor)
+            let parent = parentPath(of: ancestor)
+            if parent == ancestor { break }
+            ancestor = parent
         }
+
         for directory in missing.reversed() {
             do {
                 try createDirectory(directory, permissions: permissions)
@@ -76,11 +77,11 @@ extension Disk {
     /// Removes a directory with everything in it. This is not atomic: a crash can leave a part.
     package func removeTree(_ path: String) throws(DiskError) {
         for name in try list(path) {
-            let inner = joinPath(path, name)
-            // `status` follows a link, so try this first: it removes a link to a directory, and keeps what is in there.
-            do { try remove(inner) } catch {
-                guard try status(of: inner)?.isDirectory == true else { throw error }
-                try removeTree(inner)
+            let child = joinPath(path, name)
+            // Try to unlink first. `status` follows symlinks, so checking it first could delete a target's contents.
+            do { try remove(child) } catch {
+                guard try status(of: child)?.isDirectory == true else { throw error }
+                try removeTree(child)
             }
         }
         try removeDirectory(path)

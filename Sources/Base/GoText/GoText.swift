@@ -50,14 +50,14 @@ package enum GoText {
         if scalar.value < 0x20 || scalar.value == 0x7F { return "\\x" + hex(scalar.value, width: 2) }
         switch scalar.properties.generalCategory {
         case .control, .format, .surrogate, .privateUse, .unassigned, .lineSeparator, .paragraphSeparator:
-            return numbered(scalar)
+            return unicodeEscape(scalar)
         // The only white space that Go prints unchanged.
-        case .spaceSeparator: return scalar == " " ? " " : numbered(scalar)
+        case .spaceSeparator: return scalar == " " ? " " : unicodeEscape(scalar)
         default: return String(Character(scalar))
         }
     }
 
-    private static func numbered(_ scalar: Unicode.Scalar) -> String {
+    private static func unicodeEscape(_ scalar: Unicode.Scalar) -> String {
         scalar.value < 0x10000 ? "\\u" + hex(scalar.value, width: 4) : "\\U" + hex(scalar.value, width: 8)
     }
 
@@ -87,12 +87,21 @@ package enum GoText {
             bytes.append(String(Character(scalar)))
             return true
         }
+
         let isOctal = ("0"..."3").contains(kind)
-        guard let length = isOctal ? 2 : ["x": 2, "u": 4, "U": 8][kind] else { return false }
+        let length: Int
+        switch kind {
+        case "0"..."3", "x": length = 2
+        case "u": length = 4
+        case "U": length = 8
+        default: return false
+        }
         let digits = rest.prefix(length)
-        guard digits.count == length, digits.allSatisfy(\.properties.isASCIIHexDigit),
-            let number = UInt32((isOctal ? String(kind) : "") + String(digits), radix: isOctal ? 8 : 16)
-        else { return false }
+        guard digits.count == length, digits.allSatisfy(\.properties.isASCIIHexDigit) else { return false }
+
+        // An octal escape has no letter, so `kind` is its first digit.
+        let allDigits = isOctal ? String(kind) + String(digits) : String(digits)
+        guard let number = UInt32(allDigits, radix: isOctal ? 8 : 16) else { return false }
         rest.removeFirst(length)
         if isOctal || kind == "x" {
             bytes.append(UInt8(number))
@@ -141,7 +150,8 @@ package enum GoText {
         // The Go original rounds twice: first to one decimal place, and then to a whole number if it's 10 or more.
         let tenths = (bytes / unit) * 10 + ((bytes % unit) * 10 + unit / 2) / unit
         if tenths < 100, unit > 1 { return "\(tenths / 10).\(tenths % 10) \(names.first ?? "")" }
-        let isUp = tenths % 10 > 5 || (tenths % 10 == 5 && tenths / 10 % 2 == 1)
-        return "\(tenths / 10 + (isUp ? 1 : 0)) \(names.first ?? "")"
+        // Ties round to the even number.
+        let roundsUp = tenths % 10 > 5 || (tenths % 10 == 5 && tenths / 10 % 2 == 1)
+        return "\(tenths / 10 + (roundsUp ? 1 : 0)) \(names.first ?? "")"
     }
 }

@@ -29,11 +29,13 @@ package enum GoValues {
             radix = base
         }
         if radix == 10, digits.count > 1, digits.hasPrefix("0") { radix = 8 }
-        let plain = digits.filter { $0 != "_" }
-        guard !plain.hasPrefix("-"), !plain.hasPrefix("+"), !digits.hasPrefix("_"), !digits.hasSuffix("_") else {
+        let withoutUnderscores = digits.filter { $0 != "_" }
+        guard !withoutUnderscores.hasPrefix("-"), !withoutUnderscores.hasPrefix("+"), !digits.hasPrefix("_"),
+            !digits.hasSuffix("_")
+        else {
             return nil
         }
-        return UInt64(plain, radix: radix)
+        return UInt64(withoutUnderscores, radix: radix)
     }
 
     package static func boolean(_ text: String) -> Bool? {
@@ -66,7 +68,8 @@ package enum GoValues {
             sum += (digits.contains(".") ? number : number / 10) * unit.nanoseconds
             rest = rest.dropFirst(letters.count)
         }
-        guard sum < 9.2e18 else { return nil }
+        let overflowLimit = 9.2e18  // Just below the largest Int64.
+        guard sum < overflowLimit else { return nil }
         return isNegative ? -Int64(sum) : Int64(sum)
     }
 
@@ -75,12 +78,12 @@ package enum GoValues {
     /// Parses a number whose base is known, such as an ID.
     package static func number(_ text: String, radix: Int = 10) throws(GoNumberError) -> Int64 {
         if let number = Int64(text, radix: radix) { return number }
-        throw GoNumberError("ParseInt", text, radix)
+        throw GoNumberError(parsing: text, radix: radix, isSigned: true)
     }
 
     package static func unsignedNumber(_ text: String, radix: Int = 10) throws(GoNumberError) -> UInt64 {
         if !text.hasPrefix("+"), !text.hasPrefix("-"), let number = UInt64(text, radix: radix) { return number }
-        throw GoNumberError("ParseUint", text, radix)
+        throw GoNumberError(parsing: text, radix: radix, isSigned: false)
     }
 }
 
@@ -88,10 +91,11 @@ package enum GoValues {
 package struct GoNumberError: Error, CustomStringConvertible {
     package let description: String
 
-    init(_ function: String, _ text: String, _ radix: Int) {
-        let hasSign = function == "ParseInt" && (text.hasPrefix("-") || text.hasPrefix("+"))
+    init(parsing text: String, radix: Int, isSigned: Bool) {
+        let function = isSigned ? "ParseInt" : "ParseUint"
+        let hasSign = isSigned && (text.hasPrefix("-") || text.hasPrefix("+"))
         let digits = hasSign ? text.dropFirst() : text[...]
-        let isNumber = !digits.isEmpty && digits.allSatisfy { ($0.hexDigitValue ?? 99) < radix }
+        let isNumber = !digits.isEmpty && digits.allSatisfy { ($0.hexDigitValue ?? .max) < radix }
         let problem = isNumber ? "value out of range" : "invalid syntax"
         description = "strconv.\(function): parsing \(GoText.quoted(text)): \(problem)"
     }

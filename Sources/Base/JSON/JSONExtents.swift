@@ -13,35 +13,36 @@
 
 /// Where the long objects and arrays of a text begin and end.
 package struct JSONExtents: Sendable {
-    /// Shorter ones are read again, which costs less than remembering them.
-    private static let shortest = 64
+    /// Shorter values are parsed again, which costs less than remembering them.
+    private static let minimumBytes = 64
 
-    private var known: [Range<Int>] = []
-    /// The positions in `known` of those whose end was not read yet, outermost first.
-    private var open: [Int] = []
+    /// Byte ranges in the document, sorted by their start.
+    private var ranges: [Range<Int>] = []
+    /// The positions in `ranges` of the values that haven't been closed yet, outermost first.
+    private var unclosed: [Int] = []
 
     package init() {}
 
     mutating func began(at start: Int) {
-        open.append(known.count)
-        known.append(start..<start)
+        unclosed.append(ranges.count)
+        ranges.append(start..<start)
     }
 
     mutating func ended(at end: Int) {
-        let position = open.removeLast()
-        let start = known[position].lowerBound
-        // Everything inside a short value is short, too, so it was the last one.
-        if end - start < Self.shortest { known.removeLast() } else { known[position] = start..<end }
+        let position = unclosed.removeLast()
+        let start = ranges[position].lowerBound
+        // Everything inside a short value is also short and has been removed, so this is the last range.
+        if end - start < Self.minimumBytes { ranges.removeLast() } else { ranges[position] = start..<end }
     }
 
     /// The end of the object or array that begins here. Nil if it is short.
     func end(of start: Int) -> Int? {
         var low = 0
-        var high = known.count
+        var high = ranges.count
         while low < high {
             let middle = (low + high) / 2
-            if known[middle].lowerBound < start { low = middle + 1 } else { high = middle }
+            if ranges[middle].lowerBound < start { low = middle + 1 } else { high = middle }
         }
-        return low < known.count && known[low].lowerBound == start ? known[low].upperBound : nil
+        return low < ranges.count && ranges[low].lowerBound == start ? ranges[low].upperBound : nil
     }
 }

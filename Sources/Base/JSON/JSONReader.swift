@@ -36,16 +36,15 @@ package struct JSONError: Error, Hashable, Sendable, CustomStringConvertible {
     /// In bytes from the start of the input.
     package let offset: Int
 
-    package init(byte: UInt8? = nil, _ location: String, at offset: Int) {
+    /// Whether the reader gave up because of too much nesting. The input may still be valid JSON.
+    package let isTooDeep: Bool
+
+    package init(byte: UInt8? = nil, _ location: String, at offset: Int, isTooDeep: Bool = false) {
         self.byte = byte
         self.location = location
         self.offset = offset
+        self.isTooDeep = isTooDeep
     }
-
-    fileprivate static let depthLimitLocation = "exceeded max depth"
-
-    /// Whether the reader gave up because of too much nesting. The input may still be valid JSON.
-    package var isTooDeep: Bool { location == Self.depthLimitLocation }
 
     /// The message of Go's library, which does not contain the offset.
     package var reason: String {
@@ -89,7 +88,7 @@ package struct JSONReader: Sendable {
     private let bytes: ByteView
     private var state = State.value
     /// The open brackets, outermost first: `{` or `[`.
-    private var open: [UInt8] = []
+    private var openBrackets: [UInt8] = []
     private let depthLimit: Int
     /// Where the search for the next token starts, in bytes from the start of the input.
     package private(set) var position = 0
@@ -116,7 +115,7 @@ package struct JSONReader: Sendable {
 
     package mutating func next() throws(JSONError) -> JSONToken {
         tokenCount += 1
-        skipBlanks()
+        skipWhitespace()
         if state == .afterValue, let end = try readSeparator() { return end }
         tokenStart = position
         switch state {
@@ -133,15 +132,15 @@ package struct JSONReader: Sendable {
 
     /// Skips the next value and returns its text. Returns nil if an object, an array or the input ends instead.
     package mutating func skipValue() throws(JSONError) -> ByteView? {
-        skipBlanks()
-        if open.isEmpty, position == bytes.count { return nil }
-        let depth = open.count
+        skipWhitespace()
+        if openBrackets.isEmpty, position == bytes.count { return nil }
+        let depth = openBrackets.count
         _ = try next()
-        guard open.count >= depth else { return nil }
+        guard openBrackets.count >= depth else { return nil }
         let start = tokenStart
         jumpToEnd(above: depth)
         // After a key, its value is skipped too.
-        while open.count > depth || state == .value {
+        while openBrackets.count > depth || state == .value {
             _ = try next()
             jumpToEnd(above: depth)
         }
@@ -150,11 +149,11 @@ package struct JSONReader: Sendable {
 
     /// If an object or array has just begun, and its end is known, continues there.
     private mutating func jumpToEnd(above depth: Int) {
-        guard !notesExtents, open.count == depth + 1, position == tokenStart + 1,
+        guard !notesExtents, openBrackets.count == depth + 1, position == tokenStart + 1,
             let end = extents.end(of: tokenStart)
         else { return }
         position = end
-        open.removeLast()
+        openBrackets.removeLast()
         state = .afterValue
     }
 
@@ -167,10 +166,10 @@ package struct JSONReader: Sendable {
         return bytes[position]
     }
 
-    private mutating func skipBlanks() {
+    private mutating func skipWhitespace() {
         while position < bytes.count {
             switch bytes[position] {
-            case 0x20, 0x09, 0x0A, 0x0D: position += 1
+            case UInt8(ascii: " "), UInt8(ascii: "\t"), UInt8(ascii: "\n"), UInt8(ascii: "\r"): position += 1
             default: return
             }
         }
@@ -179,7 +178,7 @@ package struct JSONReader: Sendable {
     /// Continues after a value. Skips a comma and returns nil, because another key or value must follow. Otherwise
     /// returns the token for the end of the object, the array or the input.
     private mutating func readSeparator() throws(JSONError) -> JSONToken? {
-        guard let bracket = open.last else {
+        guard let bracket = openBrackets.last else {
             guard position == bytes.count else { throw invalid("after top-level value") }
             return .end
         }
@@ -189,7 +188,7 @@ package struct JSONReader: Sendable {
         case UInt8(ascii: ","):
             position += 1
             state = isObject ? .key : .value
-            skipBlanks()
+            skipWhitespace()
             return nil
         case isObject ? UInt8(ascii: "}") : UInt8(ascii: "]"): return close()
         default: throw invalid(location)
@@ -197,9 +196,11 @@ package struct JSONReader: Sendable {
     }
 
     private mutating func begin(_ next: State, _ token: JSONToken) throws(JSONError) -> JSONToken {
-        guard open.count < depthLimit else { throw invalid(JSONError.depthLimitLocation) }
+        guard openBrackets.count < depthLimit else {
+            throw JSONError(byte: bytes[position], "exceeded max depth", at: position, isTooDeep: true)
+        }
         if notesExtents { extents.began(at: position) }
-        open.append(bytes[position])
+        openBrackets.append(bytes[position])
         position += 1
         state = next
         return token
@@ -209,12 +210,12 @@ package struct JSONReader: Sendable {
         position += 1
         if notesExtents { extents.ended(at: position) }
         state = .afterValue
-        return open.removeLast() == UInt8(ascii: "{") ? .endObject : .endArray
+        return openBrackets.removeLast() == UInt8(ascii: "{") ? .endObject : .endArray
     }
 
     private mutating func readKey() throws(JSONError) -> ByteView {
         let key = try readString()
-        skipBlanks()
+        skipWhitespace()
         guard try peek("after object key") == UInt8(ascii: ":") else { throw invalid("after object key") }
         position += 1
         state = .value

@@ -39,9 +39,15 @@ extension ByteView {
             text.append(character)
             return 2
         }
-        let first = unit(at: position) ?? 0
-        if (0xD800..<0xDC00).contains(first), let second = unit(at: position + 6), (0xDC00..<0xE000).contains(second) {
-            text.append(Unicode.Scalar(0x10000 + ((first - 0xD800) << 10 | (second - 0xDC00))) ?? "\u{FFFD}")
+
+        // A \uXXXX escape is six bytes long and holds one UTF-16 code unit. A character above U+FFFF takes two, a high
+        // and a low surrogate, which carry ten bits each.
+        let first = codeUnit(at: position) ?? 0
+        let highSurrogates: Range<UInt32> = 0xD800..<0xDC00
+        let lowSurrogates: Range<UInt32> = 0xDC00..<0xE000
+        if highSurrogates.contains(first), let second = codeUnit(at: position + 6), lowSurrogates.contains(second) {
+            let bits = (first - highSurrogates.lowerBound) << 10 | (second - lowSurrogates.lowerBound)
+            text.append(Unicode.Scalar(0x10000 + bits) ?? "\u{FFFD}")
             return 12
         }
         text.append(Unicode.Scalar(first) ?? "\u{FFFD}")
@@ -49,7 +55,7 @@ extension ByteView {
     }
 
     /// The number in `\u20ac`, or nil if there is no such escape sequence at `position`.
-    private func unit(at position: Int) -> UInt32? {
+    private func codeUnit(at position: Int) -> UInt32? {
         guard count - position >= 6, self[position] == UInt8(ascii: "\\"), self[position + 1] == UInt8(ascii: "u")
         else {
             return nil

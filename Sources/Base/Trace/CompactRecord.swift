@@ -66,7 +66,8 @@ public struct CompactCursor {
         _ sequence: EventSequence, _ number: UInt8, _ first: EventSequence, _ second: EventSequence,
         _ message: MessageName?
     ) {
-        let shape: UInt16 = (first == .none ? 0 : 2) + (second == .none ? 0 : 2) + (message == nil ? 0 : 1)
+        let causeCount: UInt16 = (first == .none ? 0 : 1) + (second == .none ? 0 : 1)
+        let shape: UInt16 = 2 * causeCount + (message == nil ? 0 : 1)
         fields.append(number: sequence.rawValue, bytes: UInt16(number) | shape << 8)
         if first != .none { fields.append(number: sequence.rawValue &- first.rawValue) }
         if second != .none { fields.append(number: sequence.rawValue &- second.rawValue) }
@@ -81,8 +82,8 @@ public struct CompactCursor {
         precondition(causes.allSatisfy { $0 < sequence }, "Trace-E3: a cause comes before its effect")
         fields.append(number: sequence.rawValue)
         fields.append(byte: number)
-        fields.append(byte: UInt8(min(causes.count, 127)) << 1 | (message == nil ? 0 : 1))
-        if causes.count >= 127 { fields.append(number: UInt64(causes.count)) }
+        fields.append(byte: UInt8(min(causes.count, CompactHeader.manyCauses)) << 1 | (message == nil ? 0 : 1))
+        if causes.count >= CompactHeader.manyCauses { fields.append(number: UInt64(causes.count)) }
         for cause in causes { fields.append(number: sequence.rawValue - cause.rawValue) }
         if let message { add(message) }
     }
@@ -205,7 +206,7 @@ package struct CompactReader {
     }
 
     /// The next length and that many bytes, as a view into the record.
-    mutating func run() -> ByteView {
+    mutating func byteString() -> ByteView {
         let length = count()
         position += length
         return record[(position - length)..<position]
@@ -234,13 +235,15 @@ package struct CompactReader {
 
     /// The fixed part at the start of each record.
     @inline(__always)
-    mutating func beginning() -> CompactHeader {
+    mutating func header() -> CompactHeader {
         CompactHeader(sequence: EventSequence(rawValue: number()), number: byte(), shape: byte())
     }
 
     /// The number of causes that follow.
     @inline(__always)
-    mutating func causes(_ shape: UInt8) -> Int { shape >> 1 == 127 ? count() : Int(shape >> 1) }
+    mutating func causes(_ shape: UInt8) -> Int {
+        Int(shape >> 1) == CompactHeader.manyCauses ? count() : Int(shape >> 1)
+    }
 
     @inline(__always)
     mutating func cause(of sequence: EventSequence) -> EventSequence {
@@ -262,6 +265,9 @@ package struct CompactReader {
 
 /// The fixed part at the start of each record. `shape` states which optional parts follow before the fields.
 struct CompactHeader {
+    /// The largest cause count that fits in `shape`. It means that the real count follows the header.
+    static var manyCauses: Int { 127 }
+
     var sequence: EventSequence
     var number: UInt8
     var shape: UInt8
@@ -277,10 +283,10 @@ extension CompactReader: FieldVisiting {
     }
     package mutating func bool(_ name: StaticString?, _ value: inout Bool) { value = byte() != 0 }
     package mutating func data(_ name: StaticString?, _ value: inout TraceBytes) {
-        value = TraceBytes(run())
+        value = TraceBytes(byteString())
     }
     package mutating func text(_ name: StaticString?, _ value: inout String) {
-        value = run().lossyText
+        value = byteString().lossyText
     }
     package mutating func word<Word: TraceWord>(_ name: StaticString?, _ value: inout Word) {
         guard let word = Word(rawValue: byte()) else { return fail() }
@@ -307,15 +313,15 @@ extension TraceRecord {
 
     package init(compact record: ByteView, from origin: TraceOrigin, at time: TraceTime? = nil) throws(TraceError) {
         var reader = CompactReader(record)
-        let beginning = reader.beginning()
-        let causes = (0..<reader.causes(beginning.shape)).map { _ in reader.cause(of: beginning.sequence) }
-        let message = reader.message(beginning.shape)
+        let header = reader.header()
+        let causes = (0..<reader.causes(header.shape)).map { _ in reader.cause(of: header.sequence) }
+        let message = reader.message(header.shape)
         if let error = reader.error { throw .corrupt(error) }
-        guard let row = Event.table.row(beginning.number) else { throw .unknownNumber(UInt64(beginning.number)) }
+        guard let row = Event.table.row(header.number) else { throw .unknownNumber(UInt64(header.number)) }
         let event = row.decode(&reader)
         try reader.finish()
         self.init(
-            member: origin.member, epoch: origin.epoch, sequence: beginning.sequence, causes: causes, message: message,
+            member: origin.member, epoch: origin.epoch, sequence: header.sequence, causes: causes, message: message,
             time: time, event: event)
     }
 }

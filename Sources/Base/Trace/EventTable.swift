@@ -20,7 +20,7 @@ package protocol EventCase: EventPayload {
 package final class EventRow: Sendable {
     package let kind: EventKind
     /// Its name as it appears in a line: `,"event":"vote-decided"`.
-    let spelling: ByteSlice
+    let jsonField: ByteSlice
     /// Reads the fields of a compact record.
     let decode: @Sendable (inout CompactReader) -> Event
     /// Writes the fields of a compact record as JSON, without creating an event.
@@ -36,7 +36,7 @@ package final class EventRow: Sendable {
 
     init<Payload: EventCase>(_: Payload.Type) {
         kind = Payload.kind
-        spelling = ByteSlice(utf8: ",\"event\":\"\(Payload.kind.name)\"")
+        jsonField = ByteSlice(utf8: ",\"event\":\"\(Payload.kind.name)\"")
         decode = { reader in
             var payload = Payload()
             payload.fields(&reader)

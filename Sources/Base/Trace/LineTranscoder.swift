@@ -37,12 +37,12 @@ package struct LineTranscoder: ~Copyable {
     /// Whether the next name or element needs a comma before it.
     private var needsComma = true
     private var origin: TraceOrigin
-    private var beginning: LinePrefix
+    private var prefix: LinePrefix
 
     package init(_ origin: TraceOrigin, into buffer: consuming ByteBuffer = ByteBuffer(capacity: 1 << 16)) {
         self.buffer = buffer
         self.origin = origin
-        beginning = LinePrefix(origin)
+        prefix = LinePrefix(origin)
     }
 
     package static func lines(_ records: some Sequence<TraceRecord>) -> ByteBuffer {
@@ -53,10 +53,10 @@ package struct LineTranscoder: ~Copyable {
 
     /// Writes a record as a line that ends with a newline. Its causes must be earlier events.
     package mutating func line(_ record: TraceRecord) {
-        let other = TraceOrigin(member: record.member, epoch: record.epoch)
-        if other != origin {
-            origin = other
-            beginning = LinePrefix(other)
+        let recordOrigin = TraceOrigin(member: record.member, epoch: record.epoch)
+        if recordOrigin != origin {
+            origin = recordOrigin
+            prefix = LinePrefix(recordOrigin)
         }
         var compact = CompactWriter()
         compact.write(record)
@@ -73,17 +73,18 @@ package struct LineTranscoder: ~Copyable {
     package mutating func line(_ record: ByteView, at time: TraceTime?) throws(TraceError) -> EventSequence {
         let start = buffer.count
         reader = CompactReader(record)
-        let event = reader.beginning()
-        guard let row = Event.table.row(event.number) else {
-            throw reader.error.map(TraceError.corrupt) ?? .unknownNumber(UInt64(event.number))
+        let header = reader.header()
+        guard let row = Event.table.row(header.number) else {
+            throw reader.error.map(TraceError.corrupt) ?? .unknownNumber(UInt64(header.number))
         }
-        buffer.reserve(record.count + 400)
+        let estimatedOverheadBytes = 400  // For the envelope and the field names.
+        buffer.reserve(record.count + estimatedOverheadBytes)
         begin(time)
-        buffer.append(decimal: event.sequence.rawValue)
-        let causes = reader.causes(event.shape)
-        if causes > 0 { append(causes: causes, of: event.sequence) }
-        if let message = reader.message(event.shape) { append(message) }
-        buffer.append(row.spelling.view)
+        buffer.append(decimal: header.sequence.rawValue)
+        let causes = reader.causes(header.shape)
+        if causes > 0 { append(causes: causes, of: header.sequence) }
+        if let message = reader.message(header.shape) { append(message) }
+        buffer.append(row.jsonField.view)
         needsComma = true
         row.transcode(&self)
         // `}` and a newline.
@@ -94,7 +95,7 @@ package struct LineTranscoder: ~Copyable {
             buffer.truncate(to: start)
             throw error
         }
-        return event.sequence
+        return header.sequence
     }
 
     private mutating func append(causes: Int, of sequence: EventSequence) {
@@ -118,23 +119,30 @@ package struct LineTranscoder: ~Copyable {
     private mutating func begin(_ time: TraceTime?) {
         guard let time else {
             buffer.append(UInt8(ascii: "{"))
-            buffer.append(beginning.identity.view)
+            buffer.append(prefix.identity.view)
             return
         }
-        var (wall, wallRest) = time.wall.quotientAndRemainder(dividingBy: nanosecondsPerMillisecond)
-        if wallRest < 0 {
+
+        // Split each clock into whole milliseconds and the remaining nanoseconds.
+        var (wall, wallNanoseconds) = time.wall.quotientAndRemainder(dividingBy: nanosecondsPerMillisecond)
+        if wallNanoseconds < 0 {
             wall = wall - 1
-            wallRest = wallRest + nanosecondsPerMillisecond
+            wallNanoseconds = wallNanoseconds + nanosecondsPerMillisecond
         }
-        let (monotonic, rest) = time.monotonic.quotientAndRemainder(dividingBy: UInt64(nanosecondsPerMillisecond))
-        if wall != beginning.wall || monotonic != beginning.monotonic || monotonic == 0 {
-            beginning.renew(time, wall, monotonic)
+        let (monotonic, monotonicNanoseconds) = time.monotonic.quotientAndRemainder(
+            dividingBy: UInt64(nanosecondsPerMillisecond))
+
+        // Reuse the cached prefix within a millisecond, and patch the last six digits of each clock.
+        if wall != prefix.wall || monotonic != prefix.monotonic || monotonic == 0 {
+            prefix.rebuild(time, wall, monotonic)
         }
         let start = buffer.count
-        buffer.append(beginning.text.view)
-        buffer.overwrite(sixDigits: UInt32(truncatingIfNeeded: wallRest), at: start + LinePrefix.wallDigits)
+        buffer.append(prefix.text.view)
+        buffer.overwrite(
+            sixDigits: UInt32(truncatingIfNeeded: wallNanoseconds), at: start + LinePrefix.wallDigitsOffset)
         if monotonic > 0 {
-            buffer.overwrite(sixDigits: UInt32(truncatingIfNeeded: rest), at: start + beginning.monotonicDigits)
+            buffer.overwrite(
+                sixDigits: UInt32(truncatingIfNeeded: monotonicNanoseconds), at: start + prefix.monotonicDigitsOffset)
         }
     }
 
@@ -160,15 +168,15 @@ private struct LinePrefix {
     var text = ByteSlice()
     /// The positions in `text` of the last six digits of each clock. For the wall clock it is constant, because all
     /// dates have the same length.
-    static let wallDigits = 32
-    var monotonicDigits = 0
+    static let wallDigitsOffset = 32
+    var monotonicDigitsOffset = 0
 
     init(_ origin: TraceOrigin) {
         identity = ByteSlice(utf8: #""member":"\#(origin.member)","epoch":\#(origin.epoch.rawValue),"seq":"#)
     }
 
     @inline(never)
-    mutating func renew(_ time: TraceTime, _ wall: Int64, _ monotonic: UInt64) {
+    mutating func rebuild(_ time: TraceTime, _ wall: Int64, _ monotonic: UInt64) {
         self.wall = wall
         self.monotonic = monotonic
         let date = wallClockText(time.wall)
@@ -177,7 +185,7 @@ private struct LinePrefix {
         line.append(date)
         line.append(literal: "\",\"mono\":")
         line.append(decimal: monotonic > 0 ? monotonic : time.monotonic)
-        monotonicDigits = line.count
+        monotonicDigitsOffset = line.count
         // A monotonic clock below 1 ms, which only tests have, is written without leading zeros. Such a text is not
         // reused.
         if monotonic > 0 { line.append(literal: "______") }
@@ -232,8 +240,8 @@ extension LineTranscoder: FieldVisiting {
         buffer.append(UInt8(ascii: "["))
         needsComma = false
         for _ in 0..<reader.count() {
-            var one = blank
-            element(&one, &self)
+            var placeholder = blank
+            element(&placeholder, &self)
         }
         buffer.append(UInt8(ascii: "]"))
         needsComma = true
@@ -284,7 +292,7 @@ extension LineTranscoder {
     private mutating func appendText() {
         // Strings are rare and can contain anything, so the general JSONWriter escapes them.
         var text = JSONWriter()
-        text.string(reader.run().lossyText)
+        text.string(reader.byteString().lossyText)
         let written = text.finish()
         buffer.append(written.view)
     }
@@ -292,14 +300,14 @@ extension LineTranscoder {
     @inline(never)
     private mutating func appendEscaped() {
         buffer.append(UInt8(ascii: "\""))
-        let bytes = reader.run()
+        let bytes = reader.byteString()
         buffer.reserve(bytes.count + 8)
         var position = 0
         // Most keys need no escaping, and eight such bytes can be copied at once.
         while bytes.count - position >= 8 {
-            let eight: UInt64 = bytes.littleEndian(at: position)
-            if Self.isPlain(eight) {
-                buffer.append(littleEndian: eight)
+            let word: UInt64 = bytes.littleEndian(at: position)
+            if Self.isPlain(word) {
+                buffer.append(littleEndian: word)
             } else {
                 for byte in position..<(position + 8) { appendEscaped(bytes[byte]) }
             }
@@ -318,10 +326,10 @@ extension LineTranscoder {
         let ones: UInt64 = 0x0101_0101_0101_0101
         // Sets the top bit of each byte that is below a space, equal to a quote, a backslash or DEL (0x7F), or not
         // ASCII.
-        let odd =
+        let needsEscape =
             (bytes &- ones &* 0x20) | ((bytes ^ ones &* 0x22) &- ones) | ((bytes ^ ones &* 0x5C) &- ones)
             | ((bytes ^ ones &* 0x7F) &- ones) | bytes
-        return odd & (ones &* 0x80) == 0
+        return needsEscape & (ones &* 0x80) == 0
     }
 
     private mutating func appendEscaped(_ byte: UInt8) {

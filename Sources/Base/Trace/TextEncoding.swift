@@ -42,6 +42,9 @@ func unescape(_ text: String) -> ByteSlice? {
 
 let nanosecondsPerSecond: Int64 = 1_000_000_000
 private let secondsPerDay: Int64 = 86_400
+private let daysPerEra: Int64 = 146_097
+/// The days from March 1 of year 0 to January 1, 1970.
+private let daysBefore1970: Int64 = 719_468
 
 /// Nanoseconds since 1970 as RFC 3339 in UTC, such as `2026-11-20T10:14:16.000000250Z`.
 package func wallClockText(_ nanoseconds: Int64) -> String {
@@ -63,20 +66,24 @@ package func wallClock(parsing text: String) -> Int64? {
     guard text.utf8.count == 30, numbers.count == 7 else { return nil }
     // Out-of-range numbers, such as month 13, result in a time whose text is different. The comparison below detects
     // that.
-    let minutes = (days(year: numbers[0], month: numbers[1], day: numbers[2]) &* 24 &+ numbers[3]) &* 60 &+ numbers[4]
-    let nanoseconds = (minutes &* 60 &+ numbers[5]) &* nanosecondsPerSecond &+ numbers[6]
+    let totalDays = days(year: numbers[0], month: numbers[1], day: numbers[2])
+    let hours = totalDays &* 24 &+ numbers[3]
+    let minutes = hours &* 60 &+ numbers[4]
+    let seconds = minutes &* 60 &+ numbers[5]
+    let nanoseconds = seconds &* nanosecondsPerSecond &+ numbers[6]
     return wallClockText(nanoseconds) == text ? nanoseconds : nil
 }
 
 /// Returns the quotient rounded down, and a remainder that is never negative.
-private func dividing(_ number: Int64, by divisor: Int64) -> (Int64, Int64) {
+private func dividing(_ number: Int64, by divisor: Int64) -> (quotient: Int64, remainder: Int64) {
     let (quotient, rest) = number.quotientAndRemainder(dividingBy: divisor)
     return rest < 0 ? (quotient - 1, rest + divisor) : (quotient, rest)
 }
 
-private func date(daysSince1970: Int64) -> (Int64, Int64, Int64) {
-    // There are 719,468 days between 1 March of year 0 and 1 January 1970.
-    let (era, dayOfEra) = dividing(daysSince1970 + 719_468, by: 146_097)
+/// Converts a day count to a date in the Gregorian calendar.
+private func date(daysSince1970: Int64) -> (year: Int64, month: Int64, day: Int64) {
+    let (era, dayOfEra) = dividing(daysSince1970 + daysBefore1970, by: daysPerEra)
+
     let yearOfEra = (dayOfEra - dayOfEra / 1_460 + dayOfEra / 36_524 - dayOfEra / 146_096) / 365
     let dayOfYear = dayOfEra - (365 * yearOfEra + yearOfEra / 4 - yearOfEra / 100)
     // Starting in March, the lengths of the months repeat: 31, 30, 31, 30, 31 days, which is 153 days in five months.
@@ -88,6 +95,7 @@ private func date(daysSince1970: Int64) -> (Int64, Int64, Int64) {
 
 private func days(year: Int64, month: Int64, day: Int64) -> Int64 {
     let (era, yearOfEra) = dividing(month <= 2 ? year &- 1 : year, by: 400)
-    let dayOfYear = (153 &* (month > 2 ? month &- 3 : month &+ 9) &+ 2) / 5 &+ day &- 1
-    return era &* 146_097 &+ yearOfEra * 365 + yearOfEra / 4 - yearOfEra / 100 &+ dayOfYear &- 719_468
+    let marchMonth = month > 2 ? month &- 3 : month &+ 9
+    let dayOfYear = (153 &* marchMonth &+ 2) / 5 &+ day &- 1
+    return era &* daysPerEra &+ yearOfEra * 365 + yearOfEra / 4 - yearOfEra / 100 &+ dayOfYear &- daysBefore1970
 }

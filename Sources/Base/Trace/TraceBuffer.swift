@@ -27,7 +27,10 @@ package final class TraceBuffer: TraceSink {
     }
 
     package func accept(_ record: ByteView, sequence: EventSequence, from origin: TraceOrigin) {
-        guard events.count < Self.limit else { return droppedCount += 1 }
+        guard events.count < Self.limit else {
+            droppedCount += 1
+            return
+        }
         events.append(TraceRecord(emitted: record, from: origin).event)
     }
 }

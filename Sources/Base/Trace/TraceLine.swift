@@ -45,32 +45,38 @@ extension TraceRecord {
 
     private init(object: JSONValue) throws(TraceError) {
         var reader = LineReader(object)
-        var (member, epoch, sequence): (UInt64, UInt64, UInt64) = (0, 0, 0)
+        var member: UInt64 = 0
+        var epoch: UInt64 = 0
+        var sequence: UInt64 = 0
         var name = ""
         reader.identifier("member", &member)
         reader.unsigned("epoch", &epoch)
         reader.unsigned("seq", &sequence)
         reader.text("event", &name)
+
         var causes: [EventSequence] = []
         if object["causes"] != nil {
             reader.list("causes", &causes, blank: .none) { cause, reader in reader.unsigned(nil, &cause.rawValue) }
         }
         var message: MessageName?
         if object["conn"] != nil {
-            var (connection, ordinal): (UInt64, UInt64) = (0, 0)
+            var connection: UInt64 = 0
+            var ordinal: UInt64 = 0
             reader.identifier("conn", &connection)
             reader.unsigned("ord", &ordinal)
             message = MessageName(ConnectionID(rawValue: connection), ordinal)
         }
         var time: TraceTime?
         if object["mono"] != nil {
-            var (monotonic, wall): (UInt64, String) = (0, "")
+            var monotonic: UInt64 = 0
+            var wall = ""
             reader.unsigned("mono", &monotonic)
             reader.text("wall", &wall)
             guard let nanoseconds = wallClock(parsing: wall) else { throw .badField("wall") }
             time = TraceTime(monotonic: monotonic, wall: nanoseconds)
         }
         try reader.finish()
+
         let row = Event.table.row(named: name)
         guard let row else { throw .unknownEvent(name) }
         let event = row.read(&reader)

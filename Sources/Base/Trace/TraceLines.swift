@@ -35,7 +35,7 @@ package struct TraceLines: ~Copyable {
 
     package init(lineLimitBytes: Int = 16 << 20) { self.lineLimitBytes = lineLimitBytes }
 
-    package mutating func feed(_ piece: ByteView) { buffer.append(piece) }
+    package mutating func feed(_ chunk: ByteView) { buffer.append(chunk) }
 
     /// Finds events by name without parsing any JSON. For each complete line whose event starts with one of `patterns`,
     /// calls `found` with the index of the first match. Each pattern is an `EventKind.pattern`, and may run on into the

@@ -164,12 +164,14 @@ public final class TraceRecorder {
 
     /// Records one event with at most one cause in addition to the current one.
     public func record<Payload: EventPayload>(
-        _ payload: inout Payload, because other: EventSequence, message: MessageName?
+        _ payload: inout Payload, because extraCause: EventSequence, message: MessageName?
     ) -> EventSequence {
         let number = Payload.kind.number
         while true {
             var cursor =
-                if let message { begin(number, because: other, message) } else { begin(number, because: other) }
+                if let message { begin(number, because: extraCause, message) } else {
+                    begin(number, because: extraCause)
+                }
             payload.encode(into: &cursor)
             let sequence = end(cursor)
             if sequence != .none { return sequence }
@@ -178,10 +180,10 @@ public final class TraceRecorder {
 
     /// Records one event with any number of causes in addition to the current one.
     public func record<Payload: EventPayload>(
-        _ payload: inout Payload, because others: [EventSequence], message: MessageName?
+        _ payload: inout Payload, because extraCauses: [EventSequence], message: MessageName?
     ) -> EventSequence {
         while true {
-            var cursor = begin(Payload.kind.number, because: others, message)
+            var cursor = begin(Payload.kind.number, because: extraCauses, message)
             payload.encode(into: &cursor)
             let sequence = end(cursor)
             if sequence != .none { return sequence }
@@ -199,19 +201,19 @@ public final class TraceRecorder {
     /// Starts the next record and writes everything before its fields. If both causes are the same event, it is written
     /// only once.
     @usableFromInline
-    func begin(_ number: UInt8, because other: EventSequence) -> CompactCursor { start(number, other, nil) }
+    func begin(_ number: UInt8, because extraCause: EventSequence) -> CompactCursor { start(number, extraCause, nil) }
 
     /// The same for an event that sends or receives a message.
     @inline(never)
-    private func begin(_ number: UInt8, because other: EventSequence, _ message: MessageName) -> CompactCursor {
-        start(number, other, message)
+    private func begin(_ number: UInt8, because extraCause: EventSequence, _ message: MessageName) -> CompactCursor {
+        start(number, extraCause, message)
     }
 
     @inline(__always)
-    private func start(_ number: UInt8, _ other: EventSequence, _ message: MessageName?) -> CompactCursor {
+    private func start(_ number: UInt8, _ extraCause: EventSequence, _ message: MessageName?) -> CompactCursor {
         let next = EventSequence(rawValue: sequence.rawValue + 1)
-        let first = cause == .none ? other : cause
-        let second = other == first ? .none : other
+        let first = cause == .none ? extraCause : cause
+        let second = extraCause == first ? .none : extraCause
         precondition(first < next && second < next, "Trace-E3: a cause comes before its effect")
         var cursor = CompactCursor(reserved)
         cursor.begin(next, number, first, second, message)
@@ -220,9 +222,12 @@ public final class TraceRecorder {
 
     /// The general form, for any number of causes and a message.
     @inline(never)
-    private func begin(_ number: UInt8, because others: [EventSequence], _ message: MessageName?) -> CompactCursor {
+    private func begin(_ number: UInt8, because extraCauses: [EventSequence], _ message: MessageName?) -> CompactCursor
+    {
         var causes = cause == .none ? [] : [cause]
-        for other in others where other != .none && !causes.contains(other) { causes.append(other) }
+        for extraCause in extraCauses where extraCause != .none && !causes.contains(extraCause) {
+            causes.append(extraCause)
+        }
         var cursor = CompactCursor(reserved)
         cursor.begin(EventSequence(rawValue: sequence.rawValue + 1), number, causes: causes, message: message)
         return cursor

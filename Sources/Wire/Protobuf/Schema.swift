@@ -96,7 +96,7 @@ public struct EnumSchema: Sendable {
 
     public init(_ name: String, _ values: [(Int32, String)]) {
         self.name = name
-        self.values = values.map { Value(number: $0.0, name: $0.1) }
+        self.values = values.map { number, name in Value(number: number, name: name) }
     }
 }
 

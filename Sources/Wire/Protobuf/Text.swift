@@ -22,38 +22,38 @@
 
 public import Bytes
 
-/// The first UTF-8 byte of the special characters. Rare in real text.
-private let lead: UInt8 = 0xF4
-private let firstStandIn: UInt32 = 0x10_FF80
+/// The first UTF-8 byte of the escape characters. Rare in real text.
+private let escapeLeadByte: UInt8 = 0xF4
+private let firstEscapeScalar: UInt32 = 0x10_FF80
 
 extension String {
     /// Converts bytes to text. `wireBytes` returns exactly the same bytes.
     public init(wire bytes: ByteView) {
-        if bytes.firstIndex(of: lead) == nil, let text = bytes.utf8Text {
+        if bytes.firstIndex(of: escapeLeadByte) == nil, let text = bytes.utf8Text {
             self = text
         } else {
-            self = withSpecialCharacters(bytes)
+            self = escapingInvalidBytes(bytes)
         }
     }
 
-    /// Whether the text contains special characters that represent invalid bytes.
-    var hidesBytes: Bool {
-        utf8.contains(lead) && unicodeScalars.contains { $0.value >= firstStandIn }
+    /// Whether the text contains escape characters that represent invalid bytes.
+    var hasEscapedBytes: Bool {
+        utf8.contains(escapeLeadByte) && unicodeScalars.contains { $0.value >= firstEscapeScalar }
     }
 
     /// The encoded length in bytes.
     public var wireSize: Int {
         let plain = utf8.count
-        guard hidesBytes else { return plain }
-        // Each special character takes four bytes in UTF-8 and represents one byte.
-        return plain - 3 * unicodeScalars.count { $0.value >= firstStandIn }
+        guard hasEscapedBytes else { return plain }
+        // Each escape character takes four bytes in UTF-8 and represents one byte.
+        return plain - 3 * unicodeScalars.count { $0.value >= firstEscapeScalar }
     }
 
     /// The original bytes, for a text with special characters.
     var wireBytes: [UInt8] {
         var bytes: [UInt8] = []
         for scalar in unicodeScalars {
-            if scalar.value >= firstStandIn {
+            if scalar.value >= firstEscapeScalar {
                 bytes.append(UInt8(truncatingIfNeeded: scalar.value))
             } else {
                 bytes.append(contentsOf: UTF8.encode(scalar) ?? Unicode.UTF8.encodedReplacementCharacter)
@@ -63,8 +63,8 @@ extension String {
     }
 }
 
-/// Converts bytes that are not valid UTF-8 or contain one of the special characters.
-private func withSpecialCharacters(_ view: ByteView) -> String {
+/// Converts bytes that are not valid UTF-8 or contain one of the escape characters.
+private func escapingInvalidBytes(_ view: ByteView) -> String {
     let bytes = view.array
     var text: [UInt8] = []
     text.reserveCapacity(bytes.count)
@@ -77,26 +77,30 @@ private func withSpecialCharacters(_ view: ByteView) -> String {
         switch parser.parseScalar(from: &input) {
         case .valid(let character):
             length = character.count
-            isKept = length < 4 || UTF8.decode(character).value < firstStandIn
+            isKept = length < 4 || UTF8.decode(character).value < firstEscapeScalar
         case .error(let count): length = count
         case .emptyInput: return String(decoding: text, as: UTF8.self)
         }
         for byte in bytes[position..<(position + length)] {
-            // The UTF-8 of a special character. Its last eight bits are those of the byte.
-            if isKept { text.append(byte) } else { text += [lead, 0x8F, 0xBC | byte >> 6, 0x80 | byte & 0x3F] }
+            // The UTF-8 of an escape character. Its last eight bits are those of the byte.
+            if isKept {
+                text.append(byte)
+            } else {
+                text += [escapeLeadByte, 0x8F, 0xBC | byte >> 6, 0x80 | byte & 0x3F]
+            }
         }
         position += length
     }
 }
 
 extension ByteSlice {
-    /// The bytes that a decoded text stands for.
-    public init(wire text: String) { self = text.hidesBytes ? ByteSlice(text.wireBytes) : ByteSlice(utf8: text) }
+    /// The bytes that a decoded string stands for.
+    public init(wire text: String) { self = text.hasEscapedBytes ? ByteSlice(text.wireBytes) : ByteSlice(utf8: text) }
 }
 
 extension BackwardWriter {
     mutating func prepend(wire text: String) {
-        guard text.hidesBytes else { return prepend(utf8: text) }
+        guard text.hasEscapedBytes else { return prepend(utf8: text) }
         let bytes = ByteSlice(text.wireBytes)
         prepend(bytes.view)
     }

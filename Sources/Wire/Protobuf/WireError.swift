@@ -71,10 +71,10 @@ public struct WireError: Error, Hashable, Sendable, CustomStringConvertible {
 
     private func name(of wireType: UInt8) -> String {
         switch wireType {
-        case 0: "a number"
-        case 1: "eight bytes"
-        case 2: "bytes with a length"
-        case 5: "four bytes"
+        case WireType.varint: "a number"
+        case WireType.fixed64: "eight bytes"
+        case WireType.lengthDelimited: "bytes with a length"
+        case WireType.fixed32: "four bytes"
         default: "a group"
         }
     }

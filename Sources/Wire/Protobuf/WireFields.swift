@@ -102,7 +102,7 @@ public struct WireWriter: WireTarget, ~Copyable {
         writeLength { writer in
             for index in elements.indices.reversed() { writer.bytes.prepend(varint: elements[index].wireBits) }
         }
-        bytes.prepend(varint: UInt64(number) << 3 | 2)
+        bytes.prepend(varint: UInt64(number) << 3 | UInt64(WireType.lengthDelimited))
     }
 
     /// Calls `body`, then writes the number of bytes that it has written in front of them.
@@ -117,7 +117,7 @@ public struct WireWriter: WireTarget, ~Copyable {
 // MARK: - The values
 
 extension WireNumber {
-    @inlinable public static var wireType: UInt64 { 0 }
+    @inlinable public static var wireType: UInt64 { UInt64(WireType.varint) }
     @inlinable public var isOmitted: Bool { wireBits == 0 }
     @inlinable public var valueSize: Int { varintSize(wireBits) }
     @inlinable @inline(__always)
@@ -126,7 +126,7 @@ extension WireNumber {
 
 /// A number that is encoded as eight bytes.
 package struct WireFixed: WireValue {
-    package static var wireType: UInt64 { 1 }
+    package static var wireType: UInt64 { UInt64(WireType.fixed64) }
     package var isOmitted: Bool { number == 0 }
     package var valueSize: Int { 8 }
     private let number: UInt64
@@ -139,7 +139,7 @@ package struct WireFixed: WireValue {
 }
 
 extension ByteView: WireValue {
-    @inlinable public static var wireType: UInt64 { 2 }
+    @inlinable public static var wireType: UInt64 { UInt64(WireType.lengthDelimited) }
     @inlinable public var isOmitted: Bool { isEmpty }
     @inlinable public var valueSize: Int { varintSize(UInt64(count)) + count }
     @inlinable @inline(__always)
@@ -150,7 +150,7 @@ extension ByteView: WireValue {
 }
 
 extension ByteSlice: WireValue {
-    @inlinable public static var wireType: UInt64 { 2 }
+    @inlinable public static var wireType: UInt64 { UInt64(WireType.lengthDelimited) }
     @inlinable public var isOmitted: Bool { isEmpty }
     @inlinable public var valueSize: Int { view.valueSize }
     @inlinable @inline(__always)
@@ -158,7 +158,7 @@ extension ByteSlice: WireValue {
 }
 
 extension String: WireValue {
-    @inlinable public static var wireType: UInt64 { 2 }
+    @inlinable public static var wireType: UInt64 { UInt64(WireType.lengthDelimited) }
     @inlinable public var isOmitted: Bool { isEmpty }
     public var valueSize: Int {
         let size = wireSize
@@ -168,7 +168,7 @@ extension String: WireValue {
 }
 
 extension WireEncodable {
-    @inlinable public static var wireType: UInt64 { 2 }
+    @inlinable public static var wireType: UInt64 { UInt64(WireType.lengthDelimited) }
     /// An empty message is different from an absent one.
     @inlinable public var isOmitted: Bool { false }
     @inlinable @inline(__always)

@@ -120,7 +120,7 @@ extension WireReader {
     public mutating func append<Number: WireNumber>(
         _ field: WireField, to list: inout [Number]
     ) throws(WireError) {
-        guard field.wireType == 2 else { return list.append(try number(field)) }
+        guard field.wireType == WireType.lengthDelimited else { return list.append(try number(field)) }
         let length = try self.length(field)
         let stop = position + length
         while position < stop {

@@ -24,6 +24,17 @@
 
 public import Bytes
 
+/// The ways a value can be encoded (Protobuf.swift). They're plain numbers because invalid input can contain others.
+@usableFromInline
+enum WireType {
+    @inlinable static var varint: UInt8 { 0 }
+    @inlinable static var fixed64: UInt8 { 1 }
+    @inlinable static var lengthDelimited: UInt8 { 2 }
+    @inlinable static var startGroup: UInt8 { 3 }
+    @inlinable static var endGroup: UInt8 { 4 }
+    @inlinable static var fixed32: UInt8 { 5 }
+}
+
 /// The tag of a field.
 @frozen
 public struct WireField: Sendable {
@@ -105,7 +116,7 @@ public struct WireReader: Sendable {
     /// The value of a number. Throws if the field has another wire type.
     @inlinable
     public mutating func bits(_ field: WireField) throws(WireError) -> UInt64 {
-        guard field.wireType == 0 else { throw mismatch(field, expected: 0) }
+        guard field.wireType == WireType.varint else { throw mismatch(field, expected: WireType.varint) }
         return try varint(field: field.number, from: position)
     }
 
@@ -131,7 +142,9 @@ public struct WireReader: Sendable {
     /// (Protobuf-R1).
     @inlinable
     mutating func length(_ field: WireField) throws(WireError) -> Int {
-        guard field.wireType == 2 else { throw mismatch(field, expected: 2) }
+        guard field.wireType == WireType.lengthDelimited else {
+            throw mismatch(field, expected: WireType.lengthDelimited)
+        }
         let start = position
         let length = try varint(field: field.number, from: start)
         guard length <= UInt64(end - position) else {
@@ -143,12 +156,12 @@ public struct WireReader: Sendable {
     /// Skips an unknown field.
     public mutating func skip(_ field: WireField) throws(WireError) {
         switch field.wireType {
-        case 0: _ = try varint(field: field.number, from: position)
-        case 1: try advance(8, in: field)
-        case 2: _ = try view(field)
-        case 3: try skipGroup(field)
-        case 4: throw WireError(.strayGroupEnd, at: field.offset, field: field.number)
-        case 5: try advance(4, in: field)
+        case WireType.varint: _ = try varint(field: field.number, from: position)
+        case WireType.fixed64: try advance(8, in: field)
+        case WireType.lengthDelimited: _ = try view(field)
+        case WireType.startGroup: try skipGroup(field)
+        case WireType.endGroup: throw WireError(.strayGroupEnd, at: field.offset, field: field.number)
+        case WireType.fixed32: try advance(4, in: field)
         default: throw WireError(.badWireType(field.wireType), at: field.offset, field: field.number)
         }
     }
@@ -156,14 +169,14 @@ public struct WireReader: Sendable {
     /// Skips a group, up to the end tag that matches the start tag just read. Nested groups are counted, which needs no
     /// recursion. Like Go, we do not compare the field numbers of the two tags.
     private mutating func skipGroup(_ group: WireField) throws(WireError) {
-        var open = 1
-        while open > 0 {
+        var depth = 1
+        while depth > 0 {
             guard let field = try nextTag() else {
                 throw WireError(.truncated, at: group.offset, field: group.number)
             }
             switch field.wireType {
-            case 3: open += 1
-            case 4: open -= 1
+            case WireType.startGroup: depth += 1
+            case WireType.endGroup: depth -= 1
             default: try skip(field)
             }
         }
@@ -204,7 +217,7 @@ public struct WireReader: Sendable {
             // are masked out.
             let word = input.littleEndian(at: position, as: UInt64.self)
             let stops = ~word & 0x8080_8080_8080_8080
-            number = WireReader.squeezed(stops == 0 ? word : word & (stops ^ (stops - 1)))
+            number = WireReader.joinSevenBitGroups(stops == 0 ? word : word & (stops ^ (stops - 1)))
             if stops != 0 {
                 position += (stops.trailingZeroBitCount + 1) >> 3
                 return number
@@ -228,7 +241,7 @@ public struct WireReader: Sendable {
     /// then all.
     ///
     ///     .hhhhhhh.ggggggg. ... .bbbbbbb.aaaaaaa   ->   ........hhhhhhhggggggg ... bbbbbbbaaaaaaa
-    private static func squeezed(_ word: UInt64) -> UInt64 {
+    private static func joinSevenBitGroups(_ word: UInt64) -> UInt64 {
         var bits = word & 0x7F7F_7F7F_7F7F_7F7F
         bits = (bits & 0x007F_007F_007F_007F) | (bits & 0x7F00_7F00_7F00_7F00) >> 1
         bits = (bits & 0x0000_3FFF_0000_3FFF) | (bits & 0x3FFF_0000_3FFF_0000) >> 2
@@ -241,7 +254,7 @@ public struct WireReader: Sendable {
         let kind: WireError.Kind =
             switch field.wireType {
             case 6, 7: .badWireType(field.wireType)
-            case 4: .strayGroupEnd
+            case WireType.endGroup: .strayGroupEnd
             default: .wrongWireType(field.wireType, expected: expected)
             }
         return WireError(kind, at: field.offset, field: field.number)

@@ -60,8 +60,8 @@ public struct RepeatedBytes: Sendable {
     @usableFromInline var start = 0
     @usableFromInline var end = 0
     @usableFromInline var number: UInt32 = 0
-    @inlinable public var count: Int { elements }
-    @usableFromInline var elements = 0
+    @inlinable public var count: Int { elementCount }
+    @usableFromInline var elementCount = 0
 
     @inlinable public init() {}
 
@@ -70,7 +70,7 @@ public struct RepeatedBytes: Sendable {
     /// Adds an element of the message that ends at `end`.
     @inlinable
     mutating func add(_ field: WireField, of input: ByteView, end: Int) throws(WireError) {
-        if elements == 0 {
+        if elementCount == 0 {
             self.input = input
             start = field.offset
             self.end = end
@@ -78,7 +78,7 @@ public struct RepeatedBytes: Sendable {
         } else if end != self.end {
             throw WireError(.split, at: field.offset, field: field.number)
         }
-        elements += 1
+        elementCount += 1
     }
 }
 

@@ -127,7 +127,9 @@ struct JSONConformanceTests {
         func nested(_ depth: Int) -> ByteSlice {
             ByteSlice([UInt8](repeating: 0x5B, count: depth) + [UInt8](repeating: 0x5D, count: depth))
         }
-        func error(at offset: Int) -> JSONError { JSONError(byte: 0x5B, "exceeded max depth", at: offset) }
+        func error(at offset: Int) -> JSONError {
+            JSONError(byte: 0x5B, "exceeded max depth", at: offset, isTooDeep: true)
+        }
         let fitting = nested(128)
         let tooDeep = nested(129)
         let deepest = nested(10_000)
