@@ -68,7 +68,7 @@ public struct BackwardWriter: ~Copyable {
         var text = text
         text.withUTF8 { utf8 in
             claim(utf8.count)
-            // SAFETY: `claim` reserved the bytes. An empty text may have no address.
+            // SAFETY: `claim` reserved the bytes. An empty string may have no address.
             if let source = utf8.baseAddress { unsafe cursor.copyMemory(from: source, byteCount: utf8.count) }
         }
     }
@@ -106,6 +106,7 @@ public struct BackwardWriter: ~Copyable {
             bits |= continuationBits & (1 << UInt64(8 * (size - 1)) - 1)
             unsafe (cursor - 8).storeBytes(of: (bits << UInt64(8 * (8 - size))).littleEndian, as: UInt64.self)
         } else {
+            // The top eight bits remain. If the highest one is set, it needs a tenth byte, which is always 1.
             let high = UInt16(truncatingIfNeeded: number >> 56)
             let last = size == 9 ? high << 8 : (high & 0x7F | 0x80) | 0x100
             unsafe (cursor - 2).storeBytes(of: last.littleEndian, as: UInt16.self)

@@ -1,7 +1,7 @@
 // ByteCursor.swift: reading untrusted bytes from front to back.
 //
 // Our decoders (messages, log records, frames) read data from clients, peers and disks, and any of these can be
-// damaged or malicious. On bad input, a cursor never traps and never reads past the end: it throws an error that names
+// corrupt or malicious. On bad input, a cursor never traps and never reads past the end: it throws an error that names
 // the byte at which decoding failed.
 //
 //     +-----+-----+-----+-----+-----+-----+

@@ -1,6 +1,6 @@
 // Checksum.swift: the checksums of etcd's file formats.
 //
-//     CRC-32C (Castagnoli)  every record of the write-ahead log, every snapshot file, and the HashKV call
+//     CRC-32C (Castagnoli)  every write-ahead log (WAL) record, every snapshot file, and the HashKV call
 //     FNV-1a, 64 bits       the two meta pages at the start of the B+tree file
 //
 // (OpenSSL computes the SHA-256 at the end of a file that `etcdctl snapshot save` writes.)
@@ -9,7 +9,7 @@
 // processors have an instruction for it, which crc32c.c uses. Without it, a table of 8 x 256 entries processes eight
 // bytes per step. The tests compare the two.
 //
-// The checksum of a log record does not start at 0 but continues from that of the record before it (`continuing:`).
+// A WAL record's checksum continues from the previous record's instead of starting at 0 (`continuing:`).
 // This way a reader also detects a record that is missing or that is left over from an older file.
 //
 // COST     With the instruction, 8 bytes in 3 cycles. With the table, about 1.5 GB/s.

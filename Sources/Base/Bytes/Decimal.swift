@@ -15,7 +15,7 @@
 //     (n * 10486) >> 20  =  n / 100      for every n < 10000
 //     (n *   103) >> 10  =  n / 10       for every n < 100
 //
-// JSON KEYS are written here too, with the same care, because each number of a trace has a name.
+// This file also has a fast way to write JSON keys, since most numbers in a trace follow one.
 //
 // COST     Up to eight digits: about 25 instructions and no loop.
 // SHOWN BY  DecimalTests
@@ -37,7 +37,7 @@ extension ByteBuffer {
         tail &-= leadingZeros
     }
 
-    /// More than eight digits: first those in front of the last eight.
+    /// Appends a number with more than eight digits: the leading ones recursively, then the last eight.
     @inline(never)
     private mutating func append(manyDigits number: UInt64) {
         let (front, back) = number.quotientAndRemainder(dividingBy: 100_000_000)
@@ -72,9 +72,10 @@ extension ByteBuffer {
             of: UInt16(truncatingIfNeeded: digits >> 32).littleEndian, toByteOffset: head + offset + 4, as: UInt16.self)
     }
 
-    /// Lowercase, without leading zeroes.
+    /// Appends a number in lowercase hexadecimal, without leading zeroes.
     public mutating func append(hex number: UInt64) {
         reserve(48)
+        // One digit per four significant bits, rounded up: (64 - leading zeros + 3) / 4.
         let digits = max(1, (67 - number.leadingZeroBitCount) >> 2)
         // SAFETY: reserve made space for 48 bytes. All sixteen digits are first written at 16..<32 after the end of the
         // readable bytes. Then 16 bytes, starting at the first significant digit, are moved down to the end.

@@ -13,7 +13,7 @@
 // READ NEXT  Memory.swift, the last file of this module.
 
 extension ByteView {
-    /// Depends on every byte, on their number and on the seed.
+    /// Hashes the bytes, their count and the seed. The constants are odd numbers with well-mixed bits.
     @inlinable
     public func fingerprint(seed: UInt64) -> UInt64 {
         var state = seed ^ UInt64(truncatingIfNeeded: count) &* 0x9E37_79B9_7F4A_7C15
@@ -42,6 +42,7 @@ extension ByteView {
         return ByteView.fold(state ^ 0xD6E8_FEB8_6659_FD93, 0xC2B2_AE3D_27D4_EB4F)
     }
 
+    /// Multiplies two words and XORs the halves of the 128-bit product.
     @inlinable @inline(__always)
     static func fold(_ left: UInt64, _ right: UInt64) -> UInt64 {
         let product = left.multipliedFullWidth(by: right)

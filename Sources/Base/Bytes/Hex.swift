@@ -1,4 +1,4 @@
-// Hex.swift: showing bytes to people.
+// Hex.swift: formatting bytes as hex, quoted strings and hex dumps.
 //
 // There are three formats: hex digits for identifiers and tests, quoted text for keys, which are usually readable, and
 // for pages and records a dump in the format of `hexdump -C`:

@@ -12,8 +12,8 @@
 //
 //     cursor   two addresses, pointer and limit, which stay in registers while a record is written
 //
-// A number is stored only if `pointer` is not past `limit`, and no number is longer than the slack, so one comparison is
-// enough to keep the store inside the block. A view can have any length, so its bytes must not extend past `limit`.
+// A number is stored only if `pointer` is not past `limit`, and no number is longer than the slack, so one comparison
+// is enough to keep the store inside the block. A view can have any length, so its bytes must not extend past `limit`.
 //
 // RULES    Bytes-R1  A store begins at a pointer <= limit. It is at most `slackBytes` long, or does not extend past the
 //              limit. The memory extends `slackBytes` past the limit.
@@ -132,6 +132,7 @@ public struct RecordCursor {
     @inlinable @inline(__always)
     public mutating func append(number: UInt64) {
         guard unsafe pointer <= limit else { return }
+        // The significant bits, rounded up to whole bytes: (64 - leading zeros + 7) / 8.
         let length = (71 - number.leadingZeroBitCount) >> 3
         // SAFETY: Bytes-R1, nine bytes. storeBytes needs no alignment.
         unsafe pointer.storeBytes(of: UInt8(truncatingIfNeeded: length), as: UInt8.self)
@@ -252,8 +253,8 @@ extension ByteView {
         return length == 0 ? 0 : number & (.max &>> (64 &- UInt64(length) &* 8))
     }
 
-    /// The same near the end of the view. It reads the last eight bytes up to the end of the number and shifts out
-    /// those in front of it. If there are fewer than eight, it reads byte by byte.
+    /// The slow path for a number near the end of the view. It reads the last eight bytes up to the end of the number
+    /// and shifts out those in front of it. If there are fewer than eight, it reads byte by byte.
     @usableFromInline @inline(never)
     func numberNearEnd(at offset: inout Int) -> UInt64? {
         guard offset >= 0, offset < count else { return nil }

@@ -8,7 +8,7 @@
 //
 // A 64-bit number takes one to ten bytes. Nine bytes hold 63 bits, so the tenth byte can only be 0 or 1.
 //
-// NEGATIVE NUMBERS of type int64 are written as their 64-bit two's complement, so -1 takes ten bytes. Some fields of
+// Negative numbers of type int64 are written as their 64-bit two's complement, so -1 takes ten bytes. Some fields of
 // etcd's API and log can be negative, such as the TTL of a lease, so this case matters.
 //
 // COST     A number below 128: two comparisons and one store.

@@ -12,7 +12,7 @@
 
 public import Work
 
-/// A key that is a number, from which its part is computed.
+/// A key that can be represented as an integer, which we hash to choose its part.
 public protocol NumericKey: Hashable {
     var number: UInt64 { get }
 }
@@ -36,7 +36,7 @@ public struct GradualDictionary<Key: NumericKey, Value> {
     @usableFromInline var size = 0
     @usableFromInline let seed: UInt64
 
-    /// The average, beyond which a part is split.
+    /// We split a part whenever the average part holds more elements than this.
     @usableFromInline let elementsPerPart = threshold(512, atLeast: 1)
 
     /// If clients choose the keys, pass a seed that they do not know. Otherwise they could put all keys into one part.
@@ -44,19 +44,20 @@ public struct GradualDictionary<Key: NumericKey, Value> {
 
     @inlinable public var count: Int { size }
     @inlinable public var keys: [Key] { parts.flatMap { $0.keys } }
-    /// The keys at this moment, one part at a time. A later change copies only the part that it concerns.
+    /// A snapshot of the keys, one part at a time. A later write only copies the part it modifies.
     @inlinable public var keysInParts: AnyIterator<[Key]> {
         AnyIterator(parts.lazy.map { Array($0.keys) }.makeIterator())
     }
     @inlinable public var values: [Value] { parts.flatMap { $0.values } }
 
+    /// Returns the index of the part that a key belongs in.
     @inlinable
     func part(of key: Key) -> Int {
         let indexBits = Int.bitWidth - (parts.count - 1).leadingZeroBitCount
         let mask = (1 << indexBits) - 1
 
-        // A multiplication by the golden ratio distributes numbers that follow each other (Knuth).
-        // The upper half of the product distributes those that differ only in their highest bits.
+        // Multiplying by 2^64 divided by the golden ratio scatters consecutive keys (Knuth). Mixing in the product's
+        // upper half also scatters keys that only differ in their highest bits.
         let product = (key.number ^ seed).multipliedFullWidth(by: 0x9E37_79B9_7F4A_7C15)
         let part = Int(truncatingIfNeeded: (product.high ^ product.low) >> 32) & mask
 
@@ -90,6 +91,7 @@ public struct GradualDictionary<Key: NumericKey, Value> {
         return body(&parts[part].values[position])
     }
 
+    /// Adds a part, and rehashes the one existing part whose keys can belong in it.
     @inlinable
     mutating func split() {
         // The part to split has the new part's index with the highest bit cleared.

@@ -1,8 +1,8 @@
 // GradualMerge.swift: merging sorted lists, one element at a time.
 //
 // Sorting a million elements takes a tenth of a second, in which a server misses its heartbeats. This is a merge sort
-// that can pause after each element. It merges the first two lists of a queue, and appends the result to the queue. Only
-// the elements of the last merge are returned:
+// that can pause after each element. It merges the first two lists of a queue, and appends the result to the queue.
+// Only the elements of the last merge are returned:
 //
 //     a, b, c, d   --->   c, d, a + b   --->   a + b, c + d   --->   all elements in order
 //
@@ -14,7 +14,7 @@
 public struct GradualMerge<Element> {
     @frozen
     public enum Step {
-        /// An earlier merge has advanced.
+        /// The element moved into an intermediate list, so this step has no output.
         case moved(Element)
         /// The next element of the result.
         case next(Element)
@@ -29,11 +29,13 @@ public struct GradualMerge<Element> {
 
     @inlinable public init() {}
 
-    /// Add all lists before the first step.
+    /// Adds a sorted list. All lists must be added before the first call to `next`.
     @inlinable public mutating func add(_ sorted: [Element]) { if !sorted.isEmpty { lists.append(sorted) } }
 
+    /// Advances the merge by one element.
     @inlinable
     public mutating func next(by comesBefore: (Element, Element) -> Bool) -> Step {
+        // When a pair is used up, queue its result and start on the next pair.
         if left.isEmpty, right.isEmpty {
             guard let list = lists.popFirst() else { return .finished }
             add(exchange(&merged, with: []))
@@ -46,6 +48,7 @@ public struct GradualMerge<Element> {
         let takesRight = left.isEmpty || (!right.isEmpty && comesBefore(right[right.startIndex], left[left.startIndex]))
         let element = takesRight ? right.removeFirst() : left.removeFirst()
 
+        // If no lists are waiting, this is the final merge and the element goes to the caller.
         if lists.isEmpty { return .next(element) }
         merged.append(element)
         return .moved(element)

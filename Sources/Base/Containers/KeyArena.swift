@@ -7,12 +7,12 @@
 //                       ^
 //     handle of key 2: its offset in units of 8 bytes (upper 36 bits) and its length in bytes (lower 28 bits)
 //
-// REUSE. The memory of a removed key goes to a free list for its size, and the next key of that size takes it. The
+// The memory of a removed key goes to a free list for its size, and the next key of that size takes it. The
 // lists need no memory of their own, because the links are stored in the free units. A key of another size cannot use
 // this memory. That is acceptable, because keys that are created and deleted all the time (events, leases, locks) have
 // only a few sizes.
 //
-// LARGE KEYS (above 512 bytes) have a chunk of their own, which is freed when the key is removed.
+// Large keys (above 512 bytes) have a chunk of their own, which is freed when the key is removed.
 //
 // RULES    Containers-A1  A handle and its view are valid from `insert` to `remove`.
 //          Containers-A2  A handle is never 0, because a key has at least one byte.
@@ -60,6 +60,7 @@ public struct KeyArena: ~Copyable, @unchecked Sendable {
     @inlinable static var unitShift: Int { 3 }
     /// A chunk of small keys is 2^17 bytes = 128 KiB.
     @inlinable static var chunkShift: Int { 17 }
+    /// How many of a handle's low bits hold the key's length.
     @inlinable static var lengthBits: UInt64 { 28 }
     /// A key with more units than this gets its own chunk.
     private static let maxSmallUnits = 64
@@ -87,6 +88,7 @@ public struct KeyArena: ~Copyable, @unchecked Sendable {
         return unit << Self.lengthBits | UInt64(key.count)
     }
 
+    /// Returns a key's bytes, which stay valid until it's removed.
     @inlinable @inline(__always)
     public func view(_ handle: UInt64) -> ByteView {
         let count = Int(handle & ((1 << Self.lengthBits) - 1))
@@ -177,7 +179,7 @@ public struct KeyArena: ~Copyable, @unchecked Sendable {
             unsafe chunks = larger
             tableCapacity *= 2
         }
-        // SAFETY: chunkCount < chunkLimit.
+        // SAFETY: chunkCount < tableCapacity.
         unsafe (chunks + chunkCount).initialize(to: chunk)
         chunkCount += 1
         return chunkCount - 1

@@ -1,9 +1,9 @@
-// Queue.swift: elements that leave in the order in which they came, and a queue that is fair to their owners.
+// Queue.swift: a first-in, first-out (FIFO) queue, and a round-robin queue built on it.
 //
 // Removing the first element of an array moves all others. A `Queue` only counts how many were removed, and reuses
 // their memory when more than half of the array is unused.
 //
-// A FAIR QUEUE serves its owners in turns, so that one with a thousand elements does not delay another one with a
+// A `FairQueue` serves its owners round-robin, so that one with a thousand elements does not delay another one with a
 // single element:
 //
 //     appended    a1 a2 a3 a4 b1 c1 c2
@@ -11,10 +11,11 @@
 //
 // READ NEXT  GradualMerge.swift.
 
-/// A list that grows at its end and shrinks at its beginning.
+/// A FIFO queue that appends and removes in amortized constant time.
 public struct Queue<Element> {
     /// Removed elements are nil, so that nothing they refer to stays in memory.
     @usableFromInline var elements: [Element?] = []
+    /// The index of the first element that hasn't been removed.
     @usableFromInline var head = 0
 
     /// A drained queue keeps its memory only if it was using fewer slots than this.
@@ -43,6 +44,7 @@ public struct Queue<Element> {
         guard head < elements.count, let first = elements[head].take() else { return nil }
         head += 1
 
+        // Reclaim the unused slots once the queue is empty or they make up most of the array.
         if head == elements.count {
             elements.removeAll(keepingCapacity: head < Self.retainedSlotLimit)
             head = 0

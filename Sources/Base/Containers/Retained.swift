@@ -1,8 +1,9 @@
-// Retained.swift: keeping a value of any type allocated, to decide when it is freed.
+// Retained.swift: keeping a value of any type alive, to control when it's freed.
 //
-// `Any` would do the same, but the Swift that runs in a browser does not have it.
+// `Any` would do the same job, but Embedded Swift, which we use in the browser, doesn't support it. Capturing the value
+// in a closure erases its type instead.
 
-/// The value is freed when the last copy of this struct is.
+/// Keeps a value alive until the last copy of this struct is destroyed.
 public struct Retained {
     private let keep: () -> Void
 

@@ -43,7 +43,8 @@ public struct Slab<Element: BitwiseCopyable>: ~Copyable, @unchecked Sendable {
     }
 
     deinit {
-        // SAFETY: these are the chunks that `addChunk` allocated. Their elements need no deinitialization (Containers-L2).
+        // SAFETY: these are the chunks that `addChunk` allocated. Their elements need no deinitialization
+        // (Containers-L2).
         for index in 0..<chunksInUse { unsafe chunks[index].deallocate() }
         unsafe chunks.deallocate()
     }
@@ -102,7 +103,7 @@ public struct Slab<Element: BitwiseCopyable>: ~Copyable, @unchecked Sendable {
             unsafe chunks = larger
             tableCapacity *= 2
         }
-        // SAFETY: next < chunkLimit.
+        // SAFETY: next < tableCapacity.
         unsafe (chunks + next).initialize(to: .allocate(capacity: Self.chunkLength))
     }
 

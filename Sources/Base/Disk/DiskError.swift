@@ -1,8 +1,7 @@
-// DiskError.swift: an error of the file system.
+// DiskError.swift: file system errors.
 //
-// An error must help the calling code, which handles a missing file differently from a broken disk; an operator, who
-// has to know what to do; and a developer, who needs the system call and its error number. For them, it contains the
-// call, the path, a `kind` and the number, and its description adds a remedy.
+// An error has three audiences. The calling code checks its `kind`, to tell a missing file from a failing disk. An
+// operator needs the path and a suggested remedy. A developer needs the system call and its error number.
 //
 // READ NEXT  Recipes.swift.
 
@@ -94,7 +93,7 @@ extension DiskError: CustomStringConvertible {
         }
     }
 
-    /// What to do, if that is known.
+    /// What the operator should do, or nil if we have no advice.
     package var remedy: String? {
         switch kind {
         case .noSpace: "free space or enlarge the disk, then start again"

@@ -1,12 +1,12 @@
-// Recipes.swift: sequences of file operations that are safe against crashes.
+// Recipes.swift: common sequences of file operations, such as replacing a file atomically.
 //
 // When a program replaces a small file, a crash must leave either the complete old file or the complete new one.
 // Overwriting it could leave a mixture of both. The standard method has four steps:
 //
 //     1. write `path.tmp`          a crash leaves the old file and an unused temporary file
-//     2. sync the temporary file   its bytes are durable, but it is not visible under `path` yet
+//     2. fsync the temporary file  its bytes are durable, but it is not visible under `path` yet
 //     3. rename it to `path`       atomic: a reader finds either the old or the new file
-//     4. sync the directory        from now on, a crash cannot bring the old file back
+//     4. fsync the directory       from now on, a crash cannot bring the old file back
 //
 // Without step 2, the file may be empty after a crash, because the name was saved but the bytes were not. Without step
 // 4, the old file may reappear. The tests of the simulated disk leave out each of these two steps and check that this
@@ -43,13 +43,14 @@ extension Disk {
         return buffer.slice()
     }
 
-    /// Creates a directory and all missing parents, and syncs the names of all new directories.
+    /// Creates a directory and all missing parents, and fsyncs the names of all new directories.
     ///
-    /// All directories are created before the first sync. A sync waits for the disk, and often saves everything that
+    /// All directories are created before the first fsync. An fsync waits for the disk, and often saves everything that
     /// was created before it, so the later ones are fast.
     package func createDirectories(_ path: String, permissions: FilePermissions = .privateDirectory)
         throws(DiskError)
     {
+        // Walk up the path until we reach a directory that exists.
         var missing: [String] = []
         var ancestor = path
         while true {
@@ -63,6 +64,7 @@ extension Disk {
             ancestor = parent
         }
 
+        // Create the missing ones from the top down, then make their names durable.
         for directory in missing.reversed() {
             do {
                 try createDirectory(directory, permissions: permissions)
@@ -74,7 +76,7 @@ extension Disk {
         for directory in missing.reversed() { try syncDirectory(parentPath(of: directory)) }
     }
 
-    /// Removes a directory with everything in it. This is not atomic: a crash can leave a part.
+    /// Removes a directory with everything in it. This is not atomic: a crash can leave some of it behind.
     package func removeTree(_ path: String) throws(DiskError) {
         for name in try list(path) {
             let child = joinPath(path, name)

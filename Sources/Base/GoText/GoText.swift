@@ -80,7 +80,7 @@ package enum GoText {
         return nil
     }
 
-    /// Reads what follows a backslash.
+    /// Consumes the escape sequence after a backslash and appends its value. Returns false if it's invalid.
     private static func appendEscape(_ rest: inout Substring.UnicodeScalarView, to bytes: inout ByteBuffer) -> Bool {
         guard let kind = rest.popFirst() else { return false }
         if let (scalar, _) = escapes.first(where: { $0.value == "\\\(kind)" }) {
@@ -88,6 +88,7 @@ package enum GoText {
             return true
         }
 
+        // The numeric escapes are \377 and \xff for a byte, and \uffff and \U0010ffff for a Unicode scalar.
         let isOctal = ("0"..."3").contains(kind)
         let length: Int
         switch kind {
@@ -132,6 +133,7 @@ package enum GoText {
     private static func decimal(_ number: UInt64, per size: UInt64) -> String {
         let (whole, rest) = number.quotientAndRemainder(dividingBy: size)
         guard rest > 0 else { return "\(whole)" }
+        // Adding `size` and dropping its leading 1 pads the fraction with zeros.
         var digits = String(String(size + rest).dropFirst())
         while digits.last == "0" { digits.removeLast() }
         return "\(whole).\(digits)"

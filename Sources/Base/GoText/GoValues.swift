@@ -1,4 +1,4 @@
-// GoValues.swift: parses numbers, Booleans and durations in the syntax of Go.
+// GoValues.swift: parses numbers, Booleans and durations in Go's syntax.
 //
 // Scripts that start etcd were written for Go's package `flag`, which accepts `--x=1`, `--x=T` or `--x=1h30m`. We
 // accept and reject the same values, except for unusual positions of `_`: Go accepts `0x_1f` and rejects `1__0`, and we
@@ -73,7 +73,7 @@ package enum GoValues {
         return isNegative ? -Int64(sum) : Int64(sum)
     }
 
-    // MARK: With Go's error message
+    // MARK: Parsing with Go's error messages
 
     /// Parses a number whose base is known, such as an ID.
     package static func number(_ text: String, radix: Int = 10) throws(GoNumberError) -> Int64 {

@@ -1,17 +1,17 @@
-// JSONExtents.swift: skipping a value that was read before.
+// JSONExtents.swift: an index for skipping JSON values that have already been parsed.
 //
 // A program that converts nested objects often needs the end of a value before it looks inside. With a reader alone,
-// each level reads everything below it again, so a text with 300 levels would be read 300 times:
+// each level reads everything below it again, so a document with 300 levels would be read 300 times:
 //
 //     {"a": {"b": {"c": {"d": 1}}}}
 //          |-----------------------|      level 1 looks for the end of the value of "a"
 //                |----------------|       level 2 for that of "b", ...
 //
-// Instead, the first reading notes where objects and arrays end (`JSONReader.extents`), and later ones jump there.
+// Instead, the first pass records where objects and arrays end (`JSONReader.extents`), and later passes jump there.
 //
 // READ NEXT  JSONText.swift
 
-/// Where the long objects and arrays of a text begin and end.
+/// Where the long objects and arrays of a document begin and end.
 package struct JSONExtents: Sendable {
     /// Shorter values are parsed again, which costs less than remembering them.
     private static let minimumBytes = 64
@@ -23,11 +23,13 @@ package struct JSONExtents: Sendable {
 
     package init() {}
 
+    /// Records an opening bracket.
     mutating func began(at start: Int) {
         unclosed.append(ranges.count)
         ranges.append(start..<start)
     }
 
+    /// Records the offset just past a closing bracket.
     mutating func ended(at end: Int) {
         let position = unclosed.removeLast()
         let start = ranges[position].lowerBound
@@ -35,7 +37,7 @@ package struct JSONExtents: Sendable {
         if end - start < Self.minimumBytes { ranges.removeLast() } else { ranges[position] = start..<end }
     }
 
-    /// The end of the object or array that begins here. Nil if it is short.
+    /// Binary-searches for the value at `start` and returns its end, or nil if it was too short to record.
     func end(of start: Int) -> Int? {
         var low = 0
         var high = ranges.count

@@ -13,7 +13,7 @@
 //     the outermost value                    only white space
 //
 // The reader accepts what Go's `encoding/json` accepts, with the same messages, because etcd and this server must
-// understand a text in the same way, and scripts may compare the gateway's error messages:
+// interpret a document in the same way, and scripts may compare the gateway's error messages:
 //
 //     numbers       returned as text and never converted to a floating-point number, so 2^63-1 is read exactly
 //     strings       invalid UTF-8 and half of a surrogate pair are accepted; decoding replaces them with U+FFFD
@@ -58,6 +58,7 @@ package struct JSONError: Error, Hashable, Sendable, CustomStringConvertible {
         switch byte {
         case UInt8(ascii: "'"): "'\\''"
         case UInt8(ascii: "\\"): "'\\\\'"
+        // These seven consecutive control characters have one-letter escapes.
         case 0x07...0x0D: "'\\\(Array("abtnvfr")[Int(byte) - 7])'"
         case 0..<0x20, 0x7F: "'\\x\(hex(UInt32(byte), width: 2))'"
         // The control characters 80 to 9F, the no-break space and the soft hyphen.
@@ -93,7 +94,7 @@ package struct JSONReader: Sendable {
     /// Where the search for the next token starts, in bytes from the start of the input.
     package private(set) var position = 0
     private var tokenStart = 0
-    /// What earlier readers of the same text have found, or what this one notes.
+    /// Where long values end. This reader records them if `notesExtents` is set, and otherwise uses them to skip ahead.
     package private(set) var extents = JSONExtents()
     private let notesExtents: Bool
     /// How many tokens were read.
@@ -106,7 +107,7 @@ package struct JSONReader: Sendable {
         self.notesExtents = notesExtents
     }
 
-    /// Reads the value that begins at this offset of a text. `extents` are those of the whole text.
+    /// Reads the value that begins at this offset of a document. `extents` must come from a pass over all of it.
     package init(_ bytes: ByteView, at offset: Int, knowing extents: JSONExtents) {
         self.init(bytes)
         position = offset

@@ -110,6 +110,7 @@ func utf8Length(_ text: Span<UInt8>, at index: Int) -> Int {
     default: return 0
     }
     guard text.count - index >= length, text[index + 1] >= low, text[index + 1] <= high else { return 0 }
+    // The rest must be continuation bytes: 10xxxxxx.
     for position in 2..<max(length, 2) where text[index + position] & 0xC0 != 0x80 { return 0 }
     return length
 }

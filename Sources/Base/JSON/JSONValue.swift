@@ -3,8 +3,8 @@
 // Some JSON has no fixed set of keys. The store of etcd's v2 API is saved in snapshots as JSON whose keys are paths,
 // and the lines of a trace have different fields for each event. For these a tree is the simplest solution.
 //
-// DUPLICATE KEYS. An object keeps all its members, which is JSON's term for pairs of a name and a value, in order.
-// Looking up a name returns the LAST member with that name, as Go's decoder does, because we must interpret the same
+// An object keeps all its members, which is JSON's term for pairs of a name and a value, in order.
+// Looking up a name returns the last member with that name, as Go's decoder does, because we must interpret the same
 // input in the same way.
 //
 // COST     One allocation for each string of more than 15 bytes, and one for each object and array. A tree is at most
@@ -32,7 +32,8 @@ package enum JSONValue: Hashable, Sendable {
         }
     }
 
-    /// Parses a complete text: one value, followed by nothing but blanks. The recursion is limited to 128 levels.
+    /// Parses a complete document: one value, followed by nothing but whitespace. The recursion is limited to 128
+    /// levels.
     package init(parsing bytes: ByteView) throws(JSONError) {
         var reader = JSONReader(bytes, depthLimit: 128)
         self = try JSONValue(try reader.next(), from: &reader)

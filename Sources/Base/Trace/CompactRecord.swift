@@ -17,8 +17,8 @@
 //     field         unsigned    signed            identifier   bool, word   text, bytes     list
 //     is written    number      zigzag number     8 bytes      1 byte       number, bytes   number, elements
 //
-// A NUMBER is written as its length followed by its bytes (RecordCursor.swift, in Bytes), which is faster than a
-// varint. A ZIGZAG NUMBER can be negative: 0, -1, 1, -2 are written as 0, 1, 2, 3, so that small numbers stay short.
+// A number is written as its length followed by its bytes (RecordCursor.swift, in Bytes), which is faster than a
+// varint. A zigzag number can be negative: 0, -1, 1, -2 are written as 0, 1, 2, 3, so that small numbers stay short.
 //
 // COST     a vote without causes takes about 30 bytes. test_tracing_cost.py measures a traced put.
 // RULES    Trace-K1  a reader never traps and never allocates more memory than the size of the record justifies: it
@@ -28,7 +28,7 @@
 public import Bytes
 
 package enum TraceError: Error, Hashable, Sendable {
-    /// A compact record is damaged.
+    /// A compact record is corrupt.
     case corrupt(ByteError)
     /// A compact record contains the number of an unknown kind of event.
     case unknownNumber(UInt64)
@@ -98,7 +98,7 @@ public struct CompactCursor {
 extension CompactCursor: FieldVisiting {
     @inlinable @inline(__always)
     public mutating func unsigned(_ name: StaticString?, _ value: inout UInt64) { fields.append(number: value) }
-    /// A zigzag number; see the head of this file.
+    /// A zigzag number; see the top of this file.
     @inlinable @inline(__always)
     public mutating func signed(_ name: StaticString?, _ value: inout Int64) {
         fields.append(number: UInt64(bitPattern: value << 1 ^ value >> 63))
@@ -146,7 +146,7 @@ public struct CompactWriter: ~Copyable {
     /// The last record. Valid until the next call of `write`.
     package var view: ByteView { block.view }
 
-    /// `payload` is the event of the record.
+    /// Writes a record whose event is `payload`, retrying with a larger block until it fits.
     mutating func write<Payload: EventPayload>(_ payload: inout Payload, of record: TraceRecord) {
         while true {
             var cursor = CompactCursor(block.cursor)
@@ -269,6 +269,7 @@ struct CompactHeader {
     static var manyCauses: Int { 127 }
 
     var sequence: EventSequence
+    /// Identifies the kind of event.
     var number: UInt8
     var shape: UInt8
 }
@@ -302,7 +303,7 @@ extension CompactReader: FieldVisiting {
 }
 
 extension TraceRecord {
-    /// Reads a compact record that was written by this process, and therefore cannot be damaged.
+    /// Reads a compact record that was written by this process, and therefore cannot be corrupt.
     package init(emitted record: ByteView, from origin: TraceOrigin, at time: TraceTime? = nil) {
         do {
             self = try TraceRecord(compact: record, from: origin, at: time)

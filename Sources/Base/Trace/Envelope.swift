@@ -8,18 +8,18 @@
 //                         v                     between members: sending and receiving the same message
 //     member B            88 ---> 89
 //
-// IDENTITY. Three numbers identify an event: member, boot epoch and sequence. The epoch counts how often the member has
+// Three numbers identify an event: member, boot epoch and sequence. The epoch counts how often the member has
 // started with tracing on. It is incremented and synced to disk before the first event is emitted, so no two events get
 // the same identity, even if a crash lost the end of the trace. The sequence counts the events of an epoch from 1
 // without gaps. A reader that finds a missing number knows that events were lost; a `gap` event states which.
 //
-// CAUSES are earlier events of the same member and epoch, such as the received message that is being handled, or the
+// Causes are earlier events of the same member and epoch, such as the received message that is being handled, or the
 // request that was waiting. The order of events alone does not show which earlier event led to which later one.
 //
-// MESSAGES are matched by their connection and by their position on it, which both ends count. The message itself does
+// Messages are matched by their connection and by their position on it, which both ends count. The message itself does
 // not have to contain anything for this purpose.
 //
-// TIMES are only for display. The modules that emit events have no clock, so the sink, which receives the events
+// Timestamps are only for display. The modules that emit events have no clock, so the sink, which receives the events
 // (Tracer.swift), adds the time.
 //
 // READ NEXT  Tracer.swift, which emits events. The events themselves are declared in Protos; start with trace.proto.

@@ -61,7 +61,7 @@ package final class EventRow: Sendable {
     }
 }
 
-// Embedded Swift, which runs in the browser, has no values of unknown type.
+// Embedded Swift, which runs in the browser, doesn't support these existential types.
 @_unavailableInEmbedded
 extension EventRow {
     /// A payload of this kind with default values.
@@ -77,6 +77,7 @@ extension Event {
     var row: EventRow { Self.table.row(kind.number)! }
 }
 
+/// Every kind of event, indexed by number and by name.
 package struct EventTable: Sendable {
     package let rows: [EventRow]
     private let byNumber: [EventRow?]

@@ -15,7 +15,7 @@
 // The fields are passed by reference even for writing, so that one function serves readers and writers. A writer visits
 // a copy of the event, which the optimizer removes.
 //
-// NUMBERS IN JSON. Numbers that identify something (members, clusters, leases, hashes) are hex strings, as in the
+// In JSON, numbers that identify something (members, clusters, leases, hashes) are hex strings, as in the
 // output of etcdctl. As JSON numbers they could be rounded, because many programs store these as doubles. Quantities
 // are JSON numbers.
 //

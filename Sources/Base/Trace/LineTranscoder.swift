@@ -68,7 +68,7 @@ package struct LineTranscoder: ~Copyable {
     }
 
     /// Writes a compact record as a line that ends with a newline, and returns its sequence number. If the record is
-    /// damaged, nothing is written.
+    /// corrupt, nothing is written.
     @discardableResult
     package mutating func line(_ record: ByteView, at time: TraceTime?) throws(TraceError) -> EventSequence {
         let start = buffer.count
@@ -116,6 +116,7 @@ package struct LineTranscoder: ~Copyable {
         buffer.append(decimal: message.ordinal)
     }
 
+    /// Writes the start of a line, up to its sequence number.
     private mutating func begin(_ time: TraceTime?) {
         guard let time else {
             buffer.append(UInt8(ascii: "{"))

@@ -8,7 +8,7 @@
 //
 // JSON doubles each backslash of the text.
 //
-// THE CALENDAR. To convert days since 1970 to a date, we count in eras of 400 years (146,097 days). Years begin in
+// To convert days since 1970 to a date, we count in eras of 400 years (146,097 days). Years begin in
 // March here, so that the leap day is the last day of a year. Unix time has no leap seconds.
 //
 // READ NEXT  TraceLine.swift
@@ -62,6 +62,7 @@ package func wallClockText(_ nanoseconds: Int64) -> String {
 
 /// Parses the format that `wallClockText` writes; returns nil for any other text.
 package func wallClock(parsing text: String) -> Int64? {
+    // A timestamp has 30 bytes and seven numbers: year, month, day, hour, minute, second and nanosecond.
     let numbers = text.split { !$0.isNumber }.compactMap { Int64($0) }
     guard text.utf8.count == 30, numbers.count == 7 else { return nil }
     // Out-of-range numbers, such as month 13, result in a time whose text is different. The comparison below detects
@@ -84,6 +85,8 @@ private func dividing(_ number: Int64, by divisor: Int64) -> (quotient: Int64, r
 private func date(daysSince1970: Int64) -> (year: Int64, month: Int64, day: Int64) {
     let (era, dayOfEra) = dividing(daysSince1970 + daysBefore1970, by: daysPerEra)
 
+    // Remove the leap days so that every year has 365 days. There is one every 4 years (1,460 days), except every 100
+    // years (36,524 days), and one more on the last day of the era.
     let yearOfEra = (dayOfEra - dayOfEra / 1_460 + dayOfEra / 36_524 - dayOfEra / 146_096) / 365
     let dayOfYear = dayOfEra - (365 * yearOfEra + yearOfEra / 4 - yearOfEra / 100)
     // Starting in March, the lengths of the months repeat: 31, 30, 31, 30, 31 days, which is 153 days in five months.
@@ -93,6 +96,7 @@ private func date(daysSince1970: Int64) -> (year: Int64, month: Int64, day: Int6
     return (yearOfEra + era * 400 + (month <= 2 ? 1 : 0), month, day)
 }
 
+/// The inverse of `date`. The input is unchecked, so the arithmetic wraps instead of trapping.
 private func days(year: Int64, month: Int64, day: Int64) -> Int64 {
     let (era, yearOfEra) = dividing(month <= 2 ? year &- 1 : year, by: 400)
     let marchMonth = month > 2 ? month &- 3 : month &+ 9

@@ -1,7 +1,7 @@
-// TraceBuffer.swift: the events of work that a member does on another thread.
+// TraceBuffer.swift: buffering trace events from a member's background work.
 //
 // A member has one sequence of events, and its recorder belongs to one thread. Work that moves to another thread
-// records into a buffer instead. When the work is back, the events join the member's sequence:
+// records into a buffer instead. When the work finishes, `join` appends its events to the member's sequence:
 //
 //     member   ... 40 committed   41 heartbeat   42 heartbeat   43 revision-written   44 revision-written
 //     buffer                      1 revision-written   2 revision-written ---------^
@@ -13,7 +13,7 @@ import Identifiers
 
 /// Collects events on any thread. They must not name causes.
 package final class TraceBuffer: TraceSink {
-    /// Joining this many takes a few milliseconds.
+    /// The maximum number of buffered events. Joining this many takes a few milliseconds.
     private static let limit = 20_000
 
     fileprivate var events: [Event] = []

@@ -54,6 +54,7 @@ extension TraceRecord {
         reader.unsigned("seq", &sequence)
         reader.text("event", &name)
 
+        // The rest of the envelope is optional: causes, message and time.
         var causes: [EventSequence] = []
         if object["causes"] != nil {
             reader.list("causes", &causes, blank: .none) { cause, reader in reader.unsigned(nil, &cause.rawValue) }
@@ -77,6 +78,7 @@ extension TraceRecord {
         }
         try reader.finish()
 
+        // The event's name determines which other fields to read.
         let row = Event.table.row(named: name)
         guard let row else { throw .unknownEvent(name) }
         let event = row.read(&reader)

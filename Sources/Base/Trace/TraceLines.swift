@@ -1,7 +1,7 @@
-// TraceLines.swift: reads a trace piece by piece.
+// TraceLines.swift: reads a trace incrementally.
 //
 // A trace file can be larger than memory, and it grows while the member runs. The caller therefore passes the text in
-// pieces of any size, from a file, a socket or a test, and receives the records that are complete:
+// chunks of any size, from a file, a socket or a test, and receives the records that are complete:
 //
 //     feed("...{\"seq\":1}\n{\"se")   next() -> record 1    next() -> nil
 //     feed("q\":2}\n")                next() -> record 2    next() -> nil
@@ -30,7 +30,7 @@ package struct TraceLines: ~Copyable {
     /// The number of bytes at the start of the buffer that contain no newline.
     private var scanned = 0
     package private(set) var lineCount = 0
-    /// If more bytes than this arrive without a newline, `next` throws, so that damaged input cannot fill the memory.
+    /// If more bytes than this arrive without a newline, `next` throws, so that corrupt input cannot fill the memory.
     private let lineLimitBytes: Int
 
     package init(lineLimitBytes: Int = 16 << 20) { self.lineLimitBytes = lineLimitBytes }

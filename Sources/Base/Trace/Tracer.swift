@@ -8,7 +8,7 @@
 //       v
 //     TraceSink         the ring buffer of TraceFiles, an array in a test, a subscriber
 //
-// CAUSES. While a member handles an input, that input is the cause of every event it emits. The code that receives the
+// While a member handles an input, that input is the cause of every event it emits. The code that receives the
 // input emits an event for it and makes this event the current cause until the input has been handled:
 //
 //     let received = trace.emit(RaftMessageReceived(...), message: name)
@@ -111,6 +111,7 @@ public struct Tracer {
     ) -> EventSequence {
         guard isOn else { return .none }
         var payload = event()
+        // This normally runs once. It repeats if the record didn't fit.
         while var cursor = recorder?.begin(Payload.kind.number, because: because) {
             payload.fields(&cursor)
             if let sequence = recorder?.end(cursor), sequence != .none { return sequence }
@@ -190,7 +191,7 @@ public final class TraceRecorder {
         }
     }
 
-    /// Skips the numbers of events that were dropped. The last one is that of the `Gap` itself.
+    /// Skips the numbers of events that were dropped. The `Gap` event itself takes the last of them.
     func recordGap(of count: UInt64) {
         let first = sequence.rawValue + 1
         var gap = Gap(first: EventSequence(rawValue: first), last: EventSequence(rawValue: first + count - 1))

@@ -14,6 +14,7 @@
 
 public import Bytes
 
+/// Describes a message type and its fields.
 public struct MessageSchema: Sendable {
     /// For example `etcdserverpb.PutRequest`.
     public let name: String
@@ -26,6 +27,7 @@ public struct MessageSchema: Sendable {
     }
 }
 
+/// Describes one field of a message.
 public struct FieldSchema: Sendable, Hashable {
     public enum Kind: Sendable, Hashable {
         case bool
@@ -83,6 +85,7 @@ public struct FieldSchema: Sendable, Hashable {
     }
 }
 
+/// Describes an enum type and its values.
 public struct EnumSchema: Sendable {
     public struct Value: Sendable, Hashable {
         public let number: Int32
@@ -100,6 +103,7 @@ public struct EnumSchema: Sendable {
     }
 }
 
+/// Describes a gRPC method.
 public struct CallSchema: Sendable, Hashable {
     /// How many messages the client and the server send.
     public enum Kind: Sendable, Hashable {
@@ -113,7 +117,7 @@ public struct CallSchema: Sendable, Hashable {
         case bidirectional
     }
 
-    /// How a server serves it.
+    /// How the server handles the call.
     public enum Serving: Sendable, Hashable {
         /// Not supported yet.
         case planned
@@ -135,9 +139,9 @@ public struct CallSchema: Sendable, Hashable {
         case user
         /// Users with permissions for all keys that the request reads or writes.
         case keys
-        /// Users who ask about themselves or their own roles, and users with the role root.
+        /// Users who ask about themselves or their own roles, and users with the root role.
         case own
-        /// Users with the role root.
+        /// Users with the root role.
         case root
     }
 
@@ -150,9 +154,9 @@ public struct CallSchema: Sendable, Hashable {
     public let response: String
     /// The paths at which the JSON gateway serves this call.
     public let gateway: [String]
-    /// How a server serves it.
+    /// How the server handles the call.
     public let served: Serving
-    /// Who may make it while auth is enabled. Without a rule, the call needs the role root.
+    /// Who may make it while auth is enabled. Without a rule, the call needs the root role.
     public let permission: Permission?
 
     /// The service and the method, as metrics and traces name them: "etcdserverpb.KV" and "Put".

@@ -5,7 +5,7 @@
 // with U+FFFD. But then our member would store a different name than the others. Rejecting the message is not possible
 // either, because it may already be in the log, and every entry of the log must be applied.
 //
-// Instead, each invalid byte is represented by a special character. The bytes 80...FF correspond to the last 128 code
+// Instead, each invalid byte is represented by an escape character. The bytes 80...FF correspond to the last 128 code
 // points of Unicode, U+10FF80...U+10FFFF, which are reserved for private use:
 //
 //     bytes    61 ff 62          "a", a byte that never occurs in UTF-8, "b"
@@ -49,7 +49,7 @@ extension String {
         return plain - 3 * unicodeScalars.count { $0.value >= firstEscapeScalar }
     }
 
-    /// The original bytes, for a text with special characters.
+    /// The original bytes, for a string with escape characters.
     var wireBytes: [UInt8] {
         var bytes: [UInt8] = []
         for scalar in unicodeScalars {

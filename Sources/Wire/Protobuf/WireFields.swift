@@ -9,7 +9,7 @@
 //     repeated     once per element, each with a tag
 //     packed       all elements with one tag and length (numbers in proto3)
 //
-// PERFORMANCE. All functions are small and can be inlined, so that a tag with a constant field number becomes a single
+// All functions are small and can be inlined, so that a tag with a constant field number becomes a single
 // store. Lists are accessed through spans. A loop over the array would copy each element, which retains and releases
 // all byte slices in it, and `reversed()` would allocate an array.
 //
@@ -62,7 +62,7 @@ public struct WireSize: WireTarget {
 
     @inlinable public init() {}
 
-    /// The size of a tag does not depend on the wire type.
+    /// Adds a field's size. The wire type fills the tag's low three bits, so it doesn't affect the tag's size.
     @inlinable @inline(__always)
     public mutating func required(_ number: UInt32, _ value: some WireValue) {
         sum += varintSize(UInt64(number) << 3) + value.valueSize

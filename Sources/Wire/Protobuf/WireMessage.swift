@@ -8,10 +8,10 @@
 //     write(to:)       writes the fields from last to first        so that the length of a nested message is known
 //     merge(from:)     reads the fields in the order of the input
 //
-// CANONICAL ENCODING. A message always has the same encoding, which is also the one of Go: fields in ascending order
-// of their numbers, each number as short as possible, and zero fields omitted (or written, in those proto2 messages
-// where etcd writes them). This is necessary because members compare hashes of the store, which include encoded
-// messages, and some of these members may run etcd.
+// The encoding is canonical. A message always produces the same bytes, the same ones as in Go: fields in ascending
+// order of their numbers, each number as short as possible, and zero fields omitted (or written, in those proto2
+// messages where etcd writes them). This is necessary because members compare hashes of the store, which include
+// encoded messages, and some of these members may run etcd.
 //
 // RULES    Protobuf-M1  `measure` and `write` agree on the exact size. BackwardWriter checks this.
 //          Protobuf-M2  Decoding an encoded message results in an equal message.

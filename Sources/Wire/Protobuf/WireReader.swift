@@ -6,11 +6,11 @@
 // therefore be strict with fields that it knows: a wrong wire type is an error. But it skips unknown fields, because a
 // newer version of etcd may have written them.
 //
-// AS TOLERANT AS GO. etcd copies unknown fields of a request into the log unchanged, even if no encoder produces them.
+// etcd copies unknown fields of a request into the log unchanged, even if no encoder produces them.
 // If this reader rejected bytes that Go accepts, one request to a member that runs etcd would stop all of ours. Like
 // Go, it ignores extra bits in the tenth byte of a varint and in field numbers, and does not check numbers in a group.
 //
-// NESTING is limited, because each level is a recursive call, and a malicious message could overflow the stack. The
+// Nesting is limited, because each level is a recursive call, and a malicious message could overflow the stack. The
 // deepest valid messages are transactions inside transactions. A transaction may contain 128 operations
 // (`--max-txn-ops`), which allows 128 levels with two messages each, inside an internal request: hence the limit of
 // 300. (Many protobuf libraries stop at 100, and would reject requests that etcd accepts.) An accepted request is later
@@ -102,7 +102,7 @@ public struct WireReader: Sendable {
         return field
     }
 
-    /// The same, but the field number may be invalid.
+    /// Like `next`, but the field number may be invalid.
     @inlinable @inline(__always)
     mutating func nextTag() throws(WireError) -> WireField? {
         guard position < end else { return nil }

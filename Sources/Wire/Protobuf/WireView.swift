@@ -11,12 +11,12 @@
 // A view needs no allocation, no copy and no reference counting. It is valid as long as the buffer (Bytes-V1 in
 // ByteView.swift). To keep the message, copy it explicitly: `PutRequest(copying: view)`.
 //
-// REPEATED FIELDS. A view has a fixed size, so it cannot contain a list. Instead, a RepeatedView contains the position
+// A view has a fixed size, so it cannot contain a list. Instead, a RepeatedView contains the position
 // of the first element, the end of the message and the number of elements. A loop over it decodes the elements one by
 // one. They were all checked when the view was created, so this cannot fail. Messages nested in them are not checked
 // again; otherwise a message at level n would be checked n times.
 //
-// LIMITATION. Protobuf allows a nested message to be split into several parts, which are merged when decoding. A view
+// Protobuf allows a nested message to be split into several parts, which are merged when decoding. A view
 // cannot represent a list whose elements are in different parts, and reports an error. Messages that own their data
 // have no such limit, and no encoder produces such input.
 //
