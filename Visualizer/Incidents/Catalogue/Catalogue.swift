@@ -39,6 +39,13 @@ package final class KnownMessage: Sendable {
         case notice
     }
 
+    /// Text that identifies the message in a log line.
+    struct Phrase {
+        let text: String
+        /// Whether any program might log it, like "permission denied".
+        let isGeneric: Bool
+    }
+
     package let rank: Rank
     package let name: String
     /// How long this message can keep appearing in a healthy cluster, say after a mistyped password or a DNS delay.
@@ -51,45 +58,65 @@ package final class KnownMessage: Sendable {
     /// The names of the entries that say more about the same fault.
     package let rootCauses: [String]
     let section: String
-    let phrases: [(text: String, isCommon: Bool)]
-    private let template: String
+    let phrases: [Phrase]
+    private let titleTemplate: String
 
     fileprivate init(_ lines: [Substring], in section: String) {
-        func marked(_ mark: Character) -> [String] { lines.filter { $0.first == mark }.map { String($0.dropFirst(2)) } }
-        let head = lines[0].split(separator: ":", maxSplits: 1)
-        let words = head[0].split(separator: " ").map(String.init)
-        guard let rank = Rank(rawValue: words[0]), head.count == 2, words.count >= 2, marked("=").count == 1 else {
+        func values(marked marker: Character) -> [String] {
+            lines.filter { $0.first == marker }.map { String($0.dropFirst(2)) }
+        }
+
+        // The first line has the form "RANK NAME [GRACE SECONDS]: TITLE".
+        let heading = lines[0].split(separator: ":", maxSplits: 1)
+        let words = heading[0].split(separator: " ").map(String.init)
+        let meanings = values(marked: "=")
+        guard let rank = Rank(rawValue: words[0]), heading.count == 2, words.count >= 2, meanings.count == 1 else {
             preconditionFailure("Messages.txt: `\(lines[0])` needs a rank, a name, a title and one meaning")
         }
         self.rank = rank
         self.section = section
         name = words[1]
-        template = String(head[1].dropFirst())
+        titleTemplate = String(heading[1].dropFirst())
         graceSeconds = words.last.flatMap(Double.init) ?? 0
-        meaning = marked("=")[0]
-        causes = marked("-")
-        commands = marked("$")
-        remedy = marked("!").first
-        rootCauses = marked("+").flatMap { $0.split(separator: " ").map(String.init) }
-        phrases = marked(">").map { ($0, false) } + marked("~").map { ($0, true) }
+
+        meaning = meanings[0]
+        causes = values(marked: "-")
+        commands = values(marked: "$")
+        remedy = values(marked: "!").first
+        rootCauses = values(marked: "+").flatMap { $0.split(separator: " ").map(String.init) }
+
+        let etcdPhrases = values(marked: ">").map { Phrase(text: $0, isGeneric: false) }
+        let genericPhrases = values(marked: "~").map { Phrase(text: $0, isGeneric: true) }
+        phrases = etcdPhrases + genericPhrases
     }
 
-    private static let unknown = [
+    private static let placeholderDefaults = [
         "member": "a member", "peer": "another member", "sender": "a client", "port": "its port", "host": "a hostname",
         "certificate": "a certificate",
     ]
 
-    private var parts: [String] {
-        template.split(omittingEmptySubsequences: false) { $0 == "{" || $0 == "}" }.map(String.init)
+    /// The title split at its braces, which leaves literal text at even indexes and placeholder names at odd ones.
+    private var titleParts: [String] {
+        titleTemplate.split(omittingEmptySubsequences: false) { $0 == "{" || $0 == "}" }.map(String.init)
     }
 
-    /// The title's placeholder for whoever is at fault, such as `member` or `peer`.
-    package var subjectPlaceholder: String? { parts.count > 1 ? parts[1] : nil }
+    /// The title's placeholder for whoever is at fault, such as `member` or `peer`. Nil if it has no placeholders.
+    package var subjectPlaceholder: String? { titleParts.count > 1 ? titleParts[1] : nil }
 
     package func title(_ values: [String: String] = [:]) -> String {
-        let text = parts.enumerated().map { $0 % 2 == 0 ? $1 : values[$1] ?? Self.unknown[$1] ?? $1 }.joined()
-        let beginsWithName = template.hasPrefix("etcd") || (parts[0].isEmpty && values[parts[1]] != nil)
-        return beginsWithName ? text : text.prefix(1).uppercased() + text.dropFirst()
+        let parts = titleParts
+        var title = ""
+        for (index, part) in parts.enumerated() {
+            if index.isMultiple(of: 2) {
+                title += part
+            } else {
+                title += values[part] ?? Self.placeholderDefaults[part, default: part]
+            }
+        }
+
+        // Capitalize the title, unless that would misspell a name.
+        let startsWithName = titleTemplate.hasPrefix("etcd") || (parts[0].isEmpty && values[parts[1]] != nil)
+        return startsWithName ? title : title.prefix(1).uppercased() + title.dropFirst()
     }
 }
 
@@ -112,7 +139,7 @@ package enum Catalogue {
     /// The entries sorted by rank, most informative first.
     package static let ranked = KnownMessage.Rank.allCases.flatMap { rank in entries.filter { $0.rank == rank } }
 
-    private static let phrases = PhraseMatcher(ranked)
+    private static let matcher = PhraseMatcher(ranked)
 
     package static subscript(name: String) -> KnownMessage {
         guard let entry = entries.first(where: { $0.name == name }) else {
@@ -121,9 +148,11 @@ package enum Catalogue {
         return entry
     }
 
-    /// The entry that says the most about this line. Phrases that any program can write count only if `isAboutEtcd`.
-    package static func entry(for line: ByteView, isAboutEtcd: Bool, beginningBefore limit: Int = .max) -> KnownMessage?
-    {
-        phrases.bestMatch(in: line, withCommon: isAboutEtcd, beginningBefore: limit).map { ranked[$0] }
+    /// Returns the most informative entry with a phrase that starts before byte offset `limit` in the line, if any.
+    /// Phrases that any program might log only count if `isAboutEtcd` is set.
+    package static func entry(
+        for line: ByteView, isAboutEtcd: Bool, beginningBefore limit: Int = .max
+    ) -> KnownMessage? {
+        matcher.bestMatch(in: line, includingGeneric: isAboutEtcd, beginningBefore: limit).map { ranked[$0] }
     }
 }

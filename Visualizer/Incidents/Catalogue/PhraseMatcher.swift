@@ -8,67 +8,103 @@
 import Bytes
 
 struct PhraseMatcher: Sendable {
-    private struct Phrase {
-        /// They must occur in this order.
-        let parts: [[UInt8]]
+    /// A parsed, lowercased phrase.
+    private struct Pattern {
+        /// The pieces between the "..." wildcards. They must occur in this order.
+        let literals: [[UInt8]]
         let excluded: [UInt8]?
-        let isCommon: Bool
-        let entry: Int
+        let isGeneric: Bool
+        let entryIndex: Int
+
+        init(_ phrase: KnownMessage.Phrase, entryIndex: Int) {
+            let words = phrase.text.lowercased().split(separator: " ")
+            var pieces = words.split(separator: "...").map { Array($0.joined(separator: " ").utf8) }
+
+            let exclusionMarker = "not: ".utf8
+            if pieces.last?.starts(with: exclusionMarker) == true {
+                excluded = Array(pieces.removeLast().dropFirst(exclusionMarker.count))
+            } else {
+                excluded = nil
+            }
+            literals = pieces
+            isGeneric = phrase.isGeneric
+            self.entryIndex = entryIndex
+        }
     }
 
+    /// The window is packed into a `UInt32`, so shifting a new byte in drops the oldest one.
+    private static let windowBytes = 4
     private static let bucketBits: UInt32 = 14
-    private var buckets = [[Phrase]](repeating: [], count: 1 << bucketBits)
+    private var buckets = [[Pattern]](repeating: [], count: 1 << bucketBits)
 
     init(_ entries: [KnownMessage]) {
         for (index, entry) in entries.enumerated() {
-            for (text, isCommon) in entry.phrases {
-                var parts = text.lowercased().split(separator: " ").split(separator: "...")
-                    .map { Array($0.joined(separator: " ").utf8) }
-                let excluded =
-                    parts.last?.starts(with: "not: ".utf8) == true ? Array(parts.removeLast().dropFirst(5)) : nil
-                precondition(parts[0].count >= 4, "Messages.txt: `\(text)` must begin with four bytes or more")
-                let window = parts[0].prefix(4).reduce(0) { $0 << 8 | UInt32($1) }
-                buckets[Self.bucket(window)].append(
-                    Phrase(parts: parts, excluded: excluded, isCommon: isCommon, entry: index))
+            for phrase in entry.phrases {
+                let pattern = Pattern(phrase, entryIndex: index)
+                let prefix = pattern.literals[0].prefix(Self.windowBytes)
+                precondition(
+                    prefix.count == Self.windowBytes,
+                    "Messages.txt: `\(phrase.text)` must begin with four bytes or more")
+                let window = prefix.reduce(0) { packed, byte in packed << 8 | UInt32(byte) }
+                buckets[Self.bucket(for: window)].append(pattern)
             }
         }
     }
 
-    private static func bucket(_ window: UInt32) -> Int { Int((window &* 0x9E37_79B1) >> (32 - bucketBits)) }
-    private static func lowercased(_ byte: UInt8) -> UInt8 { byte &- 65 < 26 ? byte | 0x20 : byte }
-
-    /// The lowest index of an entry that has a phrase in this line.
-    func bestMatch(in line: ByteView, withCommon: Bool, beginningBefore limit: Int) -> Int? {
-        var best = Int.max
+    /// Returns the index of the first entry with a phrase that starts before byte offset `limit`, or nil if none does.
+    /// Phrases that any program might log are skipped unless `includingGeneric` is set.
+    func bestMatch(in line: ByteView, includingGeneric: Bool, beginningBefore limit: Int) -> Int? {
+        var bestIndex = Int.max
         var window = UInt32(0)
-        var end = 0
-        while end < line.count, end - 3 < limit {
-            window = window << 8 | UInt32(Self.lowercased(line[end]))
-            end += 1
-            let bucket = Self.bucket(window)
-            if end < 4 || buckets[bucket].isEmpty { continue }
-            for phrase in buckets[bucket] where phrase.entry < best && (withCommon || !phrase.isCommon) {
-                if Self.matches(phrase, line, at: end - 4) { best = phrase.entry }
+        var windowEnd = 0
+        while windowEnd < line.count {
+            // Slide the window forward by one byte. Its start is negative until it has filled up.
+            window = window << 8 | UInt32(Self.lowercased(line[windowEnd]))
+            windowEnd += 1
+            let windowStart = windowEnd - Self.windowBytes
+            if windowStart >= limit { break }
+
+            let bucket = Self.bucket(for: window)
+            if windowStart < 0 || buckets[bucket].isEmpty { continue }
+
+            // A match doesn't end the scan, because an entry with higher priority may match further along.
+            for pattern in buckets[bucket] where pattern.entryIndex < bestIndex {
+                guard includingGeneric || !pattern.isGeneric else { continue }
+                if Self.matches(pattern, in: line, at: windowStart) { bestIndex = pattern.entryIndex }
             }
         }
-        return best == .max ? nil : best
+        return bestIndex == .max ? nil : bestIndex
     }
 
-    private static func matches(_ phrase: Phrase, _ line: ByteView, at start: Int) -> Bool {
-        guard has(phrase.parts[0], line, at: start) else { return false }
-        var position = start + phrase.parts[0].count
-        for part in phrase.parts.dropFirst() {
-            guard let found = find(part, line, from: position) else { return false }
-            position = found + part.count
+    /// Fibonacci hashing: multiplies by about 2^32 over the golden ratio to mix the bytes, and keeps the top bits.
+    private static func bucket(for window: UInt32) -> Int { Int((window &* 0x9E37_79B1) >> (32 - bucketBits)) }
+
+    private static func lowercased(_ byte: UInt8) -> UInt8 {
+        let lowercaseBit: UInt8 = 0x20
+        let isUppercase = byte >= UInt8(ascii: "A") && byte <= UInt8(ascii: "Z")
+        return isUppercase ? byte | lowercaseBit : byte
+    }
+
+    /// Whether the first literal is exactly at `start`, the others follow it, and the excluded text is absent.
+    private static func matches(_ pattern: Pattern, in line: ByteView, at start: Int) -> Bool {
+        guard occurs(pattern.literals[0], in: line, at: start) else { return false }
+
+        var position = start + pattern.literals[0].count
+        for literal in pattern.literals.dropFirst() {
+            guard let offset = find(literal, in: line, from: position) else { return false }
+            position = offset + literal.count
         }
-        return phrase.excluded.flatMap { find($0, line, from: 0) } == nil
+
+        guard let excluded = pattern.excluded else { return true }
+        return find(excluded, in: line, from: 0) == nil
     }
 
-    private static func find(_ part: [UInt8], _ line: ByteView, from start: Int) -> Int? {
-        (start..<line.count).first { has(part, line, at: $0) }
+    private static func find(_ literal: [UInt8], in line: ByteView, from start: Int) -> Int? {
+        (start..<line.count).first { occurs(literal, in: line, at: $0) }
     }
 
-    private static func has(_ part: [UInt8], _ line: ByteView, at start: Int) -> Bool {
-        start + part.count <= line.count && part.indices.allSatisfy { lowercased(line[start + $0]) == part[$0] }
+    private static func occurs(_ literal: [UInt8], in line: ByteView, at start: Int) -> Bool {
+        guard start + literal.count <= line.count else { return false }
+        return literal.indices.allSatisfy { lowercased(line[start + $0]) == literal[$0] }
     }
 }

@@ -23,22 +23,34 @@ extension Catalogue {
     /// Markdown.
     package static var referencePage: String {
         var blocks = [introduction]
-        var section = ""
+        var currentSection = ""
         for entry in entries {
-            if entry.section != section { blocks.append("## " + entry.section) }
-            section = entry.section
-            let phrases = entry.phrases.map { phrase in
-                phrase.text.split(separator: " ").prefix { $0 != "not:" }.joined(separator: " ")
+            if entry.section != currentSection {
+                blocks.append("## " + entry.section)
+                currentSection = entry.section
             }
-            blocks += [
-                "### " + entry.title(), fenced(phrases, as: "text"), entry.meaning,
-                entry.causes.map { "- " + $0 }.joined(separator: "\n"), fenced(entry.commands, as: "sh"),
-            ]
+            blocks += markdownBlocks(for: entry)
         }
-        return blocks.filter { !$0.isEmpty }.joined(separator: "\n\n") + "\n"
+        return blocks.joined(separator: "\n\n") + "\n"
     }
 
-    private static func fenced(_ lines: [String], as language: String) -> String {
-        lines.isEmpty ? "" : (["```" + language] + lines + ["```"]).joined(separator: "\n")
+    /// Formats an entry's title, phrases, meaning, causes and commands, omitting any that it doesn't have.
+    private static func markdownBlocks(for entry: KnownMessage) -> [String] {
+        let heading = "### " + entry.title()
+        let phrases = codeBlock(entry.phrases.map(displayText), language: "text")
+        let causes = entry.causes.map { "- " + $0 }.joined(separator: "\n")
+        let commands = codeBlock(entry.commands, language: "sh")
+        return [heading, phrases, entry.meaning, causes, commands].filter { !$0.isEmpty }
+    }
+
+    /// Strips a trailing "not: TEXT", which is an instruction for the matcher rather than part of the message.
+    private static func displayText(of phrase: KnownMessage.Phrase) -> String {
+        let words = phrase.text.split(separator: " ")
+        return words.prefix { $0 != "not:" }.joined(separator: " ")
+    }
+
+    private static func codeBlock(_ lines: [String], language: String) -> String {
+        if lines.isEmpty { return "" }
+        return (["```" + language] + lines + ["```"]).joined(separator: "\n")
     }
 }

@@ -26,9 +26,9 @@ package final class Fact {
         case addRefused, promotionRefused
         // Time.
         case slowRequest, slowCall, slowFsync, slowReadIndex, lateHeartbeat
-        // Data.
-        case walRepaired, noSpace, compacted, defragStarted, defragFinished, hashMismatch, snapshotSent, revisionSeen,
-            keyChanged
+        // Storage.
+        case walRepaired, noSpace, compacted, defragStarted, defragFinished
+        case hashMismatch, snapshotSent, revisionSeen, keyChanged
         /// A fault that a test or the simulator caused on purpose.
         case injected
         /// An interval from the timeline of the traces (TraceFacts.swift).
@@ -57,6 +57,12 @@ package final class Fact {
         case otherProgram
     }
 
+    /// A named value that was extracted from a plain-text message, or supplied when the fact was created.
+    struct Field {
+        let name: String
+        let value: String
+    }
+
     package let kind: Kind
     package let file: String
     /// Counted from 1. Zero if the source has no lines.
@@ -72,19 +78,19 @@ package final class Fact {
     package internal(set) var context = Context.known
     /// Whether a member logged it as an error or worse.
     package internal(set) var isSevere = false
-    private let words: ByteSlice
+    private let messageBytes: ByteSlice
     /// The JSON object of the line. Fields are looked up on demand, because most are never needed.
     private let json: ByteSlice
-    private let captures: [(name: String, value: String)]
+    private let fields: [Field]
 
     init(
-        _ kind: Kind, _ words: ByteSlice, json: ByteSlice = ByteSlice(), captures: [(name: String, value: String)] = [],
+        _ kind: Kind, _ message: ByteSlice, json: ByteSlice = ByteSlice(), fields: [Field] = [],
         file: String, line: Int, time: Double
     ) {
         self.kind = kind
-        self.words = words
+        self.messageBytes = message
         self.json = json
-        self.captures = captures
+        self.fields = fields
         self.file = file
         self.line = line
         self.time = time
@@ -100,7 +106,8 @@ package final class Fact {
         _ kind: Kind = .measured, _ text: String, _ fields: KeyValuePairs<String, String> = [:], file: String,
         line: Int = 0, time: Double = 0, member: String = ""
     ) {
-        self.init(kind, ByteSlice(utf8: text), captures: fields.map { ($0, $1) }, file: file, line: line, time: time)
+        let fields = fields.map { Field(name: $0.key, value: $0.value) }
+        self.init(kind, ByteSlice(utf8: text), fields: fields, file: file, line: line, time: time)
         self.member = member
     }
 
@@ -112,28 +119,49 @@ package final class Fact {
     }
 
     /// Whether this is a panic or a fatal error that etcd may have written.
-    package var isCrash: Bool { context != .otherProgram && (kind == .fatal || words.view.startOfPanic != nil) }
+    package var isCrash: Bool { context != .otherProgram && (kind == .fatal || messageBytes.view.startOfPanic != nil) }
 
     /// Whether a status, or etcd's error in its place, shows that the member has no leader.
     package var lacksLeader: Bool { self["has-leader"] == "false" || self["error"]?.containsAny("no leader") == true }
 
-    /// Whether a campaign is only a pre-vote. A fact from a trace has a field for it, and etcd's log says it in words.
-    package var isPreVote: Bool { self["is-pre-vote"].map { $0 == "true" } ?? mentions(["pre-candidate"]) }
+    /// Whether a campaign is only a pre-vote, the dry run before an election.
+    package var isPreVote: Bool {
+        // A fact from a trace has a field for this, while etcd's log only says it in words.
+        if let flag = self["is-pre-vote"] { return flag == "true" }
+        return mentions(["pre-candidate"])
+    }
 
-    package var message: String { words.lossyText }
+    // MARK: - Message and fields
+
+    package var message: String { messageBytes.lossyText }
     /// The error that the line reports, or its message if it has no such field.
     package var error: String { self["error"] ?? message }
 
     package subscript(name: String) -> String? {
-        captures.first { $0.name == name }?.value ?? json.jsonField(ByteSlice(utf8: name))?.lossyText
+        if let field = fields.first(where: { $0.name == name }) { return field.value }
+        return json.jsonField(ByteSlice(utf8: name))?.lossyText
     }
 
     package func number(_ name: String) -> Int? { self[name].flatMap { Int($0) } }
-    package func duration(_ name: String) -> Double { Double(self[name].flatMap(GoValues.duration) ?? 0) / 1e9 }
 
-    /// The ID of the other member that the line is about. A member that wins an election names only itself.
-    package private(set) lazy var peer: String =
-        Self.peerFields.lazy.compactMap { self[$0] }.first ?? (kind == .leaderSeen ? self["id"] ?? "" : "")
+    /// Converts a field in Go's duration syntax, such as "150ms", to seconds. Returns zero if it's missing or invalid.
+    package func duration(_ name: String) -> Double {
+        guard let text = self[name], let nanoseconds = GoValues.duration(text) else { return 0 }
+        return Double(nanoseconds) / Timestamp.nanosecondsPerSecond
+    }
+
+    /// The ID of the other member that the line is about, or an empty string. For `leaderSeen`, it's the leader.
+    package private(set) lazy var peer: String = findPeer()
+
+    private func findPeer() -> String {
+        for name in Self.peerFields {
+            if let id = self[name] { return id }
+        }
+
+        // A member that wins an election only logs its own ID.
+        if kind == .leaderSeen, let id = self["id"] { return id }
+        return ""
+    }
 
     private static let peerFields = [
         "peer", "remote-peer-id", "peer-id", "remote-member-id", "added-peer-id", "removed-remote-peer-id",
@@ -143,81 +171,36 @@ package final class Fact {
     /// Whether the message or a field contains one of these phrases.
     package func mentions(_ phrases: [String]) -> Bool { mentions(phrases.map { ByteSlice(utf8: $0) }) }
 
-    fileprivate func mentions(_ phrases: [ByteSlice]) -> Bool {
-        phrases.contains { words.view.find($0.view) != nil || json.view.find($0.view) != nil }
+    func mentions(_ phrases: [ByteSlice]) -> Bool {
+        phrases.contains { messageBytes.view.includes($0) || json.view.includes($0) }
     }
+
+    // MARK: - Quoting
 
     /// The message, and those of its fields that a reader needs.
     package var quote: String {
-        let fields = Self.quotedFields.compactMap { name in
-            json.jsonField(ByteSlice(utf8: name)).flatMap { value -> String? in
-                // This server's errors end with advice, which assumes that the other members are healthy.
-                let end = name == "error" && self["caller"]?.containsAny(".swift") == true ? value.view.find(". ") : nil
-                return value.isEmpty
-                    ? nil : "\(name)=\(value.prefix(end ?? value.count).lossyText.abbreviated(to: 150))"
+        var parts = [message.abbreviated(to: Self.maxQuotedMessageLength)]
+        for name in Self.quotedFields {
+            guard var value = json.jsonField(ByteSlice(utf8: name)), !value.isEmpty else { continue }
+
+            // Our server follows an error with advice that assumes the other members are healthy. That may not hold
+            // during an incident, so we only quote the first sentence.
+            if name == "error", isFromSwiftServer, let sentenceEnd = value.view.find(". ") {
+                value = value.prefix(sentenceEnd)
             }
+            parts.append("\(name)=\(value.lossyText.abbreviated(to: Self.maxQuotedFieldLength))")
         }
-        return ([message.abbreviated(to: 220)] + fields).joined(separator: " ")
+        return parts.joined(separator: " ")
     }
 
+    private var isFromSwiftServer: Bool { self["caller"]?.containsAny(".swift") == true }
+
+    private static let maxQuotedMessageLength = 220
+    private static let maxQuotedFieldLength = 150
     private static let quotedFields = [
         "took", "time spent", "exceeded-duration", "clock-drift", "alarm", "name", "etcd-version", "remote-addr",
         "remote-peer-id", "peer-id", "removed-remote-peer-id", "recovered-remote-peer-id", "remote-peer-cluster-id",
         "local-member-cluster-id", "current-rev", "compact-revision", "total-bytes", "request", "response",
         "request content", "response count", "determined-cluster-version", "environment-variable", "error",
     ]
-}
-
-/// Except for `sortedByTime`, these functions expect facts that are sorted by time.
-extension [Fact] {
-    package var sortedByTime: [Fact] { sorted { $0.time < $1.time } }
-    package var longest: Fact? { self.max { $0.seconds < $1.seconds } }
-    package var totalSeconds: Double { reduce(0) { $0 + $1.seconds } }
-    /// From the first fact to the last, in seconds.
-    package var timeSpan: Double { (last?.time ?? 0) - (first?.time ?? 0) }
-    package var members: [String] { Set(lazy.map(\.member)).sorted() }
-
-    package func of(_ member: String) -> [Fact] { filter { $0.member == member } }
-    package func lasting(_ seconds: Double) -> [Fact] { filter { $0.seconds >= seconds } }
-
-    package func mentioning(_ phrases: String...) -> [Fact] {
-        let phrases = phrases.map { ByteSlice(utf8: $0) }
-        return filter { $0.mentions(phrases) }
-    }
-
-    package func between(_ start: Double, _ end: Double) -> [Fact] {
-        start > end ? [] : Array(self[count(before: start)..<count(before: end.nextUp)])
-    }
-
-    package func last(before time: Double) -> Fact? { self[..<count(before: time)].last }
-    package func first(after time: Double) -> Fact? { self[count(before: time.nextUp)...].first }
-
-    private func count(before time: Double) -> Int {
-        var (low, high) = (0, count)
-        while low < high {
-            let middle = (low + high) / 2
-            if self[middle].time < time { low = middle + 1 } else { high = middle }
-        }
-        return low
-    }
-
-    /// Splits the facts wherever more than `gap` seconds pass between two of them.
-    package func bursts(gap: Double) -> [[Fact]] {
-        var bursts: [[Fact]] = []
-        for (index, fact) in enumerated() {
-            if index == 0 || fact.time - self[index - 1].time > gap { bursts.append([]) }
-            bursts[bursts.count - 1].append(fact)
-        }
-        return bursts
-    }
-
-    /// One fact for each delay. When a delay ends, everything that waited is reported at once.
-    package var distinctDelays: [Fact] { bursts(gap: 0.05).compactMap(\.longest) }
-
-    /// The largest group first. Facts without a key are left out.
-    package func grouped<Key: Hashable & Comparable>(by key: (Fact) -> Key?) -> [(key: Key, facts: [Fact])] {
-        var groups: [Key: [Fact]] = [:]
-        for fact in self { if let key = key(fact) { groups[key, default: []].append(fact) } }
-        return groups.map { ($0, $1) }.sorted { ($1.facts.count, $0.key) < ($0.facts.count, $1.key) }
-    }
 }

@@ -17,87 +17,153 @@ import Identifiers
 import TLS
 
 extension Evidence {
+    /// A member that responded to our status request.
+    private struct LiveMember {
+        let client: EtcdCaller
+        let run: ProcessRun
+        let revision: Revision
+    }
+
     mutating func queryEndpoints(_ endpoints: [String]) throws(ClientSettingsError) {
-        let variables = Dictionary(ThisProcess.environment.map { ($0.name, $0.value) }) { first, _ in first }
-        let variable = { (name: String) in variables["ETCDCTL_" + name] ?? "" }
-        var settings = ClientSettings(endpoints: endpoints)
-        settings.tls = TLSFiles(certificate: variable("CERT"), key: variable("KEY"), trustedCA: variable("CACERT"))
-        settings.requestTimeout = settings.connectTimeout
-        let login = variable("USER").split(separator: ":", maxSplits: 1).map(String.init)
-        if let name = login.first { settings.user = (name, login.count > 1 ? login[1] : variable("PASSWORD")) }
-        let cluster = try EtcdCaller(settings)
+        let cluster = try EtcdCaller(Self.clientSettings(for: endpoints))
         defer { cluster.close() }
-        var answering: [(client: EtcdCaller, run: ProcessRun, revision: Revision)] = []
+
+        var liveMembers: [LiveMember] = []
         for endpoint in endpoints {
             let client = try cluster.only(endpoint)
             do {
                 let status = try client.call(StatusRequest())
-                answering.append((client, add(status, from: client, at: endpoint), status.header?.revision ?? .zero))
+                let run = addRun(for: status, at: endpoint)
+                addMemberList(from: client, at: endpoint, to: run)
+                addMetrics(from: client, at: endpoint)
+                liveMembers.append(LiveMember(client: client, run: run, revision: status.header?.revision ?? .zero))
             } catch {
-                let text = "no response: \(error)"
-                let words = ByteSlice(utf8: "\(error)")
-                let fact = Fact(.status, text, ["error": text], file: endpoint, time: Self.now, member: endpoint)
-                externalFacts.append(fact)
-                warnings.append(fact.classified(as: Catalogue.entry(for: words.view, isAboutEtcd: true)))
+                addFailure("\(error)", at: endpoint)
             }
         }
+        Self.compareHashes(of: liveMembers)
+    }
+
+    private static func clientSettings(for endpoints: [String]) -> ClientSettings {
+        let environment = ThisProcess.environment
+        func variable(_ name: String) -> String { environment.first { $0.name == "ETCDCTL_" + name }?.value ?? "" }
+
+        var settings = ClientSettings(endpoints: endpoints)
+        settings.tls = TLSFiles(certificate: variable("CERT"), key: variable("KEY"), trustedCA: variable("CACERT"))
+        settings.requestTimeout = settings.connectTimeout
+
+        // The user is either "name:password", or just a name with the password in its own variable.
+        let login = variable("USER").split(separator: ":", maxSplits: 1).map(String.init)
+        if let name = login.first {
+            let password = login.count > 1 ? login[1] : variable("PASSWORD")
+            settings.user = (name, password)
+        }
+        return settings
+    }
+
+    /// Records a mismatch for each member whose hash isn't shared by a majority of the comparable members.
+    private static func compareHashes(of members: [LiveMember]) {
         var request = HashKVRequest()
-        request.revision = answering.map(\.revision).min() ?? .zero
-        let hashes = answering.compactMap { member in (try? member.client.call(request)).map { (member.run, $0) } }
-        // Hashes are comparable only within one cluster, and if the members have compacted up to the same revision.
-        for (run, reply) in hashes {
-            let comparable = hashes.filter {
-                $0.1.compactRevision == reply.compactRevision && $0.1.header?.clusterID == reply.header?.clusterID
+        request.revision = members.map(\.revision).min() ?? .zero
+        var results: [(run: ProcessRun, response: HashKVResponse)] = []
+        for member in members {
+            if let response = try? member.client.call(request) { results.append((member.run, response)) }
+        }
+
+        for (run, response) in results {
+            // Hashes are only comparable within one cluster, between members that compacted to the same revision.
+            let comparable = results.map(\.response).filter {
+                $0.compactRevision == response.compactRevision && $0.header?.clusterID == response.header?.clusterID
             }
-            guard comparable.count(where: { $0.1.hash == reply.hash }) * 2 <= comparable.count else { continue }
-            let text = "hash \(reply.hash) at revision \(request.revision) differs from the majority's"
-            run.facts.append(Fact(.hashMismatch, text, ["own": "true"], file: run.facts[0].file, time: run.end))
+            let agreeingCount = comparable.count { $0.hash == response.hash }
+            if agreeingCount * 2 > comparable.count { continue }
+
+            // The "own" field says that this member's data differs, rather than a peer's that it's reporting on.
+            let text = "hash \(response.hash) at revision \(request.revision) differs from the majority's"
+            run.addFact(.hashMismatch, text, ["own": "true"], from: run.facts[0].file)
         }
     }
 
-    private static var now: Double { Double(SystemClock.wallNanoseconds) / 1e9 }
+    /// Records a failed status request, along with the catalogue's explanation of the error.
+    private mutating func addFailure(_ error: String, at endpoint: String) {
+        let text = "no response: \(error)"
+        let errorBytes = ByteSlice(utf8: error)
+        let fact = Fact(.status, text, ["error": text], file: endpoint, time: Timestamp.now, member: endpoint)
+        externalFacts.append(fact)
+        warnings.append(fact.classified(as: Catalogue.entry(for: errorBytes.view, isAboutEtcd: true)))
+    }
 
-    private mutating func add(_ status: StatusResponse, from client: EtcdCaller, at endpoint: String) -> ProcessRun {
+    /// Adds and returns a run that holds the member's identity, Raft state and active alarms.
+    private mutating func addRun(for status: StatusResponse, at endpoint: String) -> ProcessRun {
         let run = ProcessRun()
         run.id = "\(status.header?.memberID ?? .none)"
         run.member = endpoint
-        run.end = Self.now
-        func add(_ kind: Fact.Kind, _ text: String, _ fields: KeyValuePairs<String, String> = [:]) {
-            run.facts.append(Fact(kind, text, fields, file: endpoint, time: run.end))
-        }
-        let leader = status.leader == .none ? "no leader" : "leader \(status.leader)"
+        run.end = Timestamp.now
+
         let cluster = "\(status.header?.clusterID ?? .none)"
-        add(.identified, "member \(run.id) of cluster \(cluster)", ["cluster-id": cluster])
-        add(
-            .status, "\(leader), term \(status.raftTerm), index \(status.raftIndex)",
-            [
-                "term": "\(status.raftTerm)", "index": "\(status.raftIndex)", "is-learner": "\(status.isLearner)",
-                "has-leader": "\(status.leader != .none)",
-            ])
-        statuses.append(MemberStatus(status, from: endpoint))
-        for error in status.errors where error.containsAny("NOSPACE", "CORRUPT") {
-            add(error.containsAny("NOSPACE") ? .noSpace : .hashMismatch, error)
+        run.addFact(.identified, "member \(run.id) of cluster \(cluster)", ["cluster-id": cluster], from: endpoint)
+
+        let leader = status.leader == .none ? "no leader" : "leader \(status.leader)"
+        let fields: KeyValuePairs = [
+            "term": "\(status.raftTerm)",
+            "index": "\(status.raftIndex)",
+            "is-learner": "\(status.isLearner)",
+            "has-leader": "\(status.leader != .none)",
+        ]
+        run.addFact(.status, "\(leader), term \(status.raftTerm), index \(status.raftIndex)", fields, from: endpoint)
+
+        // etcd's status API reports alarms as strings.
+        for error in status.errors {
+            if error.containsAny("NOSPACE") {
+                run.addFact(.noSpace, error, from: endpoint)
+            } else if error.containsAny("CORRUPT") {
+                run.addFact(.hashMismatch, error, from: endpoint)
+            }
         }
-        let members = (try? client.call(MemberListRequest()))?.members ?? []
+
+        statuses.append(MemberStatus(status, from: endpoint))
+        runs.append(run)
+        return run
+    }
+
+    /// Records the cluster's membership as this endpoint sees it, unless the request fails.
+    private mutating func addMemberList(from client: EtcdCaller, at endpoint: String, to run: ProcessRun) {
+        guard let members = try? client.call(MemberListRequest()).members else { return }
+
+        // List the voters the way Raft logs them, as decimal IDs.
         let voters = members.filter { !$0.isLearner }.map { "\($0.id.rawValue)" }.joined(separator: " ")
-        if !voters.isEmpty { add(.configuration, "lists \(members.count) members", ["voters": voters]) }
+        if !voters.isEmpty {
+            run.addFact(.configuration, "lists \(members.count) members", ["voters": voters], from: endpoint)
+        }
+
         for member in members where !member.name.isEmpty {
             let urls = member.peerURLs.joined(separator: ",")
-            add(
-                .memberAdded, "lists \(member.name)",
-                ["peer": "\(member.id)", "name": member.name, "added-peer-peer-urls": urls])
+            let fields: KeyValuePairs = ["peer": "\(member.id)", "name": member.name, "added-peer-peer-urls": urls]
+            run.addFact(.memberAdded, "lists \(member.name)", fields, from: endpoint)
             clientURLs[member.name] = member.clientURLs.first
         }
+    }
+
+    /// Scrapes /metrics, which is served over HTTP at the same address as the gRPC API.
+    private mutating func addMetrics(from client: EtcdCaller, at endpoint: String) {
         let tls = try? client.settings.tlsContext(for: "http/1.1")
-        let pages = HTTPClient(to: client.channel.addresses[0], tls: tls, on: client.loop)
-        defer { pages.close() }
-        let reply = client.wait { pages.fetch("GET", "/metrics", timeout: client.settings.requestTimeout, done: $0) }
-        if case .reply(_, _, let body) = reply, let page = MetricsScrape(body, file: endpoint + "/metrics") {
-            metrics.append(page)
+        let http = HTTPClient(to: client.channel.addresses[0], tls: tls, on: client.loop)
+        defer { http.close() }
+
+        let result = client.wait { http.fetch("GET", "/metrics", timeout: client.settings.requestTimeout, done: $0) }
+        if case .reply(_, _, let body) = result, let scrape = MetricsScrape(body, file: endpoint + "/metrics") {
+            metrics.append(scrape)
         } else {
             sourceErrors.append("\(endpoint) did not return its metrics")
         }
-        runs.append(run)
-        return run
+    }
+}
+
+extension ProcessRun {
+    /// Appends a fact that cites the endpoint and carries the time of its status response.
+    fileprivate func addFact(
+        _ kind: Fact.Kind, _ text: String, _ fields: KeyValuePairs<String, String> = [:], from endpoint: String
+    ) {
+        facts.append(Fact(kind, text, fields, file: endpoint, time: end))
     }
 }

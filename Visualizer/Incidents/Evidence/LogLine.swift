@@ -17,19 +17,37 @@
 import Bytes
 
 struct LogLine {
-    var prefix: ByteSlice
-    var timestamp: Timestamp?
-    /// The first letter of the level, in lower case. A question mark if the format has no levels.
-    var level = UInt8(ascii: "i")
-    /// The package that wrote the line, such as `wal`.
-    var origin = ByteSlice()
-    var message: ByteSlice
-    var json = ByteSlice()
+    /// A log level, stored as its lowercase initial, which is all that the legacy format records.
+    private struct Level: Equatable {
+        let initial: UInt8
+
+        static let info = Level(initial: UInt8(ascii: "i"))
+        static let warning = Level(initial: UInt8(ascii: "w"))
+        static let error = Level(initial: UInt8(ascii: "e"))
+        static let critical = Level(initial: UInt8(ascii: "c"))
+        static let panic = Level(initial: UInt8(ascii: "p"))
+        static let fatal = Level(initial: UInt8(ascii: "f"))
+        static let unknown = Level(initial: UInt8(ascii: "?"))
+    }
+
+    /// The text that a log collector put in front of etcd's output.
+    let prefix: ByteSlice
+    let message: ByteSlice
+    private(set) var timestamp: Timestamp?
+    /// The structured fields as a JSON object, possibly truncated. Empty if the line has none.
+    private(set) var json = ByteSlice()
+    private var level = Level.info
+    /// The package or source file that wrote the line, such as `wal`.
+    private var caller = ByteSlice()
 
     init?(_ line: ByteSlice) {
-        let formats = Self.json(line) ?? Self.console(line) ?? Self.old(line) ?? Self.journal(line)
-        guard let found = formats ?? Self.election(line) else { return nil }
-        self = found
+        for parse in Self.parsers {
+            if let parsed = parse(line) {
+                self = parsed
+                return
+            }
+        }
+        return nil
     }
 
     private init(prefix: ByteSlice, message: ByteSlice) {
@@ -37,133 +55,172 @@ struct LogLine {
         self.message = message
     }
 
-    /// Fatal, panic, or the critical level of 3.4.
-    var isFatal: Bool { "fpc".utf8.contains(level) }
-    var isSevere: Bool { isFatal || level == UInt8(ascii: "e") }
-    var isWarning: Bool { level == UInt8(ascii: "w") }
+    var isFatal: Bool { level == .fatal || level == .panic || level == .critical }
+    var isSevere: Bool { isFatal || level == .error }
+    var isWarning: Bool { level == .warning }
 
     /// Many programs use the same logger, so an error counts as etcd's only if one of its packages wrote it, or
     /// if the stack of a fatal line leads through etcd's server.
     var isFromServer: Bool {
-        if isFatal, let stack = json.jsonField("stacktrace"), stack.view.find("go.etcd.io/etcd/server") != nil {
+        if isFatal, let stack = json.jsonField("stacktrace"), stack.view.includes("go.etcd.io/etcd/server") {
             return true
         }
-        return Self.packages.contains { origin.view.starts(with: $0.view) }
+        return Self.serverPackagePrefixes.contains { caller.view.starts(with: $0.view) }
     }
 
-    private static let packages: [ByteSlice] = [
+    private static let serverPackagePrefixes: [ByteSlice] = [
         "etcd", "Etcd", "embed", "raft", "wal", "snap", "backend", "mvcc", "membership", "lease", "storage", "schema",
         "version", "fileutil", "pkg/", "v3@", "v3rpc", "bbolt", "transport", "apply", "txn", "verify",
         "netutil",
     ]
 
-    private static func json(_ line: ByteSlice) -> LogLine? {
+    // MARK: - Log formats
+
+    private static let parsers: [@Sendable (ByteSlice) -> LogLine?] = [
+        parseJSON, parseConsole, parseLegacyRaft, parseLegacy, parseJournal, parseElectionMessage,
+    ]
+
+    private static func parseJSON(_ line: ByteSlice) -> LogLine? {
         guard let start = line.view.find("{\"") else { return nil }
         let json = line.dropFirst(start).trimmed
         guard let message = json.jsonField("msg"), let time = json.jsonField("ts") else { return nil }
-        var found = LogLine(prefix: line.prefix(start), message: message)
-        found.timestamp = Timestamp(time.view) ?? Timestamp(number: time.lossyText)
-        if let level = json.jsonField("level"), !level.isEmpty { found.level = level[0] }
-        found.origin = json.jsonField("caller") ?? ByteSlice()
-        found.json = json
-        return found
+
+        var parsed = LogLine(prefix: line.prefix(start), message: message)
+        parsed.timestamp = Timestamp(time.view) ?? Timestamp(number: time.lossyText)
+        if let levelName = json.jsonField("level"), !levelName.isEmpty { parsed.level = Level(initial: levelName[0]) }
+        parsed.caller = json.jsonField("caller") ?? ByteSlice()
+        parsed.json = json
+        return parsed
     }
 
-    /// A terminal or a web page may have turned the tabs into spaces.
-    private static func console(_ line: ByteSlice) -> LogLine? {
+    private static let consoleLevelNames = ["debug", "info", "warn", "error", "panic", "fatal"]
+
+    /// Parses "TIME LEVEL [LOGGER] CALLER MESSAGE [JSON]".
+    private static func parseConsole(_ line: ByteSlice) -> LogLine? {
         let text = line.view
-        guard let suffix = text.find(".go:") ?? text.find(".swift:"),
-            let (start, stamp) = Timestamp.last(in: text.prefix(suffix))
-        else { return nil }
-        // The time, the level, perhaps the name of a logger, and the caller.
-        let words = line[start..<suffix].lossyText.split(whereSeparator: \.isWhitespace)
-        guard (3...4).contains(words.count), let level = levels.first(where: { $0 == words[1].lowercased() }),
-            let end = (suffix..<text.count).first(where: { text[$0] <= UInt8(ascii: " ") })
-        else { return nil }
-        let fields = text.find("\t{\"", from: end) ?? text.find(" {\"", from: end) ?? text.count
-        var found = LogLine(prefix: line.prefix(start), message: line[end..<fields].trimmed)
-        found.timestamp = stamp
-        found.level = Array(level.utf8)[0]
-        (found.origin, found.json) = (ByteSlice(utf8: String(words[words.count - 1])), line.dropFirst(fields).trimmed)
-        return found
+        guard let extensionStart = text.find(".go:") ?? text.find(".swift:") else { return nil }
+        guard let (start, timestamp) = Timestamp.last(in: text.prefix(extensionStart)) else { return nil }
+
+        let columns = line[start..<extensionStart].lossyText.split(whereSeparator: \.isWhitespace)
+        guard (3...4).contains(columns.count), let caller = columns.last else { return nil }
+        let levelName = columns[1].lowercased()
+        guard consoleLevelNames.contains(levelName), let initial = levelName.utf8.first else { return nil }
+
+        // The message runs from the end of the caller to the JSON fields, if there are any.
+        let callerEnd = (extensionStart..<text.count).first { text[$0].isSpaceOrControl }
+        guard let callerEnd else { return nil }
+        let jsonStart = text.find("\t{\"", from: callerEnd) ?? text.find(" {\"", from: callerEnd)
+        let messageEnd = jsonStart ?? text.count
+
+        var parsed = LogLine(prefix: line.prefix(start), message: line[callerEnd..<messageEnd].trimmed)
+        parsed.timestamp = timestamp
+        parsed.level = Level(initial: initial)
+        parsed.caller = ByteSlice(utf8: String(caller))
+        parsed.json = line.dropFirst(messageEnd).trimmed
+        return parsed
     }
 
-    private static let levels = ["debug", "info", "warn", "error", "panic", "fatal"]
-
-    private static func old(_ line: ByteSlice) -> LogLine? {
+    /// Parses "raftTIME LEVEL: MESSAGE", which we recognize by "raft" running into the first digit of the year.
+    private static func parseLegacyRaft(_ line: ByteSlice) -> LogLine? {
         let text = line.view
-        if let start = text.find("raft2"), let stamp = Timestamp(text.dropFirst(start + 4)),
-            let colon = text.find(": ", from: start)
-        {
-            var found = LogLine(prefix: line.prefix(start), message: line.dropFirst(colon + 2))
-            found.timestamp = stamp
-            found.origin = "raft"
-            return found
-        }
-        var from = 0
-        while let bar = text.find(" | ", from: from) {
-            from = bar + 3
-            // The time has 26 bytes, and a space and the level follow.
-            guard bar >= 28, let stamp = Timestamp(text[(bar - 28)..<bar]) else { continue }
-            let body = text.find(": ", from: from).map { $0 + 2 } ?? from
-            var found = LogLine(prefix: line.prefix(bar - 28), message: line.dropFirst(body))
-            found.timestamp = stamp
-            found.level = text[bar - 1] | 0x20
-            found.origin = line[from..<body]
-            return found
+        guard let start = text.find("raft2"),
+            let timestamp = Timestamp(text.dropFirst(start + "raft".utf8.count)),
+            let messageStart = text.offset(after: ": ", from: start)
+        else { return nil }
+
+        var parsed = LogLine(prefix: line.prefix(start), message: line.dropFirst(messageStart))
+        parsed.timestamp = timestamp
+        parsed.caller = "raft"
+        return parsed
+    }
+
+    /// Parses "TIME LEVEL | PACKAGE: MESSAGE".
+    private static func parseLegacy(_ line: ByteSlice) -> LogLine? {
+        let timeAndLevelLength = "2026-12-21 07:51:45.425012 W".utf8.count
+        let lowercaseBit: UInt8 = 0x20
+        let text = line.view
+
+        // The collector's prefix can contain a bar too, so look for one that follows a timestamp.
+        var afterBar = 0
+        while let bar = text.find(" | ", from: afterBar) {
+            afterBar = bar + " | ".utf8.count
+            let start = bar - timeAndLevelLength
+            guard start >= 0, let timestamp = Timestamp(text[start..<bar]) else { continue }
+
+            let messageStart = text.offset(after: ": ", from: afterBar) ?? afterBar
+            var parsed = LogLine(prefix: line.prefix(start), message: line.dropFirst(messageStart))
+            parsed.timestamp = timestamp
+            parsed.level = Level(initial: text[bar - 1] | lowercaseBit)
+            parsed.caller = line[afterBar..<messageStart]
+            return parsed
         }
         return nil
     }
 
-    /// Under systemd, 3.4 leaves time, level and package to the journal.
-    private static func journal(_ line: ByteSlice) -> LogLine? {
-        guard let start = line.view.find(" etcd[") ?? line.view.find(" etcd: "),
-            let end = line.view.find(": "), start < end, line.view.prefix(start).containsTimeOfDay
-        else { return nil }
-        var found = LogLine(prefix: line.prefix(end + 2), message: line.dropFirst(end + 2))
-        found.level = UInt8(ascii: "?")
-        found.origin = "etcd"
-        if found.message.view.startOfPanic == 0 { found.level = UInt8(ascii: "p") }
-        return found
+    /// Parses "TIME HOST etcd[PID]: MESSAGE". Under systemd, etcd 3.4 logs only the message and leaves the rest to
+    /// the journal.
+    private static func parseJournal(_ line: ByteSlice) -> LogLine? {
+        let text = line.view
+        guard let tagStart = text.find(" etcd[") ?? text.find(" etcd: ") else { return nil }
+        guard let colon = text.find(": "), tagStart < colon, text.prefix(tagStart).containsTimeOfDay else { return nil }
+
+        let messageStart = colon + ": ".utf8.count
+        var parsed = LogLine(prefix: line.prefix(messageStart), message: line.dropFirst(messageStart))
+        parsed.level = parsed.message.view.startOfPanic == 0 ? .panic : .unknown
+        parsed.caller = "etcd"
+        return parsed
     }
 
-    /// A program that embeds etcd, or a collector of logs, may have a format of its own.
-    private static func election(_ line: ByteSlice) -> LogLine? {
+    /// The fallback for custom formats, such as those of programs that embed etcd. Raft's election messages are
+    /// distinctive enough to find anywhere, since they include a member ID and end with "at term N".
+    private static func parseElectionMessage(_ line: ByteSlice) -> LogLine? {
         let text = line.view
-        guard let term = text.find(" at term "),
-            let start = (0..<term).first(where: { MessagePattern.isElection(text.dropFirst($0)) })
+        guard let termLabel = text.find(" at term "),
+            let start = (0..<termLabel).first(where: { MessagePattern.isElection(text.dropFirst($0)) })
         else { return nil }
-        let end = (term + 9..<text.count).first { text.digits($0, 1) == nil } ?? text.count
-        guard start < end else { return nil }
-        var found = LogLine(prefix: line.prefix(start), message: line[start..<end])
-        found.timestamp = Timestamp.last(in: text)?.stamp
-        found.origin = "raft"
-        return found
+
+        var end = termLabel + " at term ".utf8.count
+        while end < text.count, text[end].isDecimalDigit { end += 1 }
+
+        var parsed = LogLine(prefix: line.prefix(start), message: line[start..<end])
+        parsed.timestamp = Timestamp.last(in: text)?.timestamp
+        parsed.caller = "raft"
+        return parsed
     }
+
 
     /// The part of a prefix that is the same in all lines of one program on one machine. Its first word names the
     /// pod, the container or the host. Empty if the prefix names none of them.
     static func sourceName(in prefix: ByteSlice) -> String {
         if prefix.isEmpty { return "" }
         let words = prefix.lossyText.split(whereSeparator: \.isWhitespace)
+
         if let pod = words.first, pod.hasPrefix("[pod/") {
-            return pod.dropFirst(5).split(separator: "/").joined(separator: " ")
+            return pod.dropFirst("[pod/".count).split(separator: "/").joined(separator: " ")
         }
-        let container = prefix.view.find("| ").flatMap { prefix.prefix($0).lossyText.split(separator: " ").last }
-        // The single letter before a bar is a level.
-        if let container, container.count > 1, isName(container) { return String(container) }
+
+        // Docker Compose: "CONTAINER | ". A single letter before the bar is a log level instead.
+        if let bar = prefix.view.find("| "), let container = prefix.prefix(bar).lossyText.split(separator: " ").last {
+            if container.count > 1, isName(container) { return String(container) }
+        }
+
         let isSyslog = Timestamp(syslog: prefix.view, before: 0) != nil
-        guard let tag = words.firstIndex(where: { $0.hasSuffix("]:") || (isSyslog && $0.hasSuffix(":")) }), tag > 0,
-            isName(words[tag - 1])
-        else { return "" }
-        return "\(words[tag - 1]) \(words[tag].prefix { $0 != "[" && $0 != ":" })"
+        let tagIndex = words.firstIndex { $0.hasSuffix("]:") || (isSyslog && $0.hasSuffix(":")) }
+        guard let tagIndex, tagIndex > 0 else { return "" }
+        let host = words[tagIndex - 1]
+        let program = words[tagIndex].prefix { $0 != "[" && $0 != ":" }
+        return isName(host) ? "\(host) \(program)" : ""
     }
 
     /// Whether this word is anything else than a part of a date or a time. An IP address is a name.
     private static func isName(_ word: Substring) -> Bool {
         let isNumeric = word.allSatisfy { $0.isNumber || "-/:.,+TZ[]".contains($0) }
-        return isNumeric
-            ? word.count { $0 == "." } == 3 : !(Timestamp.months + ["UTC", "AM", "PM"]).contains(String(word))
+        if isNumeric {
+            let isIPv4Address = word.count { $0 == "." } == 3
+            return isIPv4Address
+        }
+        let dateWords = Timestamp.months + ["UTC", "AM", "PM"]
+        return !dateWords.contains(String(word))
     }
 }
 

@@ -11,7 +11,15 @@ import EtcdAPI
 import Identifiers
 
 package struct MemberStatus {
-    package enum Kind { case reply, hash, row }
+    /// Where a status came from, which determines the fields it has.
+    package enum Kind {
+        /// A full status response, live or as JSON.
+        case reply
+        /// The JSON output of `endpoint hashkv`.
+        case hash
+        /// A row of the status table.
+        case row
+    }
 
     package let fact: Fact
     /// Empty if the output does not have it.
@@ -32,7 +40,11 @@ package struct MemberStatus {
     package private(set) var hash: (value: String, revisions: String)?
 
     package var member: String { fact.member }
-    package var kind: Kind { hash != nil ? .hash : revision != nil ? .reply : .row }
+
+    package var kind: Kind {
+        if hash != nil { return .hash }
+        return revision != nil ? .reply : .row
+    }
 
     private init(_ text: String, id: String, endpoint: String, file: String, line: Int = 0) {
         self.fact = Fact(.measured, text, file: file, line: line)
@@ -43,93 +55,143 @@ package struct MemberStatus {
     init(_ reply: StatusResponse, from endpoint: String) {
         let id = reply.header?.memberID ?? .none
         let revision = reply.header?.revision ?? .zero
+        let clusterID = reply.header?.clusterID ?? .none
         let text =
-            "cluster \(reply.header?.clusterID ?? .none) revision=\(revision) raftTerm=\(reply.raftTerm) raftAppliedIndex=\(reply.raftAppliedIndex)"
+            "cluster \(clusterID) revision=\(revision) raftTerm=\(reply.raftTerm) "
+            + "raftAppliedIndex=\(reply.raftAppliedIndex)"
         self.init(text, id: "\(id)", endpoint: endpoint, file: endpoint)
-        cluster = "\(reply.header?.clusterID ?? .none)"
+
+        cluster = "\(clusterID)"
         isLeader = reply.leader == id
         isLive = true
-        term = Int("\(reply.raftTerm)") ?? 0
-        self.revision = Int("\(revision)")
-        index = Int("\(reply.raftIndex)")
-        applied = Int("\(reply.raftAppliedIndex)").flatMap { $0 > 0 ? $0 : nil }
+        term = Int(exactly: reply.raftTerm.rawValue) ?? 0
+        self.revision = Int(exactly: revision.rawValue)
+        index = Int(exactly: reply.raftIndex.rawValue)
+        if reply.raftAppliedIndex != .zero { applied = Int(exactly: reply.raftAppliedIndex.rawValue) }
     }
+
+    /// Anything larger is assumed to be a server log rather than a terminal transcript, and isn't searched.
+    private static let maxTranscriptBytes = 16 << 20
 
     /// A text of more than 16 MiB is a log, not a copy of a terminal.
     static func all(in text: ByteSlice, file: String) -> [MemberStatus] {
-        text.count > 1 << 24 ? [] : replies(in: text, file: file) + rows(in: text, file: file)
+        guard text.count <= maxTranscriptBytes else { return [] }
+        return jsonReplies(in: text, file: file) + tableRows(in: text, file: file)
     }
 
     // MARK: JSON
 
-    /// Each reply begins with the ID of the cluster, and its endpoint comes just before.
-    private static func replies(in text: ByteSlice, file: String) -> [MemberStatus] {
-        var found = [MemberStatus]()
-        var previous = 0
-        var line = 1
-        var next = text.view.find("\"cluster_id\"")
-        while let start = next {
-            next = text.view.find("\"cluster_id\"", from: start + 1)
-            line += (previous..<start).count { text[$0] == 10 }
-            let endpoint = text[max(previous, start - 300)..<start].jsonField("Endpoint")?.lossyText ?? ""
-            let json = text[start..<min(next ?? text.count, start + 1000)]
-            if let status = MemberStatus(json: json, endpoint: endpoint, file: file, line: line) {
-                found.append(status)
+    // How far a reply may extend around its cluster ID. The limits leave room for indentation, while keeping a
+    // truncated reply from picking up fields in distant, unrelated text.
+    private static let maxBytesBeforeClusterID = 300
+    private static let maxBytesAfterClusterID = 1000
+
+    /// Finds replies by their "cluster_id" field, which comes after the endpoint and before everything else:
+    ///
+    ///     {"Endpoint":"10.0.0.1:2379","Status":{"header":{"cluster_id":17,"member_id":42,...
+    private static func jsonReplies(in text: ByteSlice, file: String) -> [MemberStatus] {
+        var statuses: [MemberStatus] = []
+        var lineNumber = 1
+        var previousStart = 0
+        var nextStart = text.view.find("\"cluster_id\"")
+        while let start = nextStart {
+            nextStart = text.view.find("\"cluster_id\"", from: start + 1)
+            lineNumber += (previousStart..<start).count { text[$0] == UInt8(ascii: "\n") }
+
+            let endpointSearchStart = max(previousStart, start - maxBytesBeforeClusterID)
+            let endpoint = text[endpointSearchStart..<start].jsonField("Endpoint")?.lossyText ?? ""
+            let end = min(nextStart ?? text.count, start + maxBytesAfterClusterID)
+            let fields = NumericFields(json: text[start..<end])
+            if let status = MemberStatus(fields: fields, endpoint: endpoint, file: file, line: lineNumber) {
+                statuses.append(status)
             }
-            previous = start
+            previousStart = start
         }
-        return found
+        return statuses
     }
 
-    private init?(json: ByteSlice, endpoint: String, file: String, line: Int) {
+    /// Reads numbers from a JSON fragment. Each accessor returns nil if the field is missing.
+    private struct NumericFields {
+        /// No real counter gets this large. Rejecting such values leaves headroom for arithmetic on the rest.
+        private static let counterLimit = 1 << 62
+
+        let json: ByteSlice
+
         func digits(_ name: ByteSlice) -> String? {
             json.jsonField(name).map { String($0.lossyText.prefix(while: \.isNumber)) }
         }
-        func number(_ name: ByteSlice) -> Int? { digits(name).flatMap { Int($0) }.flatMap { $0 < 1 << 62 ? $0 : nil } }
-        func identity(_ name: ByteSlice) -> String? {
-            digits(name).flatMap { UInt64($0) }.map { String($0, radix: 16) }
+
+        func number(_ name: ByteSlice) -> Int? {
+            guard let text = digits(name), let value = Int(text), value < Self.counterLimit else { return nil }
+            return value
         }
-        let compacted = digits("compact_revision")
-        guard let id = identity("member_id"), let revision = number("revision"),
-            number("raftIndex") != nil || compacted != nil
-        else { return nil }
-        let shown: [ByteSlice] = ["cluster_id", "revision", "raftTerm", "raftIndex", "raftAppliedIndex", "hash"]
-        let text = shown.compactMap { name in digits(name).map { "\(name.lossyText)=\($0)" } }.joined(separator: " ")
-        self.init(text, id: id, endpoint: endpoint, file: file, line: line)
-        cluster = identity("cluster_id")
-        isLeader = identity("leader") == id
-        lacksLeader = identity("leader") == "0"
-        term = number("raft_term") ?? 0
+
+        /// Converts a decimal ID to hex, the form that logs use.
+        func hexID(_ name: ByteSlice) -> String? {
+            guard let text = digits(name), let id = UInt64(text) else { return nil }
+            return String(id, radix: 16)
+        }
+    }
+
+    private static let quotedFields: [ByteSlice] = [
+        "cluster_id", "revision", "raftTerm", "raftIndex", "raftAppliedIndex", "hash",
+    ]
+
+    private init?(fields: NumericFields, endpoint: String, file: String, line: Int) {
+        guard let id = fields.hexID("member_id"), let revision = fields.number("revision") else { return nil }
+
+        // Every etcd response has the same header, so also require a field from a status or hash response.
+        let raftIndex = fields.number("raftIndex")
+        let compactRevision = fields.digits("compact_revision")
+        guard raftIndex != nil || compactRevision != nil else { return nil }
+
+        var quoted: [String] = []
+        for name in Self.quotedFields {
+            if let value = fields.digits(name) { quoted.append("\(name.lossyText)=\(value)") }
+        }
+        self.init(quoted.joined(separator: " "), id: id, endpoint: endpoint, file: file, line: line)
+
+        cluster = fields.hexID("cluster_id")
+        isLeader = fields.hexID("leader") == id
+        lacksLeader = fields.hexID("leader") == "0"
+        term = fields.number("raft_term") ?? 0
         self.revision = revision
-        index = number("raftIndex")
-        applied = number("raftAppliedIndex")
-        if let compacted, let value = digits("hash") {
-            hash = (value, "\(compacted) to \(number("hash_revision") ?? revision)")
+        index = raftIndex
+        applied = fields.number("raftAppliedIndex")
+        if let compactRevision, let value = fields.digits("hash") {
+            let hashRevision = fields.number("hash_revision") ?? revision
+            hash = (value: value, revisions: "\(compactRevision) to \(hashRevision)")
         }
     }
 
     // MARK: Tables
 
-    private static func rows(in text: ByteSlice, file: String) -> [MemberStatus] {
-        guard text.view.find(" IS LEADER ") != nil else { return [] }
-        var found = [MemberStatus]()
-        var titles = [String]()
-        for (index, line) in text.array.split(separator: 10, omittingEmptySubsequences: false).enumerated() {
+    /// Parses status tables. Their columns vary between etcd versions, so cells are looked up by heading.
+    private static func tableRows(in text: ByteSlice, file: String) -> [MemberStatus] {
+        guard text.view.includes(" IS LEADER ") else { return [] }
+
+        var statuses: [MemberStatus] = []
+        var headings: [String] = []
+        for (index, line) in text.splitIntoLines().enumerated() {
             let cells = line.split(separator: UInt8(ascii: "|")).map { ByteSlice(Array($0)).trimmed.lossyText }
-            if cells.contains("ENDPOINT") || cells.contains("ID") { titles = cells }
-            let row = Dictionary(zip(titles, cells)) { first, _ in first }
-            guard let id = row["ID"], let term = row["RAFT TERM"].flatMap({ Int($0) }), let role = row["IS LEADER"]
-            else {
-                continue
-            }
-            let text = "member \(id) is \(role == "true" ? "" : "not ")the leader in term \(term)"
-            var status = MemberStatus(text, id: id, endpoint: row["ENDPOINT"] ?? "", file: file, line: index + 1)
-            status.isLeader = role == "true"
-            status.term = term
-            status.index = row["RAFT INDEX"].flatMap { Int($0) }
-            status.applied = row["RAFT APPLIED INDEX"].flatMap { Int($0) }
-            found.append(status)
+            if cells.contains("ENDPOINT") || cells.contains("ID") { headings = cells }
+            let row = Dictionary(zip(headings, cells)) { first, _ in first }
+            if let status = MemberStatus(row: row, file: file, line: index + 1) { statuses.append(status) }
         }
-        return found
+        return statuses
+    }
+
+    /// Returns nil for anything but a member's row, such as the headings or a border.
+    private init?(row: [String: String], file: String, line: Int) {
+        func number(_ heading: String) -> Int? { row[heading].flatMap { Int($0) } }
+        guard let id = row["ID"], let term = number("RAFT TERM"), let leaderCell = row["IS LEADER"] else { return nil }
+
+        let isLeader = leaderCell == "true"
+        let text = "member \(id) is \(isLeader ? "" : "not ")the leader in term \(term)"
+        self.init(text, id: id, endpoint: row["ENDPOINT"] ?? "", file: file, line: line)
+        self.isLeader = isLeader
+        self.term = term
+        index = number("RAFT INDEX")
+        applied = number("RAFT APPLIED INDEX")
     }
 }

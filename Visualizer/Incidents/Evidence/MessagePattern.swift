@@ -109,57 +109,86 @@ struct MessagePattern: Sendable {
         .injected: ["a client has injected a fault"],
     ]
 
-    /// The wordings by their first byte.
-    private static let index: [[MessagePattern]] = {
-        var index = [[MessagePattern]](repeating: [], count: 256)
+    /// The patterns indexed by their first byte, so that each message is only compared with a few of them.
+    private static let patternsByFirstByte: [[MessagePattern]] = {
+        var buckets = [[MessagePattern]](repeating: [], count: 256)
         for (kind, patterns) in table {
-            for pattern in patterns { index[Int(pattern.utf8.first ?? 0)].append(MessagePattern(kind, pattern)) }
+            for pattern in patterns {
+                let firstByte = Int(pattern.utf8.first ?? 0)
+                buckets[firstByte].append(MessagePattern(kind, pattern))
+            }
         }
-        return index
+        return buckets
     }()
 
+    /// A member ID has 16 hex digits, but is printed without leading zeros. This minimum allows for several of those
+    /// without mistaking a word like "added" for an ID.
+    private static let minMemberIDDigits = 10
+
+    /// What a message reports, and the values extracted from it.
+    struct Match {
+        let kind: Fact.Kind
+        var fields: [Fact.Field] = []
+    }
+
+    private struct Placeholder {
+        /// Empty if the text is skipped.
+        let name: String
+        /// The literal text that follows. If it's empty, the placeholder extends to the end of the message.
+        let terminator: ByteSlice
+    }
+
     private let kind: Fact.Kind
-    private let beginning: ByteSlice
-    /// Each field with the text that follows it. Without such text, the field extends to the end of the message.
-    private let fields: [(name: String, end: ByteSlice)]
+    /// The literal text before the first placeholder.
+    private let prefix: ByteSlice
+    private let placeholders: [Placeholder]
 
     private init(_ kind: Fact.Kind, _ pattern: String) {
         let parts = pattern.split(omittingEmptySubsequences: false) { $0 == "{" || $0 == "}" }.map(String.init)
         self.kind = kind
-        beginning = ByteSlice(utf8: parts[0])
-        fields = stride(from: 1, to: parts.count, by: 2).map { (parts[$0], ByteSlice(utf8: parts[$0 + 1])) }
+        prefix = ByteSlice(utf8: parts[0])
+        placeholders = stride(from: 1, to: parts.count, by: 2).map { index in
+            Placeholder(name: parts[index], terminator: ByteSlice(utf8: parts[index + 1]))
+        }
     }
 
-    typealias Captures = [(name: String, value: String)]
-
-    static func match(of message: ByteView) -> (kind: Fact.Kind, captures: Captures)? {
-        var digits = 0
-        while digits < message.count, message[digits].isHexDigit { digits += 1 }
-        // An ID has 16 digits, unless it begins with zeros.
-        let hasID = digits >= 10 && digits < message.count
-        let text = hasID ? message.dropFirst(digits + 1) : message
+    /// Matches a message against the table. Returns nil if no pattern fits.
+    static func match(of message: ByteView) -> Match? {
+        // Many of Raft's messages start with the member's ID and a space. Strip that, and return it as a field.
+        var idLength = 0
+        while idLength < message.count, message[idLength].isHexDigit { idLength += 1 }
+        let hasID = idLength >= minMemberIDDigits && idLength < message.count
+        let text = hasID ? message.dropFirst(idLength + 1) : message
         guard !text.isEmpty else { return nil }
-        for wording in index[Int(text[0])] where text.starts(with: wording.beginning.view) {
-            guard let captures = wording.captures(in: text) else { continue }
-            return (wording.kind, hasID ? captures + [("id", message.prefix(digits).lossyText)] : captures)
+
+        for pattern in patternsByFirstByte[Int(text[0])] where text.starts(with: pattern.prefix.view) {
+            guard var fields = pattern.captureFields(in: text) else { continue }
+            if hasID { fields.append(Fact.Field(name: "id", value: message.prefix(idLength).lossyText)) }
+            return Match(kind: pattern.kind, fields: fields)
         }
         return nil
     }
 
     /// Whether the text begins with one of Raft's messages about elections, including the ID of its member.
     static func isElection(_ text: ByteView) -> Bool {
-        guard let (kind, captures) = match(of: text) else { return false }
-        return Fact.Kind.elections.contains(kind) && captures.contains { $0.name == "id" }
+        guard let match = match(of: text) else { return false }
+        return Fact.Kind.elections.contains(match.kind) && match.fields.contains { $0.name == "id" }
     }
 
-    private func captures(in message: ByteView) -> Captures? {
-        var rest = message.dropFirst(beginning.count)
-        var captures = Captures()
-        for (name, end) in fields {
-            guard let length = end.isEmpty ? rest.count : rest.find(end.view) else { return nil }
-            if !name.isEmpty { captures.append((name, rest.prefix(length).lossyText)) }
-            rest = rest.dropFirst(length + end.count)
+    /// Extracts the placeholders' values from a message that starts with `prefix`. Nil if the rest doesn't match.
+    private func captureFields(in message: ByteView) -> [Fact.Field]? {
+        var remaining = message.dropFirst(prefix.count)
+        var fields: [Fact.Field] = []
+        for placeholder in placeholders {
+            let terminator = placeholder.terminator.view
+            let length = terminator.isEmpty ? remaining.count : remaining.find(terminator)
+            guard let length else { return nil }
+
+            if !placeholder.name.isEmpty {
+                fields.append(Fact.Field(name: placeholder.name, value: remaining.prefix(length).lossyText))
+            }
+            remaining = remaining.dropFirst(length + terminator.count)
         }
-        return captures
+        return fields
     }
 }

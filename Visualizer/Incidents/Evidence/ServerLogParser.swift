@@ -15,270 +15,293 @@
 
 import Bytes
 import Catalogue
-import Files
 
 struct ServerLogParser {
-    private let file: String
-    private(set) var runs: [ProcessRun] = []
-    private(set) var externalFacts: [Fact] = []
-    /// Those that no run has written.
-    private(set) var warnings: [Fact] = []
-    /// Complaints that any program may have written.
-    private var doubtful: [Fact] = []
-    /// The run that each speaker in this file is writing.
-    private var current: [String: ProcessRun] = [:]
-    private var command: Fact?
-    private var isClientOutput = false
-    /// The key or the prefix that the command reads.
-    private var key: String?
-    private var number = 0
-    private var time = 0.0
-
     /// The name under which standard input is cited.
     static let standardInputName = "paste"
 
+    /// We take a file up to this long to be a hand-picked excerpt. A higher limit would let in more unrelated errors.
+    private static let maxExcerptLines = 50
+
+    /// One run for each server process in the file.
+    var runs: [ProcessRun] { runTracker.runs }
+    private(set) var externalFacts: [Fact] = []
+    /// Those that no run has written.
+    private(set) var warnings: [Fact] = []
+
+    private let file: String
+    private var runTracker = RunTracker()
+    /// Warnings that any program could have written. We decide whether to keep them at the end of the file.
+    private var uncertainWarnings: [Fact] = []
+    private var lastCommand: Fact?
+    /// Whether we're reading the output of etcdctl or etcdutl.
+    private var isToolOutput = false
+    /// The key or key prefix that `lastCommand` gets or watches, if any.
+    private var queriedKey: String?
+    private var lineNumber = 0
+    private var time = 0.0
+
     init(_ text: ByteSlice, file: String) {
         self.file = file
-        var rest = text
-        var partial = [UInt8]()
-        while !rest.isEmpty {
-            let length = rest.view.firstIndex(of: 10) ?? rest.count
-            var line = rest.prefix(length > 0 && rest[length - 1] == 13 ? length - 1 : length)
-            rest = rest.dropFirst(min(length + 1, rest.count))
-            number += 1
-            // A container runtime splits long lines, and marks all parts but the last with P.
-            let head = line.view.prefix(min(line.count, 48))
-            if let mark = head.find(" stderr ") ?? head.find(" stdout "), mark + 10 <= line.count {
-                if line[mark + 8] == UInt8(ascii: "P") {
-                    partial += line.dropFirst(partial.isEmpty ? 0 : mark + 10).array
-                    continue
-                }
-                if !partial.isEmpty {
-                    line = ByteSlice(partial + line.dropFirst(mark + 10).array)
-                    partial = []
-                }
+        var reader = LogLineReader(text)
+        while let rawLine = reader.next() {
+            lineNumber = reader.lineNumber
+            if let line = LogLine(rawLine) {
+                readLogLine(line, rawLine: rawLine)
+            } else {
+                readPlainLine(rawLine)
             }
-            read(Self.unwrapped(line))
         }
-        if number <= 50 || file == Self.standardInputName {
-            warnings += doubtful
-        } else if !doubtful.isEmpty, text.view.find("go.etcd.io/") != nil {
-            // A panic need not mention etcd, but its long stack does.
-            warnings += doubtful.filter(\.isCrash)
+
+        let isExcerpt = reader.lineNumber <= Self.maxExcerptLines || file == Self.standardInputName
+        if isExcerpt {
+            // The operator chose these lines, so they're probably relevant even if they don't mention etcd.
+            warnings += uncertainWarnings
+        } else if !uncertainWarnings.isEmpty, text.view.includes("go.etcd.io/") {
+            // A panic message may not mention etcd, but its stack trace does, and makes the file long.
+            warnings += uncertainWarnings.filter(\.isCrash)
         }
     }
 
-    /// Docker's files and `journalctl -o json` contain each line as a JSON string.
-    private static func unwrapped(_ line: ByteSlice) -> ByteSlice {
-        guard line.view.starts(with: "{"), !line.view.starts(with: "{\"level\""),
-            let inner = line.jsonField("log") ?? line.jsonField("MESSAGE")
-        else { return line }
-        let host = line.jsonField("_HOSTNAME").map { " \($0.lossyText) journal[0]:" } ?? ""
-        let prefix = (line.jsonField("time")?.lossyText ?? "") + host + " "
-        return ByteSlice(Array(prefix.utf8) + inner.prefix(inner.view.firstIndex(of: 10) ?? inner.count).array)
+    // MARK: - Lines in one of etcd's log formats
+
+    /// Commands that work on data files, and can log the same messages as a server.
+    private static let dataFileCommands = ["etcdutl ", "snapshot ", "defrag", "migrate"]
+
+    private mutating func readLogLine(_ line: LogLine, rawLine: ByteSlice) {
+        if expectsStoredValue { return addOutput(rawLine, loggedAt: nil, entry: nil) }
+
+        // In etcd 3.4, Raft logs whole seconds. That mustn't move its line ahead of earlier ones in the same second.
+        let timestamp = Self.bestTimestamp(for: line)
+        if let seconds = timestamp?.seconds, seconds != time.rounded(.down) { time = seconds }
+
+        // A server's log can be pasted right after a command's output, with no prompt to mark where it starts.
+        let match = Self.recognize(line)
+        if match != nil, lastCommand?.mentions(Self.dataFileCommands) != true { isToolOutput = false }
+
+        // etcd's Go client logs its retries in the same format as the server.
+        if isToolOutput || line.message.view.starts(with: "retrying of unary invoker") {
+            let entry = Catalogue.entry(for: rawLine.view, isAboutEtcd: true)
+            addOutput(line.message, json: line.json, loggedAt: time, entry: entry)
+        } else if let match {
+            addServerFact(line, match: match, isLocalTime: timestamp?.hasZone == false)
+        } else if line.isFromServer {
+            readUnrecognizedServerLine(line)
+        } else {
+            addWarningIfKnown(rawLine, time: time)
+        }
     }
 
-    private mutating func read(_ text: ByteSlice) {
-        guard let line = LogLine(text) else { return readPlain(text) }
-        if isValue { return addOutput(text, time: nil, nil) }
-        var stamp = line.timestamp
-        if stamp?.hasZone != true, let outer = Timestamp.last(in: line.prefix.view)?.stamp, outer.hasZone {
-            stamp = outer
+    /// Chooses between etcd's timestamp and the log collector's, preferring one that has a time zone.
+    private static func bestTimestamp(for line: LogLine) -> Timestamp? {
+        if let timestamp = line.timestamp, timestamp.hasZone { return timestamp }
+        if let timestamp = Timestamp.last(in: line.prefix.view)?.timestamp, timestamp.hasZone { return timestamp }
+        return line.timestamp ?? Timestamp(syslog: line.prefix.view, before: Timestamp.now)
+    }
+
+    private static let kindsUsableWhenTruncated: [Fact.Kind] = [.slowRequest, .slowFsync, .stopping]
+
+    /// Returns the event that a line reports, or nil if it isn't one that the diagnostic checks can use.
+    private static func recognize(_ line: LogLine) -> MessagePattern.Match? {
+        if line.isFatal { return line.isFromServer ? MessagePattern.Match(kind: .fatal) : nil }
+
+        // These two messages cover several events each, and only their fields say which.
+        if line.message == "alarm raised" {
+            return MessagePattern.Match(kind: line.json.jsonField("alarm") == "CORRUPT" ? .hashMismatch : .noSpace)
         }
-        stamp = stamp ?? Timestamp(syslog: line.prefix.view, before: Double(SystemClock.wallNanoseconds) / 1e9)
-        // Raft in 3.4 writes whole seconds, which must not move its line before the previous one.
-        if let seconds = stamp?.seconds, seconds != time.rounded(.down) { time = seconds }
-        let meaning = meaning(of: line)
-        // A member's log can follow a terminal without another prompt. Only tools for data files write such lines.
-        if meaning != nil, command?.mentions(["etcdutl ", "snapshot ", "defrag", "migrate"]) != true {
-            isClientOutput = false
+        if line.message == "leadership changed", let leader = line.json.jsonField("leader") {
+            let fields = [Fact.Field(name: "peer", value: leader.lossyText)]
+
+            // Omitting the initial matches both candidates and pre-candidates, however they're capitalized.
+            let isCandidate = line.json.jsonField("role")?.lossyText.containsAny("andidate") == true
+            if isCandidate { return MessagePattern.Match(kind: .campaign, fields: fields) }
+            return MessagePattern.Match(kind: leader == "0" ? .leaderLost : .leaderSeen, fields: fields)
         }
-        if isClientOutput || line.message.view.starts(with: "retrying of unary invoker") {
-            let entry = Catalogue.entry(for: text.view, isAboutEtcd: true)
-            return addOutput(line.message, json: line.json, time: time, entry)
-        }
-        let speaker = LogLine.sourceName(in: line.prefix)
-        guard let (kind, captures) = meaning else {
-            guard line.isFromServer else { return complain(about: text, time: time) }
-            current[speaker]?.end = time
-            let fact = Fact(.warning, line.message, json: line.json, file: file, line: number, time: time)
-            guard isComplaint(fact, line) else { return }
-            return current[speaker]?.warnings.append(fact) ?? warnings.append(fact)
-        }
-        let fact = Fact(kind, line.message, json: line.json, captures: captures, file: file, line: number, time: time)
-        let run = run(of: speaker, for: fact)
-        run.isLocalTime = stamp?.hasZone == false
-        if run.id.isEmpty || kind == .identified { run.id = fact["id"] ?? fact["local-member-id"] ?? run.id }
+
+        // A truncated line may have lost the fields that say which member it's about. Only a few kinds don't need them.
+        guard let match = MessagePattern.match(of: line.message.view) else { return nil }
+        let isTruncated = !line.json.isEmpty && line.json[line.json.count - 1] != UInt8(ascii: "}")
+        if isTruncated, !kindsUsableWhenTruncated.contains(match.kind) { return nil }
+        return match
+    }
+
+    private mutating func addServerFact(_ line: LogLine, match: MessagePattern.Match, isLocalTime: Bool) {
+        let fact = Fact(
+            match.kind, line.message, json: line.json, fields: match.fields, file: file, line: lineNumber, time: time)
+        let run = runTracker.run(for: fact, from: LogLine.sourceName(in: line.prefix))
+        run.isLocalTime = isLocalTime
         run.facts.append(fact)
         run.end = time
-        if kind != .revisionSeen, isComplaint(fact, line) { run.warnings.append(fact) }
+
+        // Take the first member ID we see, but let the startup line that announces the ID override it.
+        let shouldUpdateID = run.id.isEmpty || fact.kind == .identified
+        if shouldUpdateID, let id = fact["id"] ?? fact["local-member-id"] { run.id = id }
+
+        // etcd's request traces are never treated as warnings.
+        guard fact.kind != .revisionSeen else { return }
+        Self.classify(fact, from: line)
+        if Self.isWarning(fact, from: line) { run.warnings.append(fact) }
     }
 
-    /// etcdctl prints a value in the line after its key, and a value can contain any phrase.
-    private var isValue: Bool {
-        guard let key, let last = externalFacts.last, last.kind == .output, last.line == number - 1 else {
-            return false
+    /// A line that matches no pattern still shows that the process was alive, and may be a warning.
+    private mutating func readUnrecognizedServerLine(_ line: LogLine) {
+        let run = runTracker.currentRuns[LogLine.sourceName(in: line.prefix)]
+        run?.end = time
+
+        let fact = Fact(.warning, line.message, json: line.json, file: file, line: lineNumber, time: time)
+        Self.classify(fact, from: line)
+        guard Self.isWarning(fact, from: line) else { return }
+        if let run {
+            run.warnings.append(fact)
+        } else {
+            warnings.append(fact)
         }
-        return last.message.hasPrefix(key) && !last.message.containsAny(" ")
     }
 
-    /// Looks a member's line up. Only its message and its error count, because a key can contain any phrase.
-    private func isComplaint(_ fact: Fact, _ line: LogLine) -> Bool {
-        let detail = fact.kind == .slowRequest ? nil : line.json.jsonField("error") ?? line.json.jsonField("alarm")
-        let words = detail.map { ByteSlice(line.message.array + [32] + $0.array) } ?? line.message
-        fact.entry = fact.kind == .slowRequest ? Self.slowRequest : Catalogue.entry(for: words.view, isAboutEtcd: true)
+    private static func isWarning(_ fact: Fact, from line: LogLine) -> Bool {
+        fact.entry != nil || line.isSevere || line.isWarning
+    }
+
+    private static let slowRequestEntry = Catalogue["slow-request"]
+
+    /// Sets the severity, catalogue entry and context of a fact from a server's log.
+    private static func classify(_ fact: Fact, from line: LogLine) {
         fact.isSevere = line.isSevere
-        // Whatever ended a process is not harmless.
+
+        // A user's key can contain any phrase. So we only search the message and its error or alarm, and don't search
+        // slow requests at all, since their message can quote a key.
+        if fact.kind == .slowRequest {
+            fact.entry = slowRequestEntry
+            return
+        }
+        var searchText = line.message
+        if let detail = line.json.jsonField("error") ?? line.json.jsonField("alarm") {
+            searchText = ByteSlice(line.message.array + [UInt8(ascii: " ")] + detail.array)
+        }
+        fact.entry = Catalogue.entry(for: searchText.view, isAboutEtcd: true)
+
+        // An entry that calls the message harmless can't explain a fatal error.
         if line.isFatal, fact.entry?.rank == .notice { fact.entry = nil }
+
+        // Go errors read "operation: reason". If the entry only matches the reason, we don't know what failed.
         if fact.kind == .warning, let entry = fact.entry {
-            // Go reports an error as "what failed: why". A phrase that begins in the first part describes the whole.
-            let end = line.message.view.find(": ") ?? line.message.count
-            let isWhole = Catalogue.entry(for: words.view, isAboutEtcd: true, beginningBefore: end) === entry
-            if !isWhole { fact.context = .unknownOperation }
+            let operationEnd = line.message.view.find(": ") ?? line.message.count
+            let operationEntry = Catalogue.entry(for: searchText.view, isAboutEtcd: true, beginningBefore: operationEnd)
+            if operationEntry !== entry { fact.context = .unknownOperation }
         }
-        return fact.entry != nil || line.isSevere || line.isWarning
     }
 
-    private static let slowRequest = Catalogue["slow-request"]
-    private static let signsOfEtcd: [ByteSlice] = ["etcd", "ETCD", "Etcd", ":2379", ":2380", " k3s[", " rke2["]
+    // MARK: - All other lines
 
-    /// Looks up a line that is not in a member's format. It is doubtful if any program could have written it.
-    private func lookUp(_ line: ByteSlice) -> (entry: KnownMessage, context: Fact.Context, isDoubtful: Bool)? {
+    /// An etcd API error, and the kernel's and systemd's reports of killing etcd for lack of memory.
+    private static let externalErrorMarkers: [ByteSlice] = [
+        "etcdserver: ", "etcd) total-vm", "etcd.service: Failed with result 'oom-kill'",
+    ]
+
+    private mutating func readPlainLine(_ line: ByteSlice) {
         let text = line.view
-        guard let entry = Catalogue.entry(for: text, isAboutEtcd: true) else { return nil }
-        if !isClientOutput, Self.isQuotation(line) { return (entry, .otherProgram, true) }
-        // All errors of etcd's API begin with this word, whichever client prints them.
-        if isClientOutput || text.find("etcdserver: ") != nil { return (entry, .known, false) }
-        if Self.signsOfEtcd.contains(where: { text.find($0.view) != nil }) { return (entry, .unknownProgram, false) }
-        if Self.namesOtherProgram(line) { return (entry, .otherProgram, true) }
-        if let own = Catalogue.entry(for: text, isAboutEtcd: false) { return (own, .unknownProgram, false) }
-        // Go writes no time before a panic, so there it is from a collector of logs, and shows no other program.
-        let hasOwnFormat = text.containsTimeOfDay && text.startOfPanic == nil
-        return (entry, hasOwnFormat ? .otherProgram : .unknownProgram, true)
+        if let promptEnd = Self.findPromptSymbol(in: text) { return addCommand(line, promptEnd: promptEnd) }
+        if expectsStoredValue { return addOutput(line, loggedAt: nil, entry: nil) }
+        if !isToolOutput, addGoRuntimeError(line) { return }
+
+        // What follows a command other than etcd's tools only counts as its output if no server log has appeared yet.
+        let followsCommand = isToolOutput || (lastCommand != nil && runs.isEmpty)
+        let isOutput = Self.externalErrorMarkers.contains(where: text.includes) || (followsCommand && !text.isEmpty)
+        let loggedTime = Timestamp(text)?.seconds
+        guard isOutput else { return addWarningIfKnown(line, time: loggedTime ?? time) }
+
+        let match = UnattributedMatch.find(in: line, isToolOutput: isToolOutput)
+        if let match, match.mayBeUnrelated {
+            // Record the warning separately, so that it can be dropped without losing the output.
+            addOutput(line, loggedAt: loggedTime, entry: nil, context: match.context)
+            addWarningIfKnown(line, time: loggedTime ?? time)
+        } else {
+            addOutput(line, loggedAt: loggedTime, entry: match?.entry, context: match?.context ?? .known)
+        }
     }
 
-    /// Whether the line is a comment, or has an error of etcd inside a URL.
-    private static func isQuotation(_ line: ByteSlice) -> Bool {
-        let before = line.prefix(line.view.find("etcdserver: ") ?? 0).lossyText
-        return before.reversed().prefix { !" \t\"".contains($0) }.contains("/")
-            || ["# ", "// "].contains(where: line.trimmed.lossyText.hasPrefix)
+    /// A prompt symbol further into the line than this is more likely to be part of a message.
+    private static let maxPromptBytes = 80
+
+    /// Returns the offset of the "$" or "#" that ends a shell prompt. Since "#" also starts comments, it only counts
+    /// after an "@", as in "root@host#".
+    private static func findPromptSymbol(in line: ByteView) -> Int? {
+        let head = line.prefix(min(line.count, maxPromptBytes))
+        if let dollarSign = head.find("$ ") { return dollarSign }
+        guard let atSign = head.find("@") else { return nil }
+        return head.find("# ", from: atSign)
     }
 
-    /// Whether a line that does not mention etcd names another program: by its prefix, a port, or as a row of pods.
-    private static func namesOtherProgram(_ line: ByteSlice) -> Bool {
-        let speaker = LogLine.sourceName(in: line.prefix(line.view.find(": ").map { $0 + 1 } ?? 0))
-        let text = line.lossyText
-        return (!speaker.isEmpty && !speaker.hasSuffix(" journal"))
-            || (text.containsAny("listen tcp") && !text.containsAny("2379", "2380"))
-            || (text.containsAny("OOMKilled")
-                && text.split(separator: " ").contains { $0.count == 3 && $0.contains("/") })
+    /// Records a shell command, and prepares to read its output.
+    private mutating func addCommand(_ line: ByteSlice, promptEnd: Int) {
+        if let timestamp = Timestamp(line.view) { time = timestamp.seconds }
+        let commandText = line.dropFirst(promptEnd + "$ ".utf8.count)
+        let command = Fact(.command, commandText, file: file, line: lineNumber, time: time)
+        let promptWords = line.view.prefix(promptEnd).lossyText.split(separator: " ")
+        command.member = String(promptWords.last ?? "")
+        externalFacts.append(command)
+
+        lastCommand = command
+        isToolOutput = command.mentions(["etcdctl ", "etcdutl "])
+        queriedKey = isToolOutput ? Self.keyArgument(of: command.message) : nil
     }
 
-    /// Keeps a line of another program if the catalogue knows it.
-    private mutating func complain(about line: ByteSlice, time: Double) {
-        guard let (entry, context, isDoubtful) = lookUp(line) else { return }
-        let fact = Fact(.warning, line, file: file, line: number, time: time).classified(as: entry, in: context)
-        if isDoubtful { doubtful.append(fact) } else { warnings.append(fact) }
+    /// Returns the first argument after "get" or "watch" that isn't a flag, without quotes.
+    private static func keyArgument(of command: String) -> String? {
+        let arguments = command.split(separator: " ").drop { $0 != "get" && $0 != "watch" }.dropFirst()
+        guard let key = arguments.first(where: { !$0.hasPrefix("-") }) else { return nil }
+        return key.filter { $0 != "'" && $0 != "\"" }
     }
 
-    private func meaning(of line: LogLine) -> (Fact.Kind, MessagePattern.Captures)? {
-        if line.isFatal { return line.isFromServer ? (.fatal, []) : nil }
-        if line.message == "alarm raised" {
-            return (line.json.jsonField("alarm") == "CORRUPT" ? .hashMismatch : .noSpace, [])
-        }
-        // This server reports all changes of leadership with one message.
-        if line.message == "leadership changed", let leader = line.json.jsonField("leader") {
-            let isCandidate = line.json.jsonField("role")?.lossyText.containsAny("andidate") == true
-            return (isCandidate ? .campaign : leader == "0" ? .leaderLost : .leaderSeen, [("peer", leader.lossyText)])
-        }
-        if let meaning = MessagePattern.match(of: line.message.view) {
-            // A cut line lacks the fields that say which member it is about. Its duration may still be there.
-            let isCut = !line.json.isEmpty && line.json[line.json.count - 1] != UInt8(ascii: "}")
-            return isCut && ![.slowRequest, .slowFsync, .stopping].contains(meaning.kind) ? nil : meaning
-        }
-        return nil
+    /// Whether the previous line was a key printed by etcdctl. If so, this line is its value, which is user data even
+    /// if it looks like an error.
+    private var expectsStoredValue: Bool {
+        guard let queriedKey, let previous = externalFacts.last else { return false }
+        guard previous.kind == .output, previous.line == lineNumber - 1 else { return false }
+        return previous.message.hasPrefix(queriedKey) && !previous.message.containsAny(" ")
     }
 
-    private mutating func run(of speaker: String, for fact: Fact) -> ProcessRun {
-        let last = current[speaker]
-        let isStart = fact.kind == .flags || (fact.kind == .launched && last?.facts.last?.kind != .flags)
-        if let last, !isStart {
-            current[speaker] = author(of: fact, after: last)
-            return current[speaker] ?? last
-        }
-        // The lines just before a start come from the new process.
-        if let last, last.end > fact.time - 1 { last.end = last.facts.last?.time ?? last.end }
-        // A process can fail before it tells its name. It is then the same member as before.
-        let run = ProcessRun()
-        let label = speaker.split(separator: " ").first ?? file.split(separator: "/").last ?? ""
-        run.member =
-            last.map { $0.setting("name") ?? $0.member } ?? String(label.dropLast(label.hasSuffix(".log") ? 4 : 0))
-        if run.member == Self.standardInputName { run.member = ProcessRun.unnamedMember }
-        run.member = fact["args"]?.text(after: "\"--name=", until: "\"") ?? run.member
-        if last?.id.isEmpty == false, last?.setting("name") == nil { run.id = last?.id ?? "" }
-        current[speaker] = run
-        runs.append(run)
-        return run
+    /// Adds a Go panic or HTTP accept error to the current run. These bypass etcd's logger, so they lack its format.
+    /// Returns false if the line is neither, or its source has no run.
+    private func addGoRuntimeError(_ line: ByteSlice) -> Bool {
+        let panicStart = line.view.startOfPanic
+        guard let start = panicStart ?? line.view.find("http: Accept") else { return false }
+        guard let run = runTracker.currentRuns[LogLine.sourceName(in: line.prefix(start))] else { return false }
+
+        let message = line.dropFirst(start)
+        let isFatal = panicStart != nil
+        let fact = Fact(isFatal ? .fatal : .warning, message, file: file, line: lineNumber, time: run.end)
+        fact.entry = Catalogue.entry(for: message.view, isAboutEtcd: true)
+        fact.isSevere = true
+        if isFatal { run.facts.append(fact) }
+        run.warnings.append(fact)
+        return true
     }
 
-    /// Excerpts of several members can follow each other without a prefix. Only Raft's IDs tell them apart.
-    private mutating func author(of fact: Fact, after last: ProcessRun) -> ProcessRun {
-        guard Fact.Kind.elections.contains(fact.kind), let id = fact["id"], !["", "0", id].contains(last.id) else {
-            return last
+    /// Records a line that we can't attribute to a server, provided that it matches the catalogue.
+    private mutating func addWarningIfKnown(_ line: ByteSlice, time: Double) {
+        guard let match = UnattributedMatch.find(in: line, isToolOutput: isToolOutput) else { return }
+        let warning = Fact(.warning, line, file: file, line: lineNumber, time: time)
+            .classified(as: match.entry, in: match.context)
+        if match.mayBeUnrelated {
+            uncertainWarnings.append(warning)
+        } else {
+            warnings.append(warning)
         }
-        if let known = runs.last(where: { $0.id == id }) { return known }
-        let run = ProcessRun()
-        run.id = id
-        run.member = id
-        last.member = last.id
-        runs.append(run)
-        return run
-    }
-
-    private mutating func readPlain(_ line: ByteSlice) {
-        let text = line.view
-        let head = text.prefix(min(text.count, 80))
-        if let prompt = head.find("$ ") ?? head.find("@").flatMap({ head.find("# ", from: $0) }) {
-            time = Timestamp(text)?.seconds ?? time
-            let typed = Fact(.command, line.dropFirst(prompt + 2), file: file, line: number, time: time)
-            typed.member = String(text.prefix(prompt).lossyText.split(separator: " ").last ?? "")
-            (command, isClientOutput) = (typed, typed.mentions(["etcdctl ", "etcdutl "]))
-            let words = typed.message.split(separator: " ").drop { $0 != "get" && $0 != "watch" }.dropFirst()
-            key = isClientOutput ? words.first { !$0.hasPrefix("-") }.map { $0.filter { !"'\"".contains($0) } } : nil
-            return externalFacts.append(typed)
-        }
-        if isValue { return addOutput(line, time: nil, nil) }
-        // Go's runtime and its HTTP server write without the logger.
-        if !isClientOutput, let start = text.startOfPanic ?? text.find("http: Accept"),
-            let run = current[LogLine.sourceName(in: line.prefix(start))]
-        {
-            let words = line.dropFirst(start)
-            let isFatal = text[start] != UInt8(ascii: "h")
-            let fact = Fact(isFatal ? .fatal : .warning, words, file: file, line: number, time: run.end)
-            fact.entry = Catalogue.entry(for: words.view, isAboutEtcd: true)
-            fact.isSevere = true
-            if isFatal { run.facts.append(fact) }
-            return run.warnings.append(fact)
-        }
-        let own = Timestamp(text)?.seconds
-        let signs: [ByteSlice] = ["etcdserver: ", "etcd) total-vm", "etcd.service: Failed with result 'oom-kill'"]
-        let isAboutEtcd = signs.contains { text.find($0.view) != nil }
-        guard isAboutEtcd || (command != nil && runs.isEmpty || isClientOutput) && !text.isEmpty else {
-            return complain(about: line, time: own ?? time)
-        }
-        let found = lookUp(line)
-        addOutput(line, time: own, found?.isDoubtful == true ? nil : found?.entry, in: found?.context ?? .known)
-        if found?.isDoubtful == true { complain(about: line, time: own ?? time) }
     }
 
     /// Output without a time of its own gets that of the line before, and a field that says so.
     private mutating func addOutput(
-        _ words: ByteSlice, json: ByteSlice = ByteSlice(), time own: Double?, _ entry: KnownMessage?,
-        in context: Fact.Context = .known
+        _ message: ByteSlice, json: ByteSlice = ByteSlice(), loggedAt loggedTime: Double?, entry: KnownMessage?,
+        context: Fact.Context = .known
     ) {
-        let typed = [("command", command?.message ?? "")] + (own == nil ? [("is-later", "true")] : [])
-        let fact = Fact(.output, words, json: json, captures: typed, file: file, line: number, time: own ?? time)
-        fact.member = command?.member ?? ""
+        // Output without a timestamp inherits the last one, and "is-later" tells the report that it's a lower bound.
+        var fields = [Fact.Field(name: "command", value: lastCommand?.message ?? "")]
+        if loggedTime == nil { fields.append(Fact.Field(name: "is-later", value: "true")) }
+
+        let fact = Fact(
+            .output, message, json: json, fields: fields, file: file, line: lineNumber, time: loggedTime ?? time)
+        fact.member = lastCommand?.member ?? ""
         externalFacts.append(fact.classified(as: entry, in: context))
         if entry != nil { warnings.append(fact) }
     }

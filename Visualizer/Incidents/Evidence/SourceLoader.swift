@@ -24,124 +24,198 @@ package struct EvidenceError: Error, CustomStringConvertible {
 }
 
 extension Evidence {
+    private static let disk = FileSystem()
+    /// Text files are held in memory, so their size is limited, both before and after decompression.
+    private static let maxTextBytes = 4 << 30
+    /// Stops the recursion if symbolic links form a cycle or an archive contains itself.
+    private static let maxNestingDepth = 16
+    private static let tarSuffixes = [".tar", ".tgz", ".tar.gz", ".tar.xz", ".tar.bz2", ".tar.zst"]
+    private static let ignoredSuffixes = [".md", ".epoch"]
+
     package init(paths: [String], endpoints: [String]) throws(EvidenceError) {
         self.init()
         self.paths = paths
-        defer { for directory in temporaryDirectories { try? Self.disk.removeTree(directory) } }
+        defer {
+            for directory in temporaryDirectories { try? Self.disk.removeTree(directory) }
+        }
+
         for path in paths {
             if path == "-" {
-                var text = ByteBuffer()
-                while let line = readLine(strippingNewline: false) { text.append(line) }
-                readText(text.slice(), file: ServerLogParser.standardInputName)
-                continue
+                readStandardInput()
+            } else if Self.exists(path) {
+                read(path, shownAs: path, depth: 0)
+            } else {
+                throw EvidenceError(description: "\(path): no such file or directory")
             }
-            guard Self.exists(path) else { throw EvidenceError(description: "\(path): no such file or directory") }
-            read(path, shownAs: path, depth: 0)
         }
-        do { try addTimeline(on: Self.disk) } catch { sourceErrors.append("\(error)") }
-        do { if !endpoints.isEmpty { try queryEndpoints(endpoints) } } catch {
+
+        do {
+            try addTimeline(on: Self.disk)
+        } catch {
+            sourceErrors.append("\(error)")
+        }
+
+        do {
+            if !endpoints.isEmpty { try queryEndpoints(endpoints) }
+        } catch {
             throw EvidenceError(description: "\(error)")
         }
         finish()
     }
 
-    private static let disk = FileSystem()
-    private static let limitBytes = 4 << 30
-
     private static func exists(_ path: String) -> Bool { (try? disk.status(of: path)) != nil }
 
-    private mutating func read(_ path: String, shownAs file: String, depth: Int) {
+    private mutating func readStandardInput() {
+        var text = ByteBuffer()
+        while let line = readLine(strippingNewline: false) { text.append(line) }
+        readText(text.slice(), file: ServerLogParser.standardInputName)
+    }
+
+    /// Reads a directory, archive or file. `depth` counts the directories and archives that we entered to get here.
+    private mutating func read(_ path: String, shownAs displayName: String, depth: Int) {
+        guard depth < Self.maxNestingDepth else {
+            sourceErrors.append("\(displayName) is nested too deeply")
+            return
+        }
         do {
-            // Links can form a circle, and an archive can contain itself.
-            guard depth < 16 else { return sourceErrors.append("\(file) is nested too deeply") }
             if try Self.disk.status(of: path)?.isDirectory == true {
-                try readFolder(path, shownAs: file, depth: depth)
-            } else if [".tar", ".tgz", ".tar.gz", ".tar.xz", ".tar.bz2", ".tar.zst"].contains(where: path.hasSuffix) {
-                try unpack(path, with: #"tar -xf "$0" -C "$1""#, to: "", shownAs: file, depth: depth)
-            } else if path.hasSuffix(".xz") || path.hasSuffix(".db.gz") {
-                let script = #"\#(path.hasSuffix(".xz") ? "xz" : "gzip") -dc <"$0" >"$1""#
-                let name = String(path.split(separator: "/").last?.dropLast(3) ?? "")
-                try unpack(path, with: script, to: name, shownAs: file, depth: depth)
+                try readDirectory(path, shownAs: displayName, depth: depth)
+            } else if let command = Self.unpackCommand(for: path) {
+                try readArchive(path, using: command, shownAs: displayName, depth: depth)
             } else {
-                try readFile(path, shownAs: file)
+                try readFile(path, shownAs: displayName)
             }
         } catch let failure as CommandFailure {
             sourceErrors.append(failure.message)
-        } catch { sourceErrors.append("\(file): \(error)") }
-    }
-
-    private mutating func readFolder(_ path: String, shownAs file: String, depth: Int) throws {
-        func isMember(_ directoryPath: String) -> Bool {
-            Self.exists(joinPath(directoryPath, "snap/db"))
-                || ((try? Self.disk.list(joinPath(directoryPath, "wal"))) ?? []).contains { $0.hasSuffix(".wal") }
-        }
-        if let member = [joinPath(path, "member"), path].first(where: isMember) {
-            return stores.append(try StoredData(database: joinPath(member, "snap/db"), member: member, file: file))
-        }
-        for name in try Self.disk.list(path).sorted()
-        where !name.hasPrefix(".") && ![".md", ".epoch"].contains(where: name.hasSuffix) {
-            read(joinPath(path, name), shownAs: joinPath(file, name), depth: depth + 1)
+        } catch {
+            sourceErrors.append("\(displayName): \(error)")
         }
     }
 
-    private mutating func unpack(_ path: String, with script: String, to name: String, shownAs file: String, depth: Int)
-        throws
-    {
-        let temporary = ThisProcess.environment.first { $0.name == "TMPDIR" }?.value ?? "/tmp"
-        let directoryPath = joinPath(temporary, "explain-\(ThisProcess.id)-\(SystemClock.monotonicNanoseconds)")
-        try Self.disk.createDirectory(directoryPath, permissions: .privateDirectory)
-        let earlierTraces = traceFiles.count
+    // MARK: - Directories
+
+    private mutating func readDirectory(_ path: String, shownAs displayName: String, depth: Int) throws {
+        if let directory = [joinPath(path, "member"), path].first(where: Self.isMemberDirectory) {
+            let database = joinPath(directory, "snap/db")
+            stores.append(try StoredData(database: database, memberDirectory: directory, file: displayName))
+            return
+        }
+        for name in try Self.disk.list(path).sorted() {
+            if name.hasPrefix(".") || Self.ignoredSuffixes.contains(where: name.hasSuffix) { continue }
+            read(joinPath(path, name), shownAs: joinPath(displayName, name), depth: depth + 1)
+        }
+    }
+
+    /// Either a database or a write-ahead log (WAL) is enough, since the incident may have destroyed the other.
+    private static func isMemberDirectory(_ path: String) -> Bool {
+        if exists(joinPath(path, "snap/db")) { return true }
+        guard let names = try? disk.list(joinPath(path, "wal")) else { return false }
+        return names.contains { $0.hasSuffix(".wal") }
+    }
+
+    // MARK: - Archives
+
+    private struct UnpackCommand {
+        /// A shell script that unpacks $0 to $1. Passing the paths as arguments means that they need no escaping.
+        let script: String
+        /// The name of the unpacked file. Empty if the script unpacks into a directory.
+        let outputName: String
+    }
+
+    /// Returns nil unless the file has to be unpacked by an external program.
+    private static func unpackCommand(for path: String) -> UnpackCommand? {
+        if tarSuffixes.contains(where: path.hasSuffix) {
+            return UnpackCommand(script: #"tar -xf "$0" -C "$1""#, outputName: "")
+        }
+        let fileName = path.split(separator: "/").last ?? ""
+        if path.hasSuffix(".xz") {
+            return UnpackCommand(script: #"xz -dc <"$0" >"$1""#, outputName: String(fileName.dropLast(".xz".count)))
+        }
+        if path.hasSuffix(".db.gz") {
+            return UnpackCommand(script: #"gzip -dc <"$0" >"$1""#, outputName: String(fileName.dropLast(".gz".count)))
+        }
+        return nil
+    }
+
+    /// Unpacks an archive into a temporary directory and reads its contents.
+    private mutating func readArchive(
+        _ path: String, using command: UnpackCommand, shownAs displayName: String, depth: Int
+    ) throws {
+        let temporaryRoot = ThisProcess.environment.first { $0.name == "TMPDIR" }?.value ?? "/tmp"
+        let directory = joinPath(temporaryRoot, "explain-\(ThisProcess.id)-\(SystemClock.monotonicNanoseconds)")
+        try Self.disk.createDirectory(directory, permissions: .privateDirectory)
+
+        // If the archive turns out to hold traces, postpone the cleanup, because `addTimeline` reads them again.
+        let traceCountBefore = traceFiles.count
         defer {
-            // Traces are read a second time, together with those from the other sources.
-            if traceFiles.count > earlierTraces {
-                temporaryDirectories.append(directoryPath)
+            if traceFiles.count > traceCountBefore {
+                temporaryDirectories.append(directory)
             } else {
-                try? Self.disk.removeTree(directoryPath)
+                try? Self.disk.removeTree(directory)
             }
         }
-        let target = name.isEmpty ? directoryPath : joinPath(directoryPath, name)
-        guard ChildProcess.wait(for: try ChildProcess.start(["sh", "-c", script, path, target], adding: [:])) == 0
-        else {
-            return sourceErrors.append("\(file) could not be unpacked")
+
+        let output = command.outputName.isEmpty ? directory : joinPath(directory, command.outputName)
+        let process = try ChildProcess.start(["sh", "-c", command.script, path, output], adding: [:])
+        guard ChildProcess.wait(for: process) == 0 else {
+            sourceErrors.append("\(displayName) could not be unpacked")
+            return
         }
-        read(target, shownAs: file, depth: depth + 1)
+        read(output, shownAs: displayName, depth: depth + 1)
     }
 
-    private mutating func readFile(_ path: String, shownAs file: String) throws {
+    // MARK: - Files
+
+    private mutating func readFile(_ path: String, shownAs displayName: String) throws {
         if path.hasSuffix(".ndjson") {
             var loader = HistoryLoader()
             try loader.load(path, on: Self.disk)
             if loader.count > 0 {
                 traceFiles.append(path)
-                return add(loader.finish(), file: file)
+                addTrace(loader.finish(), file: displayName)
+                return
             }
         }
-        var head = ByteBuffer()
-        _ = try Self.disk.open(path, .reading).read(20, at: 0, into: &head)
-        if path.hasSuffix(".db") || head.view.find(Self.boltMagic.view) == 16 {
-            return stores.append(try StoredData(database: path, member: nil, file: file))
+
+        if try Self.hasBoltHeader(path) || path.hasSuffix(".db") {
+            stores.append(try StoredData(database: path, memberDirectory: nil, file: displayName))
+            return
         }
-        var text = try Self.disk.contents(of: path, limit: Self.limitBytes)
+
+        var text = try Self.disk.contents(of: path, limit: Self.maxTextBytes)
         if path.hasSuffix(".gz") {
-            var plain = ByteBuffer()
-            try Gzip.decompress(text.view, into: &plain, limit: Self.limitBytes)
-            text = plain.slice()
+            var decompressed = ByteBuffer()
+            try Gzip.decompress(text.view, into: &decompressed, limit: Self.maxTextBytes)
+            text = decompressed.slice()
         }
-        readText(text, file: file)
+        readText(text, file: displayName)
+    }
+
+    /// The magic number of bbolt, etcd's database format. It follows the first page's header.
+    private static let boltMagic: ByteSlice = [0xED, 0xDA, 0x0C, 0xED]
+    private static let boltMagicOffset = 16
+
+    private static func hasBoltHeader(_ path: String) throws -> Bool {
+        var header = ByteBuffer()
+        _ = try disk.open(path, .reading).read(boltMagicOffset + boltMagic.count, at: 0, into: &header)
+        return header.view.find(boltMagic.view) == boltMagicOffset
     }
 
     private mutating func readText(_ text: ByteSlice, file: String) {
-        if let page = MetricsScrape(text, file: file) { return metrics.append(page) }
-        let log = ServerLogParser(text, file: file)
-        let printed = MemberStatus.all(in: text, file: file)
-        statuses += printed
-        if log.runs.isEmpty, log.externalFacts.isEmpty, log.warnings.isEmpty, printed.isEmpty {
-            sourceErrors.append("\(file) contains nothing about etcd that helps the diagnosis")
+        if let scrape = MetricsScrape(text, file: file) {
+            metrics.append(scrape)
+            return
         }
+
+        let log = ServerLogParser(text, file: file)
+        let printedStatuses = MemberStatus.all(in: text, file: file)
         runs += log.runs
         externalFacts += log.externalFacts
         warnings += log.warnings
-    }
+        statuses += printedStatuses
 
-    private static let boltMagic: ByteSlice = [0xED, 0xDA, 0x0C, 0xED]
+        if log.runs.isEmpty, log.externalFacts.isEmpty, log.warnings.isEmpty, printedStatuses.isEmpty {
+            sourceErrors.append("\(file) contains nothing about etcd that helps the diagnosis")
+        }
+    }
 }

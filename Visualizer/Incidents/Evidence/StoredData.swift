@@ -54,20 +54,25 @@ package struct StoredData {
         package let effects: [Effect]
     }
 
+    /// Something that's wrong with the files.
+    struct Problem {
+        let reason: String
+        /// The name of the catalogue entry that explains it.
+        let entryName: String
+    }
+
     package let file: String
     package let isSnapshot: Bool
     package internal(set) var member = ""
     package private(set) var cluster = ""
     /// Why the database cannot be read to its end.
     package private(set) var databaseCorruption: String?
-    /// What a start would find wrong with the directory, and the name of that in the catalogue.
-    private(set) var startProblem: (reason: String, entry: String)?
-    package private(set) var fileBytes = 0
+    private var startupProblem: Problem?
+    private var fileBytes = 0
     package private(set) var databaseBytes = 0
     package private(set) var usedBytes = 0
     package private(set) var compacted = 0
     package private(set) var applied = 0
-    package private(set) var leaseCount = 0
     package private(set) var hasSpaceAlarm = false
     /// In the order of their revisions.
     package private(set) var changes: [Change] = []
@@ -81,101 +86,153 @@ package struct StoredData {
 
     package var revision: Int { max(changes.last?.revision ?? 1, compacted) }
 
-    var databaseProblem: (reason: String, entry: String)? {
-        guard let databaseCorruption else { return nil }
-        guard isSnapshot else { return (databaseCorruption, "database-damaged") }
-        // The server appends a checksum of 32 bytes to whole pages.
-        return (
-            "\(fileBytes) bytes: \(databaseCorruption)", fileBytes % 512 == 32 ? "snapshot-damaged" : "snapshot-cut"
-        )
-    }
+    var problems: [Problem] { [databaseProblem, startupProblem].compactMap { $0 } }
 
     /// The last change of each key that exists.
     package var liveKeys: [String: Change] {
-        changes.reduce(into: [:]) { $0[$1.key] = $1.value == nil ? nil : $1 }
+        var latest: [String: Change] = [:]
+        for change in changes {
+            let isDeletion = change.value == nil
+            latest[change.key] = isDeletion ? nil : change
+        }
+        return latest
     }
 
     package func cite(_ text: String) -> [Fact] { [Fact(.measured, text, file: file, member: member)] }
 
-    /// Throws only if the files are locked or forbidden. Corruption is evidence, not an error.
-    init(database: String, member directory: String?, file: String) throws(CommandFailure) {
+    /// Reads a data directory, or a snapshot if `memberDirectory` is nil. Throws only if the files are locked or
+    /// inaccessible. Corruption is evidence, so it's recorded in `problems` instead.
+    init(database path: String, memberDirectory: String?, file: String) throws(CommandFailure) {
         self.file = file
-        isSnapshot = directory == nil
-        fileBytes = (try? FileSystem().status(of: database))?.size ?? 0
-        var state = AppliedState()
-        var readable: SavedDatabase?
+        isSnapshot = memberDirectory == nil
+        fileBytes = (try? FileSystem().status(of: path))?.size ?? 0
+
+        var appliedState = AppliedState()
+        var intactDatabase: SavedDatabase?
         do {
             // A server creates a missing database, and fills it from the log.
             if isSnapshot || fileBytes > 0 {
-                let saved = try SavedDatabase(database)
-                try saved.verify()
-                let backend = try saved.backend()
-                try read(backend)
-                state = backend.applied
-                readable = saved
+                let database = try SavedDatabase(path)
+                try database.verify()
+                let backend = try database.backend()
+                try readDatabase(backend)
+                appliedState = backend.applied
+                intactDatabase = database
             }
         } catch let failure as CommandFailure {
-            if failure.message.containsAny("in use by", "ermission denied") { throw failure }
-            let reason =
-                failure.message.containsAny("sha256") ? "its checksum is wrong" : failure.hint ?? failure.message
-            databaseCorruption = reason.text(after: database + ", ", until: ".") ?? reason.abbreviated(to: 200)
-        } catch { databaseCorruption = "\(error)" }
-        guard let directory else { return }
-        member = file
-        // What the log has before a fault is still evidence.
-        try? read(log: joinPath(directory, "wal"))
-        startProblem = try problemAtStart(in: directory, readable, state)
-    }
-
-    /// Asks the code that starts a server. Its advice is left out, because it assumes that the others are healthy.
-    private func problemAtStart(
-        in directory: String, _ database: SavedDatabase?, _ state: AppliedState
-    ) throws(CommandFailure) -> (reason: String, entry: String)? {
-        let stored: StoredLog?
-        do { stored = try DataDirectory(memberDirectory: directory, on: FileSystem()).checkLog(against: state) } catch {
-            guard let fault = error.fault else { throw CommandFailure(error.reason) }
-            return problem(fault, error.reason)
-        }
-        do {
-            _ = try stored?.dryStart(with: database)
-        } catch let stop as StopReason {
-            // Without a fault, only this server refuses the directory. The etcd that wrote it may run well.
-            if let fault = stop.fault { return problem(fault, stop.reason) }
+            databaseCorruption = try Self.describeCorruption(failure, at: path)
         } catch {
-            return problem(.databaseCorrupt, "the database received from the leader cannot be read")
+            databaseCorruption = "\(error)"
         }
-        guard let end = stored?.end, end.row.verdict == .repair else { return nil }
-        return ("\(end.segment) ends in a torn record at byte \(end.offset)", "log-torn")
+
+        guard let memberDirectory else { return }
+        member = file
+
+        // If the WAL is corrupt, the entries before that point are still useful. The startup check reports the error.
+        try? readWAL(in: joinPath(memberDirectory, "wal"))
+        startupProblem = try checkStartup(in: memberDirectory, database: intactDatabase, appliedState: appliedState)
     }
 
-    private func problem(_ fault: StorageFault, _ reason: String) -> (reason: String, entry: String)? {
+    // MARK: - Finding problems
+
+    private static let maxReasonLength = 200
+    // A complete snapshot is a whole number of 512-byte blocks followed by a SHA-256 checksum.
+    private static let snapshotBlockBytes = 512
+    private static let checksumBytes = 32
+
+    /// Returns a short reason why the database couldn't be opened. Rethrows failures that don't indicate corruption.
+    private static func describeCorruption(_ failure: CommandFailure, at path: String) throws(CommandFailure) -> String
+    {
+        if failure.message.containsAny("in use by", "ermission denied") { throw failure }
+        if failure.message.containsAny("sha256") { return "its checksum is wrong" }
+
+        let details = failure.hint ?? failure.message
+        return details.text(after: path + ", ", until: ".") ?? details.abbreviated(to: maxReasonLength)
+    }
+
+    private var databaseProblem: Problem? {
+        guard let databaseCorruption else { return nil }
+        guard isSnapshot else { return Problem(reason: databaseCorruption, entryName: "database-damaged") }
+
+        let isComplete = fileBytes % Self.snapshotBlockBytes == Self.checksumBytes
+        let reason = "\(fileBytes) bytes: \(databaseCorruption)"
+        return Problem(reason: reason, entryName: isComplete ? "snapshot-damaged" : "snapshot-cut")
+    }
+
+    /// Dry-runs the server's startup and returns the first problem. We keep the reason but not the server's advice,
+    /// which assumes that the other members are healthy.
+    private func checkStartup(
+        in directory: String, database: SavedDatabase?, appliedState: AppliedState
+    ) throws(CommandFailure) -> Problem? {
+        // Check that the WAL is intact and consistent with the database.
+        let log: StoredLog?
+        do {
+            log = try DataDirectory(memberDirectory: directory, on: FileSystem()).checkLog(against: appliedState)
+        } catch {
+            guard let fault = error.fault else { throw CommandFailure(error.reason) }
+            return problem(for: fault, reason: error.reason)
+        }
+
+        // Check that the member's state can be restored from them.
+        do {
+            _ = try log?.dryStart(with: database)
+        } catch let stop as StopReason {
+            // Without a storage fault, only our server rejects the directory. The etcd that wrote it may run fine.
+            if let fault = stop.fault { return problem(for: fault, reason: stop.reason) }
+        } catch {
+            return problem(for: .databaseCorrupt, reason: "the database received from the leader cannot be read")
+        }
+
+        // Finally, report a partially written last record, which a server would repair at startup.
+        guard let end = log?.end, end.row.verdict == .repair else { return nil }
+        return Problem(reason: "\(end.segment) ends in a torn record at byte \(end.offset)", entryName: "log-torn")
+    }
+
+    private func problem(for fault: StorageFault, reason: String) -> Problem? {
         switch fault {
-        case .logCorrupt: (reason, "log-damaged")
-        case .logMissing: (reason, "log-missing")
-        // A corrupt database was checked as an empty one, and is reported already.
-        case .databaseOld: databaseCorruption == nil ? (reason, "database-old") : nil
-        case .databaseCorrupt: (reason, "database-damaged")
+        case .logCorrupt: Problem(reason: reason, entryName: "log-damaged")
+        case .logMissing: Problem(reason: reason, entryName: "log-missing")
+        case .databaseCorrupt: Problem(reason: reason, entryName: "database-damaged")
+        case .databaseOld:
+            // A corrupt database is checked as if it were empty, so it also looks outdated. Don't report it twice.
+            databaseCorruption == nil ? Problem(reason: reason, entryName: "database-old") : nil
         }
     }
 
-    private mutating func read(_ backend: borrowing Backend) throws {
+    // MARK: - Reading the database
+
+    private mutating func readDatabase(_ backend: borrowing Backend) throws {
         databaseBytes = backend.byteCount
         usedBytes = backend.usedByteCount
         applied = Int(clamping: backend.applied.index.rawValue)
-        leaseCount = try backend.tree(.lease).count()
-        compacted = Int(
-            try backend.get("scheduledCompactRev", in: .meta).flatMap(StoredKey.init)?.revision.main.rawValue ?? 0)
+
+        // We don't need the leases, but counting them throws if their tree can't be read.
+        _ = try backend.tree(.lease).count()
+
+        if let compaction = try backend.get("scheduledCompactRev", in: .meta).flatMap(StoredKey.init) {
+            compacted = Int(compaction.revision.main.rawValue)
+        }
+        try readKeyHistory(backend)
+        try readMembers(backend)
+        try readAlarms(backend)
+    }
+
+    private mutating func readKeyHistory(_ backend: borrowing Backend) throws {
         var history = try History(of: backend, from: KeyRevision(main: .zero, sub: 0))
         while history.isValid {
             let keyValue = try history.keyValue()
-            let value = history.stored.isTombstone ? nil : keyValue.value.fingerprint(seed: 0)
-            changes.append(
-                Change(
-                    revision: Int(history.stored.revision.main.rawValue), key: keyValue.key.lossyText, value: value,
-                    bytes: keyValue.key.count + keyValue.value.count,
-                    lease: keyValue.lease == .none ? nil : "\(keyValue.lease)"))
+            let change = Change(
+                revision: Int(history.stored.revision.main.rawValue),
+                key: keyValue.key.lossyText,
+                value: history.stored.isTombstone ? nil : keyValue.value.fingerprint(seed: 0),
+                bytes: keyValue.key.count + keyValue.value.count,
+                lease: keyValue.lease == .none ? nil : "\(keyValue.lease)")
+            changes.append(change)
             try history.next()
         }
+    }
+
+    private mutating func readMembers(_ backend: borrowing Backend) throws {
         var cursor = try backend.tree(.members).cursor()
         _ = try cursor.first()
         while cursor.isValid {
@@ -184,7 +241,10 @@ package struct StoredData {
             if !peer.isLearner { voters.append("\(peer.id)") }
             _ = try cursor.next()
         }
-        cursor = try backend.tree(.alarm).cursor()
+    }
+
+    private mutating func readAlarms(_ backend: borrowing Backend) throws {
+        var cursor = try backend.tree(.alarm).cursor()
         _ = try cursor.first()
         while cursor.isValid {
             if try AlarmMember(decoding: ByteSlice(copying: cursor.key)).alarm == .nospace { hasSpaceAlarm = true }
@@ -192,10 +252,12 @@ package struct StoredData {
         }
     }
 
-    private mutating func read(log: String) throws(LogError) {
+    // MARK: - Reading the WAL
+
+    private mutating func readWAL(in directory: String) throws(LogError) {
         let disk = FileSystem()
-        let segments = try LogReader.segments(in: log, on: disk, reachingBackTo: nil)
-        _ = try LogReader.walk(segments, in: log, on: disk) { _, record in
+        let segments = try LogReader.segments(in: directory, on: disk, reachingBackTo: nil)
+        _ = try LogReader.walk(segments, in: directory, on: disk) { _, record in
             let data = ByteSlice(copying: record.data)
             if record.type == .metadata, let owner = try? Metadata(decoding: data) {
                 member = "\(owner.nodeID)"
@@ -207,9 +269,11 @@ package struct StoredData {
     }
 
     private mutating func add(_ entry: Entry) {
-        lastEntry = (Int(clamping: entry.term.rawValue), Int(clamping: entry.index.rawValue))
+        lastEntry = (term: Int(clamping: entry.term.rawValue), index: Int(clamping: entry.index.rawValue))
+
         // A new leader has replaced these entries.
         while let last = requests.last, last.index >= lastEntry.index { requests.removeLast() }
+
         guard entry.type == .normal, let request = try? InternalRaftRequest(decoding: entry.data) else { return }
         let effects: [Request.Effect]
         switch request.command {
@@ -217,14 +281,23 @@ package struct StoredData {
         case .deleteRange(let range): effects = Self.effects(of: .requestDeleteRange(range))
         case .txn(let txn): effects = Self.effects(of: .requestTxn(txn))
         case .leaseRevoke(let lease): effects = [.revoke(lease: "\(lease.id)")]
-        case .leaseGrant(let lease): return leaseSeconds["\(lease.id)"] = Int(lease.ttl)
+        case .leaseGrant(let lease):
+            leaseSeconds["\(lease.id)"] = Int(lease.ttl)
+            return
         default: return
         }
-        let receiver = String(0x10000 + (request.header?.id ?? 0) >> 48, radix: 16).dropFirst()
+
+        let receiver = Self.memberIDSuffix(inRequestID: request.header?.id ?? 0)
         requests.append(
             Request(
                 index: lastEntry.index, term: lastEntry.term, summary: entry.summary,
-                user: request.header?.username ?? "", receiver: String(receiver), effects: effects))
+                user: request.header?.username ?? "", receiver: receiver, effects: effects))
+    }
+
+    /// A request ID's top 16 bits are the low 16 bits of the receiving member's ID. Returns them as four hex digits.
+    private static func memberIDSuffix(inRequestID requestID: UInt64) -> String {
+        let digits = String(requestID >> 48, radix: 16)
+        return String(repeating: "0", count: 4 - digits.count) + digits
     }
 
     private static func effects(of request: RequestOp.Request?) -> [Request.Effect] {

@@ -9,24 +9,38 @@ import Bytes
 import JSON
 
 extension UInt8 {
-    var isHexDigit: Bool { (48...57).contains(self) || (97...102).contains(self) }
+    var isDecimalDigit: Bool { (UInt8(ascii: "0")...UInt8(ascii: "9")).contains(self) }
+    /// Only accepts lowercase letters, which is how etcd prints IDs.
+    var isHexDigit: Bool { isDecimalDigit || (UInt8(ascii: "a")...UInt8(ascii: "f")).contains(self) }
+    var isSpaceOrControl: Bool { self <= UInt8(ascii: " ") }
 }
 
 extension ByteView {
-    func digits(_ start: Int, _ length: Int) -> Int? {
-        guard start + length <= count else { return nil }
+    func includes(_ phrase: ByteSlice) -> Bool { find(phrase.view) != nil }
+
+    /// Returns the offset just past the first occurrence of `phrase` at or after `start`, or nil if there is none.
+    func offset(after phrase: ByteView, from start: Int = 0) -> Int? {
+        find(phrase, from: start).map { $0 + phrase.count }
+    }
+
+    /// Parses a fixed-width decimal number. Returns nil if there aren't that many digits at `start`.
+    func decimal(at start: Int, digits: Int) -> Int? {
+        guard start + digits <= count else { return nil }
         var number = 0
-        for index in start..<(start + length) {
-            guard (48...57).contains(self[index]) else { return nil }
-            number = number * 10 + Int(self[index] - 48)
+        for index in start..<(start + digits) {
+            guard self[index].isDecimalDigit else { return nil }
+            number = number * 10 + Int(self[index] - UInt8(ascii: "0"))
         }
         return number
     }
 
     /// Whether it contains a time of day, as every line of a log does.
     var containsTimeOfDay: Bool {
-        (0..<Swift.max(0, count - 7)).contains {
-            self[$0 + 2] == UInt8(ascii: ":") && self[$0 + 5] == UInt8(ascii: ":") && digits($0, 2) != nil
+        let colon = UInt8(ascii: ":")
+        let lastStart = count - "hh:mm:ss".utf8.count
+        guard lastStart >= 0 else { return false }
+        return (0...lastStart).contains { start in
+            self[start + 2] == colon && self[start + 5] == colon && decimal(at: start, digits: 2) != nil
         }
     }
 }
@@ -34,88 +48,121 @@ extension ByteView {
 extension ByteSlice {
     /// Without the spaces and control characters at both ends.
     var trimmed: ByteSlice {
-        var (start, end) = (0, count)
-        while start < end, self[start] <= UInt8(ascii: " ") { start += 1 }
-        while start < end, self[end - 1] <= UInt8(ascii: " ") { end -= 1 }
+        var start = 0
+        var end = count
+        while start < end, self[start].isSpaceOrControl { start += 1 }
+        while start < end, self[end - 1].isSpaceOrControl { end -= 1 }
         return self[start..<end]
+    }
+
+    /// Copies the text and splits it at newlines. Empty lines are kept, so that callers can number the lines.
+    func splitIntoLines() -> [ArraySlice<UInt8>] {
+        array.split(separator: UInt8(ascii: "\n"), omittingEmptySubsequences: false)
     }
 
     /// The value of a field of this JSON object: the contents of a string, or the text of a number or a list.
     /// Nil if the value is cut off, because `115ms` without its end means 115 minutes.
     func jsonField(_ name: ByteSlice) -> ByteSlice? {
         let text = view
-        let quote = UInt8(ascii: "\"")
-        var start = 1
-        while let found = text.find(name.view, from: start) {
-            start = found + name.count
-            guard text[found - 1] == quote, text.dropFirst(start).starts(with: "\":") else { continue }
-            start += 2
-            while start < count, text[start] == UInt8(ascii: " ") { start += 1 }
-            guard start < count else { return nil }
-            if text[start] == quote { return string(at: start) }
-            let rest = text.dropFirst(start)
-            let length = rest.starts(with: "[") ? rest.find("]") : rest.find(",") ?? rest.find("}")
-            return length.map { self[start..<(start + $0)] }
+        let keyTerminator: ByteView = "\":"
+
+        // Start at 1 to leave room for the key's opening quote.
+        var position = 1
+        while let nameStart = text.find(name.view, from: position) {
+            position = nameStart + name.count
+            let isKey =
+                text[nameStart - 1] == UInt8(ascii: "\"") && text.dropFirst(position).starts(with: keyTerminator)
+            guard isKey else { continue }
+
+            position += keyTerminator.count
+            while position < count, text[position] == UInt8(ascii: " ") { position += 1 }
+            return jsonValue(at: position)
         }
         return nil
     }
 
-    private func string(at start: Int) -> ByteSlice? {
+    /// Returns a string's contents, an array's text up to its closing bracket, or any other value's text up to the
+    /// next comma (or closing brace, if no comma follows).
+    private func jsonValue(at start: Int) -> ByteSlice? {
+        guard start < count else { return nil }
+        let remaining = view.dropFirst(start)
+        let length: Int?
+        switch self[start] {
+        case UInt8(ascii: "\""): return jsonString(at: start)
+        case UInt8(ascii: "["): length = remaining.find("]")
+        default: length = remaining.find(",") ?? remaining.find("}")
+        }
+        return length.map { self[start..<(start + $0)] }
+    }
+
+    /// Decodes the string whose opening quote is at `start`. Returns nil if it's truncated or invalid.
+    private func jsonString(at start: Int) -> ByteSlice? {
         var end = start + 1
         var hasEscapes = false
         while end < count, self[end] != UInt8(ascii: "\"") {
             if self[end] == UInt8(ascii: "\\") {
-                end = end + 1
+                end += 1
                 hasEscapes = true
             }
             end += 1
         }
+
         // If the next line follows a cut one directly, the string seems to end with its brace.
         guard end < count, self[end - 1] != UInt8(ascii: "{") else { return nil }
+
         guard hasEscapes else { return self[(start + 1)..<end] }
-        return (try? JSONValue(parsing: view[start..<(end + 1)]))?.string.map { ByteSlice(utf8: $0) }
+        guard let decoded = try? JSONValue(parsing: view[start..<(end + 1)]).string else { return nil }
+        return ByteSlice(utf8: decoded)
     }
 }
 
 extension String {
-    package func containsAny(_ phrases: String...) -> Bool { phrases.contains { rest(after: $0) != nil } }
+    package func containsAny(_ phrases: String...) -> Bool { phrases.contains { remainder(after: $0) != nil } }
 
     package func occurrences(of phrase: String) -> Int {
         let text = ByteSlice(utf8: self)
-        let wanted = ByteSlice(utf8: phrase)
+        let phraseBytes = ByteSlice(utf8: phrase)
         var count = 0
-        var start = 0
-        while let found = text.view.find(wanted.view, from: start) {
-            count = count + 1
-            start = found + 1
+        var searchStart = 0
+        while let offset = text.view.find(phraseBytes.view, from: searchStart) {
+            count += 1
+            searchStart = offset + 1
         }
         return count
     }
 
-    /// The text after the first `phrase`, up to the first of the characters in `ends`.
-    package func text(after phrase: String, until ends: String = " ") -> String? {
-        rest(after: phrase).map { String($0.lossyText.prefix { !ends.contains($0) }) }
+    /// Returns the text after the first `phrase`, up to any character in `terminators`. Nil if the phrase is absent.
+    package func text(after phrase: String, until terminators: String = " ") -> String? {
+        guard let remainder = remainder(after: phrase) else { return nil }
+        return String(remainder.lossyText.prefix { !terminators.contains($0) })
     }
 
     package func number(after phrase: String) -> Int? {
-        rest(after: phrase).flatMap { Int($0.prefix(Swift.min($0.count, 20)).lossyText.prefix(while: \.isNumber)) }
+        guard let remainder = remainder(after: phrase) else { return nil }
+        let maxDigitsIn64Bits = 20
+        let candidate = remainder.prefix(Swift.min(remainder.count, maxDigitsIn64Bits)).lossyText
+        return Int(candidate.prefix(while: \.isNumber))
     }
 
-    private func rest(after phrase: String) -> ByteSlice? {
+    private func remainder(after phrase: String) -> ByteSlice? {
         let text = ByteSlice(utf8: self)
-        let wanted = ByteSlice(utf8: phrase)
-        return text.view.find(wanted.view).map { text.dropFirst($0 + wanted.count) }
+        let phraseBytes = ByteSlice(utf8: phrase)
+        return text.view.find(phraseBytes.view).map { text.dropFirst($0 + phraseBytes.count) }
     }
 
     /// Leaves out the middle of a long text. Errors name their reason at the end.
     package func abbreviated(to length: Int) -> String {
-        count <= length ? self : "\(prefix(length / 2 - 2)) ... \(suffix(length / 2 - 3))"
+        if count <= length { return self }
+
+        // The two halves give up five characters between them to make room for the ellipsis.
+        return "\(prefix(length / 2 - 2)) ... \(suffix(length / 2 - 3))"
     }
 
     /// The host of a URL, or of an address with a port.
     package var host: String {
         let address = text(after: "://", until: "/") ?? self
-        return address[..<(address.lastIndex(of: ":") ?? address.endIndex)].filter { $0 != "[" && $0 != "]" }
+        let hostEnd = address.lastIndex(of: ":") ?? address.endIndex
+        return address[..<hostEnd].filter { $0 != "[" && $0 != "]" }
     }
 
     var firstURL: String? { text(after: "http", until: "\", ").map { "http" + $0 } }

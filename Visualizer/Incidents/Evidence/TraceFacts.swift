@@ -17,7 +17,11 @@ import Trace
 import TraceModel
 
 extension Evidence {
-    mutating func add(_ history: CausalHistory, file: String) {
+    /// etcd logs a warning for an fsync slower than a second, so we use the same threshold.
+    private static let slowFsyncNanoseconds = 1_000_000_000
+
+    /// Adds the facts from one trace file.
+    mutating func addTrace(_ history: CausalHistory, file: String) {
         for lane in history.lanes where !lane.isInferred {
             let origin = TraceOrigin(member: lane.member, epoch: lane.epoch)
             let run = tracedRuns[origin] ?? ProcessRun()
@@ -29,10 +33,11 @@ extension Evidence {
             // Every file repeats `member-started`, which isn't a restart.
             for event in lane.events where isNew || history.sequences[event] > 1 {
                 let record = history.record(at: event)
-                run.end = record.time.map { Double($0.wall) / 1e9 } ?? run.end
+                if let time = record.time { run.end = Double(time.wall) / Timestamp.nanosecondsPerSecond }
+
                 let location = "\(file), event \(record.sequence.rawValue)"
-                Self.translate(record.event.payload) {
-                    let fact = Fact($0, $1, $2, file: location, time: run.end)
+                Self.translate(record.event.payload) { kind, text, fields in
+                    let fact = Fact(kind, text, fields, file: location, time: run.end)
                     run.facts.append(fact)
                     if fact.kind == .noSpace { run.warnings.append(fact.classified(as: Catalogue["space-exceeded"])) }
                 }
@@ -45,24 +50,32 @@ extension Evidence {
         if traceFiles.isEmpty { return }
         let history = try HistoryLoader.overview(of: traceFiles, on: disk)
         guard history.hasTimes else { return }
+
         let phases = history.phases(until: history.span.upperBound)
-        areTracesComplete =
-            history.membersWithoutSymptoms.isEmpty && !history.members.contains(where: history.isInferred)
-            && !phases.contains(where: \.value.hasUnknown)
+        let isMemberMissing = history.members.contains(where: history.isInferred)
+        let hasGaps = phases.contains(where: \.value.hasUnknown)
+        areTracesComplete = history.membersWithoutSymptoms.isEmpty && !isMemberMissing && !hasGaps
 
         for outage in phases.outages {
-            externalFacts.append(Fact(.outage, "writes were unavailable", during: outage, of: .none, history))
+            externalFacts.append(Fact(.outage, "writes were unavailable", during: outage, of: .none, in: history))
         }
+
         for (member, name) in history.names.sorted(by: { $0.key < $1.key }) {
-            for interval in phases.joined(by: { $0.members[member].flatMap(TracedFault.init) }) {
-                let fact = Fact(interval.value.kind, interval.value.text, during: interval, of: member, history)
+            let faults = phases.joined(by: { $0.members[member].flatMap(TracedFault.init) })
+            for interval in faults {
+                let fact = Fact(interval.value.kind, interval.value.text, during: interval, of: member, in: history)
                 fact.member = name
                 externalFacts.append(fact)
             }
         }
     }
 
-    private static func translate(_ payload: Any, _ add: (Fact.Kind, String, KeyValuePairs<String, String>) -> Void) {
+    /// Calls `add` with the kind, text and fields of each fact that an event implies. Most events imply none.
+    private static func translate(_ payload: Any, add: (Fact.Kind, String, KeyValuePairs<String, String>) -> Void) {
+        func addLeader(_ leader: MemberID, term: Term) {
+            add(.leaderSeen, "leader \(leader) at term \(term)", ["peer": "\(leader)", "term": "\(term)"])
+        }
+
         switch payload {
         case let event as MemberStarted:
             add(.launched, "started", ["name": event.name, "cluster-id": "\(event.cluster)"])
@@ -70,23 +83,18 @@ extension Evidence {
         case is MemberStopped: add(.stopping, "stopped", [:])
         case let event as MemberNamed:
             add(.memberAdded, "knows \(event.name)", ["peer": "\(event.peer)", "name": event.name])
+
         case let event as RoleChanged where event.role == .candidate || event.role == .preCandidate:
             let isPreVote = event.role == .preCandidate
             let text = "became \(isPreVote ? "pre-" : "")candidate at term \(event.term)"
             add(.campaign, text, ["is-pre-vote": "\(isPreVote)"])
         case let event as RoleChanged where event.leader != .none:
-            add(
-                .leaderSeen, "leader \(event.leader) at term \(event.term)",
-                ["peer": "\(event.leader)", "term": "\(event.term)"])
+            addLeader(event.leader, term: event.term)
         case let event as LeaderKnown where event.leader != .none:
-            add(
-                .leaderSeen, "leader \(event.leader) at term \(event.term)",
-                ["peer": "\(event.leader)", "term": "\(event.term)"])
+            addLeader(event.leader, term: event.term)
         case is QuorumLost: add(.steppedDown, "stepped down after losing quorum", [:])
         case is TransferChanged: add(.transfer, "is transferring leadership", [:])
-        case let event as LogSynced where event.nanoseconds >= 1_000_000_000:
-            let took = GoText.duration(Int64(clamping: event.nanoseconds))
-            add(.slowFsync, "a WAL fsync took \(took)", ["took": took])
+
         case let event as AlarmChanged where event.active:
             add(event.alarm == .nospace ? .noSpace : .hashMismatch, "raised the \(event.alarm) alarm", [:])
         // The alarm may have been raised before the trace begins.
@@ -94,6 +102,11 @@ extension Evidence {
             add(.noSpace, "the NOSPACE alarm is active", [:])
         case let event as SymptomObserved where event.symptom == .corruptAlarm && event.active:
             add(.hashMismatch, "the CORRUPT alarm is active", [:])
+
+        // Storage and fault injection.
+        case let event as LogSynced where event.nanoseconds >= slowFsyncNanoseconds:
+            let took = GoText.duration(Int64(clamping: event.nanoseconds))
+            add(.slowFsync, "a WAL fsync took \(took)", ["took": took])
         case let event as FaultInjected: add(.injected, "injected fault: \(event.fault)", [:])
         case let event as RevisionWritten:
             let key = event.key.slice.lossyText
@@ -129,16 +142,19 @@ extension Fact {
     /// Like any fact with a duration, it has the time at which it ended. That's by the member's own clock, to match its
     /// other facts.
     fileprivate convenience init<Value>(
-        _ kind: Kind, _ text: String, during interval: Interval<Value>, of member: MemberID, _ history: CausalHistory
+        _ kind: Kind, _ text: String, during interval: Interval<Value>, of member: MemberID, in history: CausalHistory
     ) {
-        let end = Double(interval.end &- history.clockOffset(of: member, at: interval.end)) / 1e9
-        let length = Double(interval.length) / 1e9
-        let isOpen = interval.end == history.span.upperBound
-        let until = isOpen ? "the end of the traces" : Timestamp(seconds: end).timeOfDay
-        self.init(
-            kind, "\(text) from \(Timestamp(seconds: end - length).timeOfDay) until \(until)",
-            isOpen ? ["is-open": ""] : [:],
-            file: "timeline", time: end)
-        seconds = length
+        // The timeline corrects for clock skew. Undo that, so this fact lines up with the member's other facts.
+        let endNanoseconds = interval.end &- history.clockOffset(of: member, at: interval.end)
+        let end = Double(endNanoseconds) / Timestamp.nanosecondsPerSecond
+        let duration = Double(interval.length) / Timestamp.nanosecondsPerSecond
+
+        // The "is-open" field marks a problem that was still going on when the traces ended.
+        let isOngoing = interval.end == history.span.upperBound
+        let fields: KeyValuePairs<String, String> = isOngoing ? ["is-open": ""] : [:]
+        let startText = Timestamp(seconds: end - duration).timeOfDay
+        let endText = isOngoing ? "the end of the traces" : Timestamp(seconds: end).timeOfDay
+        self.init(kind, "\(text) from \(startText) until \(endText)", fields, file: "timeline", time: end)
+        seconds = duration
     }
 }

@@ -1,0 +1,59 @@
+// ProcessRun.swift: what one etcd process reported between its start and its last log line.
+//
+// A member's log can span many restarts, each with its own flags, version and reason for exiting. So we group its facts
+// (the relevant log lines, see Fact.swift) into one run per process. Traces and live members produce runs too.
+//
+// READ NEXT  MessagePattern.swift
+
+/// One process of one member.
+package final class ProcessRun {
+    /// What we call the member when a pasted log doesn't name it.
+    package static let unnamedMember = "this member"
+
+    /// Settings are logged at startup, so we only search this many facts instead of the whole run.
+    private static let startupFactLimit = 16
+    private static let startupKinds: [Fact.Kind] = [.launched, .configured, .identified]
+    /// How long a process may keep logging after the error that ends it.
+    private static let exitGraceSeconds = 2.0
+
+    /// The member's name.
+    package internal(set) var member = ""
+    /// The member's ID in hex. Empty if the process exited before it knew its ID, or that part of the log is missing.
+    package internal(set) var id = ""
+    package internal(set) var facts: [Fact] = []
+    /// The process's warnings and errors. Some of them are also in `facts`.
+    var warnings: [Fact] = []
+    /// The Unix time of the last log line, whether or not it became a fact.
+    package internal(set) var end = 0.0
+    /// Whether the timestamps have no time zone, as in etcd 3.4's legacy log format.
+    var isLocalTime = false
+
+    /// The Unix time of the first fact.
+    package var start: Double { facts.first?.time ?? end }
+    /// The etcd version, or an empty string if it's unknown.
+    package var version: String { setting("etcd-version") ?? "" }
+
+    package subscript(kind: Fact.Kind) -> [Fact] { facts.filter { $0.kind == kind } }
+
+    package func facts(of kinds: [Fact.Kind]) -> [Fact] { facts.filter { kinds.contains($0.kind) } }
+
+    /// Returns a value that the process logged at startup, such as "name" or "data-dir".
+    package func setting(_ name: String) -> String? {
+        for fact in facts.prefix(Self.startupFactLimit) where Self.startupKinds.contains(fact.kind) {
+            if let value = fact[name] { return value }
+        }
+        return nil
+    }
+
+    /// The error that ended the process, if any.
+    package var exitError: Fact? {
+        // If the log carries on after a fatal error, another program must have written that line.
+        let fatalError = facts.first { $0.kind == .fatal && $0.time >= end - Self.exitGraceSeconds }
+        if let fatalError { return fatalError }
+
+        // A removed member exits with the same message whether it was running at the time or started afterward. Only
+        // the second case counts as a failure.
+        let failedToStart = self[.ready].isEmpty && !self[.launched].isEmpty
+        return failedToStart ? self[.wasRemoved].first : nil
+    }
+}
