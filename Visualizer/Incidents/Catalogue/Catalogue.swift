@@ -19,13 +19,14 @@
 // A number after the name says how long the message can keep appearing in a healthy cluster (`graceSeconds`).
 // Uppercase words in a command are placeholders, filled in from the logs and other evidence.
 //
-// No entry may give advice that can lose data. Only Remedy.swift does that, after checking that the evidence supports it.
+// No entry may give advice that can lose data. Only Remedy.swift does that, after checking the evidence for it.
 //
 // READ NEXT  PhraseMatcher.swift
 
 package import Bytes
 import EmbeddedFiles
 
+/// One entry in Messages.txt: how to recognize an error or warning, what it means and how to investigate it.
 package final class KnownMessage: Sendable {
     /// How much a matching line tells us about the fault. If a line matches several entries, the earliest rank wins.
     package enum Rank: String, CaseIterable, Sendable {
@@ -53,14 +54,16 @@ package final class KnownMessage: Sendable {
     package let meaning: String
     package let causes: [String]
     package let commands: [String]
-    /// `replace` or `rejoin`.
+    /// `replace` if the member may need a new identity, `rejoin` if it was removed, and nil otherwise.
     package let remedy: String?
     /// The names of the entries that say more about the same fault.
     package let rootCauses: [String]
+    /// The heading that the entry appears under.
     let section: String
     let phrases: [Phrase]
     private let titleTemplate: String
 
+    /// Parses one entry. Messages.txt is compiled into the binary, so a malformed entry is a programming error.
     fileprivate init(_ lines: [Substring], in section: String) {
         func values(marked marker: Character) -> [String] {
             lines.filter { $0.first == marker }.map { String($0.dropFirst(2)) }
@@ -103,6 +106,7 @@ package final class KnownMessage: Sendable {
     /// The title's placeholder for whoever is at fault, such as `member` or `peer`. Nil if it has no placeholders.
     package var subjectPlaceholder: String? { titleParts.count > 1 ? titleParts[1] : nil }
 
+    /// Returns the title with its placeholders filled in. Those missing from `values` get a default like "a member".
     package func title(_ values: [String: String] = [:]) -> String {
         let parts = titleParts
         var title = ""
@@ -120,8 +124,9 @@ package final class KnownMessage: Sendable {
     }
 }
 
+/// All known messages, which can be looked up by name or by log line.
 package enum Catalogue {
-    /// In the order of the file.
+    /// The entries in file order. Blank lines divide the file into blocks: section headings, comments and entries.
     static let entries: [KnownMessage] = {
         let text = embeddedFile("Messages.txt")
         var entries = [KnownMessage]()
@@ -141,6 +146,7 @@ package enum Catalogue {
 
     private static let matcher = PhraseMatcher(ranked)
 
+    /// The entry with this name, which must exist.
     package static subscript(name: String) -> KnownMessage {
         guard let entry = entries.first(where: { $0.name == name }) else {
             preconditionFailure("Messages.txt has no entry \(name)")

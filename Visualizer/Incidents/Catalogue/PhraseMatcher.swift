@@ -1,7 +1,9 @@
-// PhraseMatcher.swift: searching a line for hundreds of phrases at once.
+// PhraseMatcher.swift: searches a log line for hundreds of phrases at once.
 //
-// Trying each phrase would read a line hundreds of times. Instead, the phrases are filed under a hash of their first four
-// bytes. The line is read once, and each position is compared only with the phrases under its hash, which are mostly none.
+// The catalogue recognizes an error by its phrases (Catalogue.swift has their syntax). Searching for each phrase in
+// turn would scan every log line hundreds of times. Instead, we put the phrases in a hash table keyed by their first
+// four bytes, and slide a four-byte window over the line once. At each position, only the phrases in the window's
+// bucket can match, and most buckets are empty. Matching ignores ASCII case.
 //
 // READ NEXT  ReferencePage.swift
 
@@ -12,6 +14,7 @@ struct PhraseMatcher: Sendable {
     private struct Pattern {
         /// The pieces between the "..." wildcards. They must occur in this order.
         let literals: [[UInt8]]
+        /// Text that must not occur anywhere in the line.
         let excluded: [UInt8]?
         let isGeneric: Bool
         let entryIndex: Int
@@ -34,9 +37,11 @@ struct PhraseMatcher: Sendable {
 
     /// The window is packed into a `UInt32`, so shifting a new byte in drops the oldest one.
     private static let windowBytes = 4
+    /// There are far more buckets than phrases, so that most stay empty.
     private static let bucketBits: UInt32 = 14
     private var buckets = [[Pattern]](repeating: [], count: 1 << bucketBits)
 
+    /// Indexes the entries' phrases. Earlier entries take priority over later ones.
     init(_ entries: [KnownMessage]) {
         for (index, entry) in entries.enumerated() {
             for phrase in entry.phrases {

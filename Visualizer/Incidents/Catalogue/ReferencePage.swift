@@ -1,4 +1,7 @@
-// ReferencePage.swift: the catalogue as a page, for people who search for a message.
+// ReferencePage.swift: generates the book's error message reference from the catalogue.
+//
+// People often search for an error message before they reach for a tool. The reference page gives them the same
+// explanations as `visualizer explain`, since both come from Messages.txt. After editing that file, regenerate it:
 //
 //     visualizer explain --list > Tutorials/reference/error-messages.md
 
@@ -20,7 +23,7 @@ extension Catalogue {
         [message catalog](../../Visualizer/Incidents/Catalogue/Catalogue.swift).
         """
 
-    /// Markdown.
+    /// The whole page as Markdown, with the sections and entries in the same order as in Messages.txt.
     package static var referencePage: String {
         var blocks = [introduction]
         var currentSection = ""

@@ -5,12 +5,12 @@
 // the file and line they came from, so a diagnosis can cite its sources:
 //
 //     logs, terminal output, traces, a live cluster --> Fact          one relevant line
-//     /metrics scrapes                              --> MetricsPage
+//     /metrics scrapes                              --> MetricsScrape
 //     `endpoint status`, a live cluster             --> MemberStatus
 //     data directories, snapshots                   --> StoredData
 //
-// Facts are grouped into runs. A `ProcessRun` covers one process of one member, from startup to its last log line. We identify
-// members by name, but logs refer to peers by ID or host, so `name(of:)` translates both.
+// SourceLoader.swift reads each source separately, and `finish` then reconciles them. It corrects for time zones and
+// gives each member a single name, since the sources may refer to it by name, ID, host or endpoint.
 //
 // COST     The logs' text stays in memory, because facts point into it.
 // READ NEXT  Fact.swift
@@ -18,10 +18,11 @@
 import Catalogue
 import Trace
 
+/// Everything that the sources tell us about an incident.
 package struct Evidence {
-    /// Sorted by their start.
+    /// The facts grouped by the server process that reported them, sorted by start time.
     package internal(set) var runs: [ProcessRun] = []
-    /// The pages of one member are in the order in which they were saved.
+    /// Each member's scrapes are in the order in which they were taken.
     package internal(set) var metrics: [MetricsScrape] = []
     package internal(set) var stores: [StoredData] = []
     /// The last reply of each kind from each member.
@@ -34,7 +35,9 @@ package struct Evidence {
     package internal(set) var sourceErrors: [String] = []
     /// The members that any source mentions, sorted.
     package internal(set) var members: [String] = []
+    /// The URL at which the other members reach each member, by member name.
     package internal(set) var peerURLs: [String: String] = [:]
+    /// The URL at which clients reach each member, by member name.
     package internal(set) var clientURLs: [String: String] = [:]
     /// The warnings and errors of all sources, sorted by time.
     package internal(set) var warnings: [Fact] = []
@@ -54,9 +57,10 @@ package struct Evidence {
     /// The facts of one kind from all sources, sorted by time.
     package subscript(kind: Fact.Kind) -> [Fact] { factsByKind[kind] ?? [] }
 
-    /// The name of the member with this ID or host. An unknown one is returned as it is.
+    /// Returns the name of the member with this ID or host, or the argument itself if it's unknown.
     package func name(of idOrHost: String) -> String { names[idOrHost] ?? idOrHost }
 
+    /// Returns the named member's ID in hex, preferring the one that it reported itself.
     package func id(of member: String) -> String? {
         if let run = runs.first(where: { $0.member == member && !$0.id.isEmpty }) { return run.id }
 
@@ -64,14 +68,16 @@ package struct Evidence {
         return idsAndHosts.filter { UInt64($0, radix: 16) != nil }.min()
     }
 
-    /// Call this once, after the last source was read.
+    /// Reconciles and indexes the sources. Call this once, after the last one has been read.
     mutating func finish() {
+        // Put all facts on one timeline.
         runs.removeAll { $0.facts.isEmpty }
         alignTimeZones()
         runs.sort { $0.start < $1.start }
         for fact in runs.flatMap(\.facts) + externalFacts { factsByKind[fact.kind, default: []].append(fact) }
         factsByKind = factsByKind.mapValues(\.sortedByTime)
 
+        // Label everything with the name of the member it came from.
         learnNames()
         nameRuns()
         for index in stores.indices { stores[index].member = name(of: stores[index].member) }
@@ -88,9 +94,9 @@ package struct Evidence {
         warnings = (warnings + runs.flatMap(\.warnings) + inferredWarnings).sortedByTime
     }
 
+    // MARK: - Member names
 
-    /// Matches member names to IDs and URLs. The initial cluster list takes priority, because a member that runs on a
-    /// copy of another's data directory reports the wrong ID.
+    /// Matches member names to IDs, hosts and URLs.
     private mutating func learnNames() {
         // The --initial-cluster flag ("name=URL,...") maps names to peer URLs, and "added member" lines map IDs to the
         // same URLs. These take priority, since a member running on a copy of another's data reports the wrong ID.
@@ -106,6 +112,7 @@ package struct Evidence {
             names[fact.peer] = fact["name"] ?? peerURLs.filter { urls.containsAny($0.value) }.keys.min()
         }
 
+        // Fill the gaps with what the members logged about themselves and stored in their databases.
         for run in runs {
             guard let name = run.setting("name") else { continue }
             if !run.id.isEmpty, names[run.id] == nil { names[run.id] = name }
@@ -116,7 +123,7 @@ package struct Evidence {
             peerURLs[name(of: fact.peer)] = fact["added-peer-peer-urls"]?.firstURL
         }
 
-        // An address that several members share, as on a laptop, identifies none of them.
+        // A host that several members share, as on a laptop, identifies none of them.
         for (host, owners) in Dictionary(grouping: peerURLs, by: \.value.host) where owners.count == 1 {
             names[host] = owners[0].key
         }
@@ -199,8 +206,7 @@ package struct Evidence {
     /// How much of a time difference we put down to clock skew and message delays.
     private static let zoneToleranceSeconds = 60.0
 
-    /// Corrects the timestamps in logs that have no time zone. All members learn of a new leader within moments, so if
-    /// two reports of the same election are a multiple of 15 minutes apart, we treat that as a time zone offset.
+    /// Corrects the timestamps in logs that have no time zone.
     private func alignTimeZones() {
         let shiftsByFile = timeZoneShifts()
         for run in runs where run.isLocalTime {
@@ -218,6 +224,7 @@ package struct Evidence {
         var electionTimes: [String: Double] = [:]
         var shiftsByFile: [String: Double] = [:]
 
+        // The first report of an election sets its reference time, so logs that have a time zone go first.
         for run in runs.filter({ !$0.isLocalTime }) + runs.filter(\.isLocalTime) {
             let file = run.facts[0].file
             for fact in run[.leaderSeen] {

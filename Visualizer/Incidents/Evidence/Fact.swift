@@ -1,21 +1,24 @@
-// Fact.swift: one line of a source that matters, and the ways to select such lines.
+// Fact.swift: a single observation, usually a log line, that a diagnosis can test and cite.
 //
-// The versions of etcd word the same event differently. A fact has a kind that is the same for all of them, and fields
-// with the names of the newest version:
+// Different etcd versions word the same event differently. A fact hides this from the diagnostic checks: its kind is
+// the same for every version, and its fields have the names that the newest version uses.
 //
 //     {"msg":"slow fdatasync","took":"1.2s"}                   3.5 ---.
-//                                                                     +--> slowSync, fact["took"] == "1.2s"
+//                                                                     +--> slowFsync, fact["took"] == "1.2s"
 //     W | wal: sync duration of 1.2s, expected less than 1s    3.4 ---'
 //
-// READ NEXT  MessagePattern.swift
+// `Fact` is a class because one fact can be in several lists, and its time and member are corrected after parsing.
+//
+// READ NEXT  FactQueries.swift
 
 import Bytes
 package import Catalogue
 import GoText
 
 package final class Fact {
+    /// The event that a fact reports. MessagePattern.swift maps etcd's log messages to these.
     package enum Kind: Sendable {
-        // The life of a process.
+        // Startup and shutdown.
         case flags, launched, certificates, configured, identified, raftStarted, storeOpened, ready, stopping, fatal
         // Elections.
         case leaderSeen, leaderLost, campaign, voteRequested, voteIgnored, higherTerm, steppedDown, transfer
@@ -24,7 +27,7 @@ package final class Fact {
         // Membership.
         case memberAdded, memberRemoved, configuration, storedMember, wasRemoved
         case addRefused, promotionRefused
-        // Time.
+        // Latency.
         case slowRequest, slowCall, slowFsync, slowReadIndex, lateHeartbeat
         // Storage.
         case walRepaired, noSpace, compacted, defragStarted, defragFinished
@@ -35,25 +38,25 @@ package final class Fact {
         case outage, crashed, vanished, stalled, silent, diskWait, applyWait
         /// A line that an operator typed, and a line that a client or the kernel printed.
         case command, output
-        /// The reply of a live member to a status request.
+        /// A live member's reply to a status request, or its failure to reply.
         case status
-        /// Something measured in a file or on a page of metrics.
+        /// A value from a data file, a metrics scrape or a member's status.
         case measured
-        /// Any other warning or error, of any program.
+        /// Any other warning or error, from any program.
         case warning
 
         static let elections: [Kind] = [.leaderSeen, .leaderLost, .campaign, .voteRequested]
     }
 
-    /// How much is known about a line besides the phrase that the catalogue has found in it. The best case is first.
+    /// How far a catalogue match can be trusted, given the rest of the line. The most trustworthy case comes first.
     package enum Context: Comparable, Sendable {
-        /// etcd or its client wrote it, and it is known what failed.
+        /// etcd or its client wrote the line, and we know what failed.
         case known
-        /// A member that kept running gave the phrase as the reason why an unknown operation failed.
+        /// A member that kept running logged a known error, but for an operation that we don't recognize.
         case unknownOperation
-        /// Nothing shows which program wrote it.
+        /// We can't tell which program wrote the line.
         case unknownProgram
-        /// It is from the log of a program that does not mention etcd, is about another one, or only quotes the phrase.
+        /// The line seems to be from or about an unrelated program, or merely quotes the error.
         case otherProgram
     }
 
@@ -65,21 +68,21 @@ package final class Fact {
 
     package let kind: Kind
     package let file: String
-    /// Counted from 1. Zero if the source has no lines.
+    /// The line number, starting at 1. Zero if the source has no lines.
     package let line: Int
-    /// Seconds since 1970. Zero if the source does not tell.
+    /// The Unix time in seconds, or zero if it's unknown.
     package internal(set) var time: Double
-    /// The member that wrote the line, or the machine of a terminal.
+    /// The member that wrote the line. For a terminal transcript, the host in the shell prompt.
     package internal(set) var member = ""
     /// How long the reported operation took, or by how much it was late. It ended at `time`.
     package internal(set) var seconds = 0.0
-    /// What the catalogue knows about the line.
+    /// The catalogue entry that explains the line, if there is one.
     package internal(set) var entry: KnownMessage?
     package internal(set) var context = Context.known
     /// Whether a member logged it as an error or worse.
     package internal(set) var isSevere = false
     private let messageBytes: ByteSlice
-    /// The JSON object of the line. Fields are looked up on demand, because most are never needed.
+    /// The line's JSON object, or empty. Its fields are looked up on demand, because most are never needed.
     private let json: ByteSlice
     private let fields: [Field]
 
@@ -102,6 +105,7 @@ package final class Fact {
         }
     }
 
+    /// Creates a fact that we describe in our own words, for sources other than logs.
     package convenience init(
         _ kind: Kind = .measured, _ text: String, _ fields: KeyValuePairs<String, String> = [:], file: String,
         line: Int = 0, time: Double = 0, member: String = ""
@@ -111,7 +115,7 @@ package final class Fact {
         self.member = member
     }
 
-    /// The same fact, with this entry of the catalogue.
+    /// Sets the catalogue entry and context in place, and returns this fact.
     func classified(as entry: KnownMessage?, in context: Context = .known) -> Fact {
         self.entry = entry
         self.context = context
@@ -137,6 +141,7 @@ package final class Fact {
     /// The error that the line reports, or its message if it has no such field.
     package var error: String { self["error"] ?? message }
 
+    /// The value of the named field, or nil if it's missing or truncated.
     package subscript(name: String) -> String? {
         if let field = fields.first(where: { $0.name == name }) { return field.value }
         return json.jsonField(ByteSlice(utf8: name))?.lossyText
@@ -177,7 +182,7 @@ package final class Fact {
 
     // MARK: - Quoting
 
-    /// The message, and those of its fields that a reader needs.
+    /// The line as a report shows it: the message and its most useful JSON fields, abbreviated if they're long.
     package var quote: String {
         var parts = [message.abbreviated(to: Self.maxQuotedMessageLength)]
         for name in Self.quotedFields {

@@ -1,8 +1,10 @@
-// LiveCluster.swift: asking the members of a running cluster.
+// LiveCluster.swift: collects evidence by querying a running cluster.
 //
-// This file requests the status, the list of members and the metrics of each endpoint, and then the hash of its keys at
-// the newest revision that all of them have. It writes nothing. Certificates and the user come from the variables of
-// etcdctl, such as ETCDCTL_CACERT.
+// We ask each endpoint for its status, member list and metrics, and record the responses as the same kinds of facts
+// that a log would produce. Then we compare hashes of the members' keys to find out whether their data has diverged.
+//
+// All requests are read-only. Certificates and credentials come from etcdctl's environment variables, such as
+// ETCDCTL_CACERT.
 //
 // READ NEXT  SourceLoader.swift
 
@@ -24,6 +26,7 @@ extension Evidence {
         let revision: Revision
     }
 
+    /// Queries each endpoint. Only invalid client settings throw, since an unresponsive endpoint is itself evidence.
     mutating func queryEndpoints(_ endpoints: [String]) throws(ClientSettingsError) {
         let cluster = try EtcdCaller(Self.clientSettings(for: endpoints))
         defer { cluster.close() }
@@ -63,6 +66,7 @@ extension Evidence {
 
     /// Records a mismatch for each member whose hash isn't shared by a majority of the comparable members.
     private static func compareHashes(of members: [LiveMember]) {
+        // Some members may be lagging, so hash the keys at the newest revision that all of them have.
         var request = HashKVRequest()
         request.revision = members.map(\.revision).min() ?? .zero
         var results: [(run: ProcessRun, response: HashKVResponse)] = []

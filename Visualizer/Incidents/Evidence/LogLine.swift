@@ -1,16 +1,18 @@
-// LogLine.swift: finding etcd's message in a line of text.
+// LogLine.swift: splits a line of etcd's log into its timestamp, level, message and fields.
 //
-// etcd has written four formats, and the tools that collect logs put their own prefix before each of them:
+// etcd has used four log formats: JSON, a tab-separated console format, and two legacy formats up to version 3.4.
 //
-//     {"level":"warn","ts":"2026-12-21T07:51:45.425Z","caller":"wal/wal.go:805","msg":"slow fdatasync",...}   JSON
-//     2026-12-21T07:51:45.425Z  warn  wal/wal.go:805  slow fdatasync  {"took": "2.5s"}               console, with tabs
-//     2026-12-21 07:51:45.425012 W | wal: sync duration of 2.5s, expected less than 1s               3.4
-//     raft2026/12/21 07:51:44 INFO: e989fc45829e7547 became follower at term 3                       Raft in 3.4
+//     {"level":"warn","ts":"2026-12-21T07:51:45.425Z","caller":"wal/wal.go:805","msg":"slow fdatasync",...}
+//     2026-12-21T07:51:45.425Z  warn  wal/wal.go:805  slow fdatasync  {"took": "2.5s"}
+//     2026-12-21 07:51:45.425012 W | wal: sync duration of 2.5s, expected less than 1s
+//     raft2026/12/21 07:51:44 INFO: e989fc45829e7547 became follower at term 3
+//
+// On top of that, log collectors such as syslog, kubectl and Docker Compose add their own prefixes:
 //
 //     Dec 21 07:51:45 host etcd[812]: LINE          [pod/etcd-0/etcd] LINE          etcd-0  | LINE
 //
-// The message is therefore searched for, not expected at the start. The prefix tells the members in one file apart.
-// Raft's lines about elections are recognized in any format, because they begin with the ID of their member.
+// So each parser searches for its format anywhere in the line, and keeps whatever precedes it as the prefix. When one
+// file mixes several members' logs, the prefix tells them apart (`sourceName`).
 //
 // READ NEXT  ServerLogParser.swift
 
@@ -40,6 +42,7 @@ struct LogLine {
     /// The package or source file that wrote the line, such as `wal`.
     private var caller = ByteSlice()
 
+    /// Tries each known format in turn, and returns nil if none fits.
     init?(_ line: ByteSlice) {
         for parse in Self.parsers {
             if let parsed = parse(line) {
@@ -59,8 +62,8 @@ struct LogLine {
     var isSevere: Bool { isFatal || level == .error }
     var isWarning: Bool { level == .warning }
 
-    /// Many programs use the same logger, so an error counts as etcd's only if one of its packages wrote it, or
-    /// if the stack of a fatal line leads through etcd's server.
+    /// Whether an etcd server wrote the line. Many programs use the same logging library, so the format isn't enough.
+    /// The caller has to be one of etcd's packages, or a fatal error's stack trace has to pass through the server.
     var isFromServer: Bool {
         if isFatal, let stack = json.jsonField("stacktrace"), stack.view.includes("go.etcd.io/etcd/server") {
             return true
@@ -97,6 +100,8 @@ struct LogLine {
 
     /// Parses "TIME LEVEL [LOGGER] CALLER MESSAGE [JSON]".
     private static func parseConsole(_ line: ByteSlice) -> LogLine? {
+        // Copying from a terminal or web page can turn the tabs into spaces, so we can't split on them. Instead, we
+        // find the caller by its file extension and work backward to the timestamp.
         let text = line.view
         guard let extensionStart = text.find(".go:") ?? text.find(".swift:") else { return nil }
         guard let (start, timestamp) = Timestamp.last(in: text.prefix(extensionStart)) else { return nil }
@@ -188,13 +193,15 @@ struct LogLine {
         return parsed
     }
 
+    // MARK: - Collector prefixes
 
-    /// The part of a prefix that is the same in all lines of one program on one machine. Its first word names the
-    /// pod, the container or the host. Empty if the prefix names none of them.
+    /// Returns the part of a prefix that identifies one program on one machine, without timestamps or process IDs.
+    /// Its first word is the pod, container or host. It's empty if the prefix names none of them.
     static func sourceName(in prefix: ByteSlice) -> String {
         if prefix.isEmpty { return "" }
         let words = prefix.lossyText.split(whereSeparator: \.isWhitespace)
 
+        // kubectl: "[pod/POD/CONTAINER]".
         if let pod = words.first, pod.hasPrefix("[pod/") {
             return pod.dropFirst("[pod/".count).split(separator: "/").joined(separator: " ")
         }
@@ -204,6 +211,7 @@ struct LogLine {
             if container.count > 1, isName(container) { return String(container) }
         }
 
+        // Syslog or the journal: "TIME HOST PROGRAM[PID]:". After a syslog timestamp, the PID is optional.
         let isSyslog = Timestamp(syslog: prefix.view, before: 0) != nil
         let tagIndex = words.firstIndex { $0.hasSuffix("]:") || (isSyslog && $0.hasSuffix(":")) }
         guard let tagIndex, tagIndex > 0 else { return "" }
@@ -212,7 +220,7 @@ struct LogLine {
         return isName(host) ? "\(host) \(program)" : ""
     }
 
-    /// Whether this word is anything else than a part of a date or a time. An IP address is a name.
+    /// Whether a word could name a host or container, as opposed to being part of a date or time.
     private static func isName(_ word: Substring) -> Bool {
         let isNumeric = word.allSatisfy { $0.isNumber || "-/:.,+TZ[]".contains($0) }
         if isNumeric {
@@ -225,6 +233,6 @@ struct LogLine {
 }
 
 extension ByteView {
-    /// Where the words begin with which Go's runtime ends a process.
+    /// The offset of the Go runtime's crash message, or nil if the text has none.
     var startOfPanic: Int? { find("panic: ") ?? find("fatal error: ") }
 }

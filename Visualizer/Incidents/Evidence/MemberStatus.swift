@@ -1,8 +1,9 @@
-// MemberStatus.swift: what a member reports about its own state.
+// MemberStatus.swift: a member's self-reported state, from a live query or from etcdctl's output.
 //
-// Members whose data differ often log nothing at all. The only sign is then in the numbers that `etcdctl endpoint status`
-// or `endpoint hashkv` has printed. People paste that JSON cut, indented or mixed with other text, so its fields are
-// searched for. The table has no revisions, but it shows who leads, and how long each log is.
+// Members whose data has diverged often log nothing at all. The only sign is then in the numbers printed by
+// `etcdctl endpoint status` or `endpoint hashkv`. People paste that JSON truncated, reindented or mixed with other
+// text, so we search for its fields instead of parsing it strictly. We also read etcdctl's table format, which has no
+// revisions but shows who the leader is and how far each member's Raft log is committed.
 //
 // READ NEXT  StoredData.swift
 
@@ -21,20 +22,24 @@ package struct MemberStatus {
         case row
     }
 
+    /// The citation for this status in a report.
     package let fact: Fact
-    /// Empty if the output does not have it.
+    /// Empty if the output doesn't include it.
     package let endpoint: String
+    /// The member ID in hex.
     package let id: String
+    /// The cluster ID in hex. Tables don't include it.
     package private(set) var cluster: String?
     package private(set) var isLeader = false
-    /// Whether the output says that it knows no leader.
+    /// Whether the JSON output explicitly says that the member has no leader.
     package private(set) var lacksLeader = false
+    /// Whether we queried the member ourselves, rather than reading saved output.
     package private(set) var isLive = false
     package private(set) var term = 0
     package private(set) var revision: Int?
-    /// The last entry that it knows to be committed.
+    /// The index of the last Raft log entry that the member knows to be committed.
     package private(set) var index: Int?
-    /// The last entry that it has applied. etcd 3.3 does not tell it.
+    /// The index of the last entry that it has applied. etcd 3.3 doesn't report this.
     package private(set) var applied: Int?
     /// The hash of the keys, and the revisions that it covers.
     package private(set) var hash: (value: String, revisions: String)?
@@ -52,6 +57,7 @@ package struct MemberStatus {
         self.id = id
     }
 
+    /// Converts a live member's response.
     init(_ reply: StatusResponse, from endpoint: String) {
         let id = reply.header?.memberID ?? .none
         let revision = reply.header?.revision ?? .zero
@@ -73,13 +79,13 @@ package struct MemberStatus {
     /// Anything larger is assumed to be a server log rather than a terminal transcript, and isn't searched.
     private static let maxTranscriptBytes = 16 << 20
 
-    /// A text of more than 16 MiB is a log, not a copy of a terminal.
+    /// Returns every status that etcdctl printed in `text`.
     static func all(in text: ByteSlice, file: String) -> [MemberStatus] {
         guard text.count <= maxTranscriptBytes else { return [] }
         return jsonReplies(in: text, file: file) + tableRows(in: text, file: file)
     }
 
-    // MARK: JSON
+    // MARK: - JSON
 
     // How far a reply may extend around its cluster ID. The limits leave room for indentation, while keeping a
     // truncated reply from picking up fields in distant, unrelated text.
@@ -164,7 +170,7 @@ package struct MemberStatus {
         }
     }
 
-    // MARK: Tables
+    // MARK: - Tables
 
     /// Parses status tables. Their columns vary between etcd versions, so cells are looked up by heading.
     private static func tableRows(in text: ByteSlice, file: String) -> [MemberStatus] {

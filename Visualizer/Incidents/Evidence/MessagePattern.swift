@@ -1,10 +1,14 @@
-// MessagePattern.swift: the messages of etcd 3.3 to 3.7 from which rules draw conclusions, and their fields.
+// MessagePattern.swift: recognizes the log messages of etcd 3.3 to 3.7 that the diagnostic checks rely on.
 //
-// A wording matches the beginning of a message. `{took}` stands for any text and becomes a field of the fact. This is
-// how the sentences of 3.4 get the fields that later versions write as JSON. `{}` skips text. Raft begins its messages
-// with the ID of the member, which is removed first.
+// Newer versions log a fixed message with JSON fields, while older ones put the values into a sentence. The patterns
+// here map both to the same kind of `Fact`, and extract a sentence's values under the newer field names:
 //
-// To support another message, add its wording here. The first one that matches decides.
+//     pattern   sync duration of {took},
+//     message   sync duration of 1.2s, expected less than 1s     -->  slowFsync, with took = "1.2s"
+//
+// A pattern only has to match the start of a message. `{took}` captures everything up to the literal text after it,
+// and `{}` skips text without capturing it. To support another message, add its pattern to the table. The first match
+// wins, so put specific patterns before general ones.
 //
 // READ NEXT  LogLine.swift
 
@@ -144,6 +148,7 @@ struct MessagePattern: Sendable {
     private let placeholders: [Placeholder]
 
     private init(_ kind: Fact.Kind, _ pattern: String) {
+        // Splitting at the braces leaves literal text at even indexes and placeholder names at odd ones.
         let parts = pattern.split(omittingEmptySubsequences: false) { $0 == "{" || $0 == "}" }.map(String.init)
         self.kind = kind
         prefix = ByteSlice(utf8: parts[0])
@@ -169,7 +174,7 @@ struct MessagePattern: Sendable {
         return nil
     }
 
-    /// Whether the text begins with one of Raft's messages about elections, including the ID of its member.
+    /// Whether the text starts with one of Raft's election messages, complete with the member's ID.
     static func isElection(_ text: ByteView) -> Bool {
         guard let match = match(of: text) else { return false }
         return Fact.Kind.elections.contains(match.kind) && match.fields.contains { $0.name == "id" }

@@ -1,7 +1,11 @@
-// MetricsScrape.swift: a saved page of /metrics.
+// MetricsScrape.swift: parses one response from a member's /metrics endpoint.
 //
-// Most metrics count since the start of the process. A month of good syncs hides a bad minute, so two pages of the same
-// process say more than one: their difference covers only the time between them.
+// A scrape is in Prometheus's text format, with one sample per line:
+//
+//     etcd_disk_wal_fsync_duration_seconds_bucket{le="0.008"} 1523
+//
+// Most metrics accumulate from the start of the process, so a month of fast fsyncs can hide one bad minute. Given two
+// scrapes of the same process, `since` subtracts them to show only what happened in between.
 //
 // READ NEXT  MemberStatus.swift
 
@@ -19,11 +23,12 @@ package struct MetricsScrape {
     private static let valueLimit = 1e18
 
     package let file: String
+    /// Starts out as the member's ID, or the file if the scrape has none. `Evidence` resolves it to a name later.
     package internal(set) var member: String
     /// Keyed by metric name and labels, exactly as they appear in the scrape.
     private var samples: [String: Sample] = [:]
 
-    /// Nil if the text is not such a page.
+    /// Returns nil if the text isn't an etcd scrape, which we recognize by a metric that every server exports.
     init?(_ text: ByteSlice, file: String) {
         guard text.count < Self.sizeLimitBytes, text.view.includes("\netcd_server_has_leader ") else { return nil }
         self.file = file
@@ -46,7 +51,7 @@ package struct MetricsScrape {
         return value
     }
 
-    /// Zero if the page lacks this metric.
+    /// The value of the sample with this name and labels, or zero if there is none.
     package subscript(name: String) -> Double { samples[name]?.value ?? 0 }
 
     package func names(beginning prefix: String) -> [String] { samples.keys.filter { $0.hasPrefix(prefix) }.sorted() }
@@ -57,7 +62,8 @@ package struct MetricsScrape {
     /// Orders one member's scrapes chronologically. They have no timestamps, but a process's CPU time only grows.
     var sortKey: (Double, Double) { (processStartTime, cpuSeconds) }
 
-    /// The growth of all counters since an earlier page. After a restart, that is all of this page.
+    /// Returns how much each sample has grown since an earlier scrape of the same process. Given any other scrape, it
+    /// returns this one unchanged, which is right after a restart because the counters start over at zero.
     package func since(_ earlier: MetricsScrape) -> MetricsScrape {
         guard processStartTime == earlier.processStartTime, cpuSeconds > earlier.cpuSeconds else { return self }
         var difference = self
@@ -65,7 +71,7 @@ package struct MetricsScrape {
         return difference
     }
 
-    /// These metrics as evidence.
+    /// Returns a citation with the name and value of each sample, skipping those that the scrape doesn't have.
     package func cite(_ names: String...) -> [[Fact]] {
         names.compactMap { name in
             guard let value = samples[name]?.value else { return nil }
@@ -74,6 +80,7 @@ package struct MetricsScrape {
         }
     }
 
+    /// Returns a citation, the facts that a report quotes as one item. It shows `text` and points to the sample's line.
     package func cite(_ name: String, as text: String) -> [Fact] {
         [Fact(.measured, text, file: file, line: samples[name]?.line ?? 0, member: member)]
     }

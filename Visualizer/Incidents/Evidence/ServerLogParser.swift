@@ -1,17 +1,17 @@
-// ServerLogParser.swift: from a text file to facts and runs.
+// ServerLogParser.swift: extracts facts and warnings from a log file or terminal transcript.
 //
-// Each line is one of four things:
+// The input is whatever an operator had at hand, so it can mix server logs, shell sessions and other programs' output.
+// The parser makes one pass, and treats each line as one of four things:
 //
-//     a line of a member                    a fact if MessagePattern.swift knows it, or if it is fatal
-//     host$ etcdctl put a 1                 a command in a copy of a terminal
-//     what follows a command                its output, even if it looks like a log: etcdutl writes such lines
-//     anything else                         ignored, unless it is an error of etcd's client or of the kernel about etcd
+//     a server's log line       becomes a fact in that process's run if it's fatal or matches a `MessagePattern`
+//     host$ etcdctl put a 1     is a shell command
+//     what follows a command    is its output, even if it looks like a log line, since etcdutl prints those too
+//     anything else             only becomes a fact if it's an etcd client error or reports that etcd ran out of memory
 //
-// Besides, each line but a command is a COMPLAINT if the catalogue knows it, or if a member wrote it as a warning or an
-// error. A phrase such as "permission denied" proves little alone, so each complaint records its `Fact.Context`. In a line
-// that does not mention etcd, such a phrase counts only in an excerpt, because the operator has chosen its lines.
+// Separately, a line counts as a warning if it matches the catalogue of known errors, or if a server logged it at
+// warning level or above. Shell commands and stored values printed by etcdctl never do.
 //
-// READ NEXT  Timestamp.swift
+// READ NEXT  LogLineReader.swift
 
 import Bytes
 import Catalogue
@@ -25,8 +25,9 @@ struct ServerLogParser {
 
     /// One run for each server process in the file.
     var runs: [ProcessRun] { runTracker.runs }
+    /// Shell commands, and output from clients and the kernel.
     private(set) var externalFacts: [Fact] = []
-    /// Those that no run has written.
+    /// The warnings that don't belong to any run.
     private(set) var warnings: [Fact] = []
 
     private let file: String
@@ -39,8 +40,10 @@ struct ServerLogParser {
     /// The key or key prefix that `lastCommand` gets or watches, if any.
     private var queriedKey: String?
     private var lineNumber = 0
+    /// The Unix time of the last log line or prompt that had a timestamp. Lines without one inherit it.
     private var time = 0.0
 
+    /// Parses all of `text`. The facts cite `file` as their source.
     init(_ text: ByteSlice, file: String) {
         self.file = file
         var reader = LogLineReader(text)
@@ -290,7 +293,7 @@ struct ServerLogParser {
         }
     }
 
-    /// Output without a time of its own gets that of the line before, and a field that says so.
+    /// Records a line of client or kernel output. It's also a warning if it has a catalogue entry.
     private mutating func addOutput(
         _ message: ByteSlice, json: ByteSlice = ByteSlice(), loggedAt loggedTime: Double?, entry: KnownMessage?,
         context: Fact.Context = .known

@@ -1,15 +1,18 @@
-// SourceLoader.swift: finding out what each source is, and passing it to its reader.
+// SourceLoader.swift: detects what kind of evidence each path holds, and passes it to the right parser.
 //
-//     -                                         standard input, as a log
-//     a directory with a database or a .wal file   a data directory, or its directory `member`
-//     any other directory                          all that it contains, except notes (.md) and hidden files
-//     .tar, .tar.*, .tgz, .xz                   unpacked into a temporary directory by the programs tar and xz
-//     .gz                                       unpacked in memory
-//     .ndjson                                   a trace of this server
-//     .db, or a file that begins like bbolt's   a snapshot
-//     other text                                a page of metrics, or else a log, which may contain the output of `endpoint status`
+// An operator can point `visualizer explain` at whatever they've collected, without saying what it is:
 //
-// A member is named after its file only if the log itself has no name.
+//     -                                       text on standard input
+//     a directory with a database or a WAL    a data directory, or its `member` subdirectory
+//     any other directory                     searched recursively, except for hidden, .md and .epoch files
+//     .tar, .tar.*, .tgz, .xz, .db.gz         unpacked into a temporary directory by tar, xz or gzip
+//     any other .gz                           decompressed in memory
+//     .ndjson                                 a trace from our server
+//     .db, or a file with a bbolt header      a snapshot
+//     anything else                           a metrics scrape, or else a log or terminal transcript
+//
+// One unreadable file shouldn't prevent a diagnosis, so such failures are collected in `sourceErrors`. Each source has
+// both a path to read and a display name to cite, which differ for files unpacked from an archive.
 
 import Bytes
 import CommandTree
@@ -32,6 +35,7 @@ extension Evidence {
     private static let tarSuffixes = [".tar", ".tgz", ".tar.gz", ".tar.xz", ".tar.bz2", ".tar.zst"]
     private static let ignoredSuffixes = [".md", ".epoch"]
 
+    /// Reads the paths and queries the endpoints. Throws if a path doesn't exist or the client settings are invalid.
     package init(paths: [String], endpoints: [String]) throws(EvidenceError) {
         self.init()
         self.paths = paths
@@ -167,6 +171,7 @@ extension Evidence {
     // MARK: - Files
 
     private mutating func readFile(_ path: String, shownAs displayName: String) throws {
+        // A JSON log can have the same extension as a trace, so carry on below if the file has no trace events.
         if path.hasSuffix(".ndjson") {
             var loader = HistoryLoader()
             try loader.load(path, on: Self.disk)
@@ -207,6 +212,7 @@ extension Evidence {
             return
         }
 
+        // The same text can hold both log lines and the output of `endpoint status`.
         let log = ServerLogParser(text, file: file)
         let printedStatuses = MemberStatus.all(in: text, file: file)
         runs += log.runs

@@ -1,7 +1,10 @@
-// StoredData.swift: what a data directory or a snapshot contains.
+// StoredData.swift: extracts evidence from a member's data directory or a snapshot file.
 //
-// The database says what became of each key, and the write-ahead log says which request did it. Neither has times.
-// Values are kept only as fingerprints: that is enough to compare them, and an explanation cannot reveal a secret.
+// A data directory has two parts. The database records how each key changed, and the write-ahead log (WAL) records the
+// requests that changed it. Neither has timestamps. A snapshot is just the database. We read as much of each as we
+// can, and then run the server's startup checks to find out whether a member could start from the directory.
+//
+// A key's values are kept as hashes (fingerprints). That's enough to compare them without revealing secrets.
 //
 // COST     The keys of all revisions and log entries are in memory.
 // READ NEXT  TraceFacts.swift
@@ -30,13 +33,13 @@ package struct StoredData {
         package let key: String
         /// The fingerprint of the value. Nil for a deletion.
         package let value: UInt64?
-        /// The key and the value together.
+        /// The combined size of the key and value.
         package let bytes: Int
-        /// In hexadecimal digits, or nil.
+        /// The ID of the key's lease in hex, or nil if it has none.
         package let lease: String?
     }
 
-    /// An entry of the log that can change keys.
+    /// A WAL entry that can change keys.
     package struct Request {
         package enum Effect {
             case put(String, value: UInt64)
@@ -48,9 +51,9 @@ package struct StoredData {
         package let term: Int
         package let summary: String
         package let user: String
-        /// The last four digits of the ID of the member that received the request.
+        /// The last four hex digits of the ID of the member that received the request.
         package let receiver: String
-        /// For a transaction, those of both branches: the log does not say which one was taken.
+        /// For a transaction, this covers both branches, since the WAL doesn't record which one ran.
         package let effects: [Effect]
     }
 
@@ -65,30 +68,37 @@ package struct StoredData {
     package let isSnapshot: Bool
     package internal(set) var member = ""
     package private(set) var cluster = ""
-    /// Why the database cannot be read to its end.
+    /// Why the database couldn't be read completely, or nil if it could.
     package private(set) var databaseCorruption: String?
     private var startupProblem: Problem?
     private var fileBytes = 0
+    /// The database's size including free pages.
     package private(set) var databaseBytes = 0
+    /// The database's size without free pages.
     package private(set) var usedBytes = 0
+    /// The revision before which history has been discarded, or zero if it has never been compacted.
     package private(set) var compacted = 0
+    /// The index of the last Raft log entry that was applied to the database.
     package private(set) var applied = 0
     package private(set) var hasSpaceAlarm = false
-    /// In the order of their revisions.
+    /// The database's key history, in revision order.
     package private(set) var changes: [Change] = []
     package private(set) var requests: [Request] = []
+    /// The position of the last Raft log entry in the WAL.
     package private(set) var lastEntry = (term: 0, index: 0)
-    /// The TTL in seconds of each lease that the log grants.
+    /// The TTL in seconds of each lease granted in the WAL, by lease ID.
     package private(set) var leaseSeconds: [String: Int] = [:]
     /// The IDs of the voters according to the database.
     package private(set) var voters: [String] = []
+    /// Member names by ID.
     private(set) var names: [String: String] = [:]
 
+    /// The current revision. An empty store starts at 1, and compaction can remove the newest change if it's a delete.
     package var revision: Int { max(changes.last?.revision ?? 1, compacted) }
 
     var problems: [Problem] { [databaseProblem, startupProblem].compactMap { $0 } }
 
-    /// The last change of each key that exists.
+    /// The latest change to each key that hasn't been deleted.
     package var liveKeys: [String: Change] {
         var latest: [String: Change] = [:]
         for change in changes {
@@ -98,6 +108,7 @@ package struct StoredData {
         return latest
     }
 
+    /// Returns a citation that attributes `text` to this directory or snapshot.
     package func cite(_ text: String) -> [Fact] { [Fact(.measured, text, file: file, member: member)] }
 
     /// Reads a data directory, or a snapshot if `memberDirectory` is nil. Throws only if the files are locked or
@@ -110,7 +121,7 @@ package struct StoredData {
         var appliedState = AppliedState()
         var intactDatabase: SavedDatabase?
         do {
-            // A server creates a missing database, and fills it from the log.
+            // A missing database doesn't count as corrupt, because a server recreates it from the WAL.
             if isSnapshot || fileBytes > 0 {
                 let database = try SavedDatabase(path)
                 try database.verify()
@@ -271,7 +282,7 @@ package struct StoredData {
     private mutating func add(_ entry: Entry) {
         lastEntry = (term: Int(clamping: entry.term.rawValue), index: Int(clamping: entry.index.rawValue))
 
-        // A new leader has replaced these entries.
+        // The WAL is append-only, so a repeated index means that a new leader replaced the entries from there on.
         while let last = requests.last, last.index >= lastEntry.index { requests.removeLast() }
 
         guard entry.type == .normal, let request = try? InternalRaftRequest(decoding: entry.data) else { return }

@@ -1,7 +1,11 @@
-// TextSearch.swift: finding words, numbers and JSON fields in lines that may be cut.
+// TextSearch.swift: finds phrases, numbers and JSON fields in log lines, even truncated ones.
 //
-// A JSON parser rejects a line that was cut, and it decodes all fields although only two or three are needed. A search
-// for `"took":` has neither problem. It cannot match inside a string, where each quote has a backslash before it.
+// These are the text primitives behind the log parsers and diagnostic checks. They search UTF-8 bytes, and all offsets
+// are in bytes.
+//
+// We don't run log lines through a JSON parser. It would reject a line that a terminal or log collector has truncated,
+// and decode every field when we only need two or three. Searching for `"took":` has neither problem. It can't match
+// inside a string value either, because quotes are escaped there.
 //
 // READ NEXT  MetricsScrape.swift
 
@@ -34,7 +38,7 @@ extension ByteView {
         return number
     }
 
-    /// Whether it contains a time of day, as every line of a log does.
+    /// Whether the text contains something shaped like "07:51:45", which suggests that it's a log line.
     var containsTimeOfDay: Bool {
         let colon = UInt8(ascii: ":")
         let lastStart = count - "hh:mm:ss".utf8.count
@@ -46,7 +50,7 @@ extension ByteView {
 }
 
 extension ByteSlice {
-    /// Without the spaces and control characters at both ends.
+    /// The text without leading and trailing spaces and control characters.
     var trimmed: ByteSlice {
         var start = 0
         var end = count
@@ -60,8 +64,8 @@ extension ByteSlice {
         array.split(separator: UInt8(ascii: "\n"), omittingEmptySubsequences: false)
     }
 
-    /// The value of a field of this JSON object: the contents of a string, or the text of a number or a list.
-    /// Nil if the value is cut off, because `115ms` without its end means 115 minutes.
+    /// Returns the value of the first JSON field with this name, at any depth. Returns nil if it's missing or
+    /// truncated, since a partial value can mislead: `115ms` without its last letter means 115 minutes.
     func jsonField(_ name: ByteSlice) -> ByteSlice? {
         let text = view
         let keyTerminator: ByteView = "\":"
@@ -97,6 +101,7 @@ extension ByteSlice {
 
     /// Decodes the string whose opening quote is at `start`. Returns nil if it's truncated or invalid.
     private func jsonString(at start: Int) -> ByteSlice? {
+        // Find the closing quote, skipping escaped characters.
         var end = start + 1
         var hasEscapes = false
         while end < count, self[end] != UInt8(ascii: "\"") {
@@ -107,9 +112,10 @@ extension ByteSlice {
             end += 1
         }
 
-        // If the next line follows a cut one directly, the string seems to end with its brace.
+        // When a truncated line runs straight into the next one, that line's opening {" looks like the string's end.
         guard end < count, self[end - 1] != UInt8(ascii: "{") else { return nil }
 
+        // Most strings have no escapes, and can be returned without copying.
         guard hasEscapes else { return self[(start + 1)..<end] }
         guard let decoded = try? JSONValue(parsing: view[start..<(end + 1)]).string else { return nil }
         return ByteSlice(utf8: decoded)
@@ -119,6 +125,7 @@ extension ByteSlice {
 extension String {
     package func containsAny(_ phrases: String...) -> Bool { phrases.contains { remainder(after: $0) != nil } }
 
+    /// Counts the occurrences of `phrase`, including overlapping ones.
     package func occurrences(of phrase: String) -> Int {
         let text = ByteSlice(utf8: self)
         let phraseBytes = ByteSlice(utf8: phrase)
@@ -137,6 +144,7 @@ extension String {
         return String(remainder.lossyText.prefix { !terminators.contains($0) })
     }
 
+    /// Returns the decimal number that directly follows the first `phrase`, if there is one.
     package func number(after phrase: String) -> Int? {
         guard let remainder = remainder(after: phrase) else { return nil }
         let maxDigitsIn64Bits = 20
@@ -150,7 +158,7 @@ extension String {
         return text.view.find(phraseBytes.view).map { text.dropFirst($0 + phraseBytes.count) }
     }
 
-    /// Leaves out the middle of a long text. Errors name their reason at the end.
+    /// Shortens the string to at most `length` characters. It drops the middle, since errors end with their cause.
     package func abbreviated(to length: Int) -> String {
         if count <= length { return self }
 
@@ -158,12 +166,13 @@ extension String {
         return "\(prefix(length / 2 - 2)) ... \(suffix(length / 2 - 3))"
     }
 
-    /// The host of a URL, or of an address with a port.
+    /// The host in a URL or "host:port" address, without the brackets around an IPv6 address.
     package var host: String {
         let address = text(after: "://", until: "/") ?? self
         let hostEnd = address.lastIndex(of: ":") ?? address.endIndex
         return address[..<hostEnd].filter { $0 != "[" && $0 != "]" }
     }
 
+    /// The first HTTP or HTTPS URL in a JSON array or a list separated by commas or spaces.
     var firstURL: String? { text(after: "http", until: "\", ").map { "http" + $0 } }
 }

@@ -1,8 +1,11 @@
-// Timestamp.swift: the times in logs, as seconds since 1970.
+// Timestamp.swift: converts between log timestamps and Unix time.
+//
+// To merge several members' logs into one timeline, we have to parse the formats that etcd and log collectors use:
 //
 //     2026-12-21T08:51:45.425+0100     2026-12-21 07:51:45.425012     2026/12/21 07:51:45     Dec 21 07:51:45
 //
-// A time without a zone is read as UTC. Evidence.swift corrects it if the other members' logs show the difference.
+// Their fields are at fixed offsets, so we read the digits there and ignore most separators. A timestamp without a time
+// zone is treated as UTC. Evidence.swift corrects it later if the other members' logs reveal the offset.
 //
 // READ NEXT  TextSearch.swift
 
@@ -10,7 +13,9 @@ import Bytes
 import Files
 
 package struct Timestamp {
+    /// Seconds since January 1, 1970.
     let seconds: Double
+    /// False if the log didn't specify a time zone, in which case `seconds` may be off by hours.
     let hasZone: Bool
 
     static let nanosecondsPerSecond = 1e9
@@ -34,7 +39,10 @@ package struct Timestamp {
     /// Unix times up to about the year 5000. Anything larger can't be a log's timestamp in seconds.
     private static let plausibleSeconds = 0..<1e11
 
-    /// Reads the time at the beginning of the text.
+    /// Parses the timestamp at the start of `text`. The fraction and time zone are optional.
+    ///
+    ///     2026-12-21T08:51:45.425+0100
+    ///     0    5  8  11      19           byte offsets
     init?(_ text: ByteView) {
         // Checking the colon after the hour rules out most other text cheaply.
         guard text.count >= Self.dateTimeLength, text[13] == UInt8(ascii: ":") else { return nil }
@@ -61,13 +69,16 @@ package struct Timestamp {
         self.init(seconds: seconds - Double(zoneOffset ?? 0), hasZone: zoneOffset != nil)
     }
 
-    /// The logger's default for programs that embed etcd: the seconds as a number.
+    /// Parses a Unix time in seconds, which is the logger's default format in programs that embed etcd.
     init?(number: String) {
         guard let seconds = Double(number), Self.plausibleSeconds.contains(seconds) else { return nil }
         self.init(seconds: seconds)
     }
 
-    /// Syslog leaves out the year. The last such date before `now` is taken, with a day to spare for zones.
+    /// Parses the syslog timestamp at the start of `text`. A single-digit day is padded with a space.
+    ///
+    ///     Dec 21 07:51:45
+    ///     0   4  7           byte offsets
     init?(syslog text: ByteView, before now: Double) {
         guard text.count >= Self.syslogLength else { return nil }
         guard let monthIndex = Self.months.firstIndex(of: text.prefix(3).lossyText),
@@ -132,9 +143,11 @@ package struct Timestamp {
         return daysBeforeYear + daysBeforeMonth + (day - 1) - daysBeforeUnixEpoch
     }
 
+    /// The calendar date in UTC.
     private var date: (year: Int, month: Int, day: Int) {
         let days = Int(seconds / Double(Self.secondsPerDay))
 
+        // Underestimate the year by treating every year as a leap year, then count up to the right one.
         var year = 1970 + days / 366
         while Self.daysSince1970(year: year + 1, month: 1, day: 1) <= days { year += 1 }
 
@@ -143,11 +156,12 @@ package struct Timestamp {
         return (year, month, days - monthStart + 1)
     }
 
+    // MARK: - Formatting
 
     /// The date in UTC, such as `2026-12-21`.
     package var day: String { [date.year, date.month, date.day].map(Self.zeroPadded).joined(separator: "-") }
 
-    /// In UTC, such as `07:51:45`.
+    /// The time in UTC, such as `07:51:45`.
     package var timeOfDay: String {
         let secondOfDay = Int(seconds) % Self.secondsPerDay
         let hour = secondOfDay / Self.secondsPerHour

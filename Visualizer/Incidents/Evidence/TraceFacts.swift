@@ -1,10 +1,12 @@
-// TraceFacts.swift: the events of this server's traces, as the same facts that a log would give.
+// TraceFacts.swift: converts our server's traces into the same facts that a log would produce.
 //
-// A trace knows more than a log: every sync with its duration, and every change of a key. A fact from a trace is cited
-// by the number of its event, which is the field `seq` in the file.
+// A trace is a structured record of a member's events. It has more detail than a log, such as every fsync's duration
+// and every change to a key. Converting it to facts lets the same diagnostic checks run on both. There are two passes:
 //
-// Some things only show when the members' traces are read together: outages, crashes, and who was silent. We take those
-// from the same intervals that the timeline draws, so the two can't disagree.
+//     addTrace      converts the events in one file. Each fact cites its event's sequence number (`seq` in the file).
+//     addTimeline   reads all members' traces together, which reveals outages, crashes and unresponsive members.
+//
+// The second pass uses the same intervals that the visualizer's timeline draws, so the two can't disagree.
 //
 // READ NEXT  LiveCluster.swift
 
@@ -22,6 +24,8 @@ extension Evidence {
 
     /// Adds the facts from one trace file.
     mutating func addTrace(_ history: CausalHistory, file: String) {
+        // A lane holds the events of one process, so it maps to one run, even across files. We skip inferred lanes,
+        // which are only known from other members' traces.
         for lane in history.lanes where !lane.isInferred {
             let origin = TraceOrigin(member: lane.member, epoch: lane.epoch)
             let run = tracedRuns[origin] ?? ProcessRun()
@@ -30,7 +34,7 @@ extension Evidence {
             run.id = "\(lane.member)"
             run.member = run.id
 
-            // Every file repeats `member-started`, which isn't a restart.
+            // Every file repeats event 1, `member-started`. Only count it once, or it would look like a restart.
             for event in lane.events where isNew || history.sequences[event] > 1 {
                 let record = history.record(at: event)
                 if let time = record.time { run.end = Double(time.wall) / Timestamp.nanosecondsPerSecond }
@@ -45,12 +49,13 @@ extension Evidence {
         }
     }
 
-    /// Adds the timeline's intervals. Call it once all trace files have been found.
+    /// Adds a fact for each write outage and each member fault. Call this once all trace files have been found.
     mutating func addTimeline(on disk: some Disk) throws(DiskError) {
         if traceFiles.isEmpty { return }
         let history = try HistoryLoader.overview(of: traceFiles, on: disk)
         guard history.hasTimes else { return }
 
+        // A phase is an interval in which no member's state changes.
         let phases = history.phases(until: history.span.upperBound)
         let isMemberMissing = history.members.contains(where: history.isInferred)
         let hasGaps = phases.contains(where: \.value.hasUnknown)
@@ -60,6 +65,7 @@ extension Evidence {
             externalFacts.append(Fact(.outage, "writes were unavailable", during: outage, of: .none, in: history))
         }
 
+        // Consecutive phases in which a member has the same fault become a single fact.
         for (member, name) in history.names.sorted(by: { $0.key < $1.key }) {
             let faults = phases.joined(by: { $0.members[member].flatMap(TracedFault.init) })
             for interval in faults {
@@ -77,6 +83,7 @@ extension Evidence {
         }
 
         switch payload {
+        // Startup, shutdown and membership.
         case let event as MemberStarted:
             add(.launched, "started", ["name": event.name, "cluster-id": "\(event.cluster)"])
             add(.ready, "started", [:])
@@ -84,6 +91,7 @@ extension Evidence {
         case let event as MemberNamed:
             add(.memberAdded, "knows \(event.name)", ["peer": "\(event.peer)", "name": event.name])
 
+        // Elections.
         case let event as RoleChanged where event.role == .candidate || event.role == .preCandidate:
             let isPreVote = event.role == .preCandidate
             let text = "became \(isPreVote ? "pre-" : "")candidate at term \(event.term)"
@@ -95,9 +103,9 @@ extension Evidence {
         case is QuorumLost: add(.steppedDown, "stepped down after losing quorum", [:])
         case is TransferChanged: add(.transfer, "is transferring leadership", [:])
 
+        // Alarms. One that was raised before the trace began only shows up as a symptom.
         case let event as AlarmChanged where event.active:
             add(event.alarm == .nospace ? .noSpace : .hashMismatch, "raised the \(event.alarm) alarm", [:])
-        // The alarm may have been raised before the trace begins.
         case let event as SymptomObserved where event.symptom == .nospaceAlarm && event.active:
             add(.noSpace, "the NOSPACE alarm is active", [:])
         case let event as SymptomObserved where event.symptom == .corruptAlarm && event.active:
@@ -116,13 +124,14 @@ extension Evidence {
     }
 }
 
-/// What a member's lane shows to be wrong.
+/// What the traces show to be wrong with a member, as the kind and text of the fact that reports it.
 private struct TracedFault: Equatable {
     let kind: Fact.Kind
     let text: String
 }
 
 extension TracedFault {
+    /// Returns nil if the state shows no fault.
     init?(_ state: MemberState) {
         switch (state.presence, state.impairment) {
         case (.crashed, _): self.init(kind: .crashed, text: "was down after a crash")
@@ -139,8 +148,7 @@ extension TracedFault {
 }
 
 extension Fact {
-    /// Like any fact with a duration, it has the time at which it ended. That's by the member's own clock, to match its
-    /// other facts.
+    /// Creates a fact for a timeline interval. Like any fact with a duration, its time is when it ended.
     fileprivate convenience init<Value>(
         _ kind: Kind, _ text: String, during interval: Interval<Value>, of member: MemberID, in history: CausalHistory
     ) {
