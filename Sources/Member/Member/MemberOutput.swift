@@ -23,7 +23,7 @@ package import MVCC
 package import Protobuf
 package import Raft
 package import RaftMessages
-internal import StateMachine
+package import StateMachine
 package import Trace
 package import Watch
 
@@ -121,7 +121,7 @@ extension Member {
 
         /// A run of consecutively applied commands with the same kind and outcome, for the metrics.
         package struct Applied: Sendable {
-            let kind: Command.Kind
+            package let kind: Command.Kind
             package let isRejected: Bool
             package fileprivate(set) var count = 1
 

@@ -25,20 +25,25 @@ extension Settings {
     /// Uses the member's own certificates where the flags ask for them. Creates those that do not exist.
     mutating func configureAutoTLS(_ log: ServerLog) throws(StartupError) {
         if autoTLS, certificate.isEmpty, key.isEmpty {
-            (certificate, key) = try ownCertificate("client", for: listenClients, log)
+            let paths = try selfSignedFiles(in: "client", for: listenClients, log)
+            certificate = paths.certificate
+            key = paths.key
         }
         if peerTLS.isAutomatic, peerTLS.certificate.isEmpty, peerTLS.key.isEmpty {
             if peerTLS.clientCertAuth || !peerTLS.trustedCA.isEmpty {
                 log.warn("--peer-client-cert-auth and --peer-trusted-ca-file have no effect with --peer-auto-tls")
             }
+
             peerTLS = PeerTLS()
-            (peerTLS.certificate, peerTLS.key) = try ownCertificate("peer", for: listenPeers, log)
+            let paths = try selfSignedFiles(in: "peer", for: listenPeers, log)
+            peerTLS.certificate = paths.certificate
+            peerTLS.key = paths.key
             peerTLS.acceptsAnyMember = true
         }
     }
 
-    private func ownCertificate(
-        _ purpose: String, for urls: [MemberURL], _ log: ServerLog
+    private func selfSignedFiles(
+        in subdirectory: String, for urls: [MemberURL], _ log: ServerLog
     ) throws(StartupError) -> (certificate: String, key: String) {
         guard selfSignedYears > 0 else {
             throw StartupError(
@@ -46,8 +51,8 @@ extension Settings {
         }
         do {
             return try SelfSigned.files(
-                in: joinPath(directory, "fixtures/" + purpose), hosts: urls.map(\.host), years: Int(selfSignedYears),
-                log)
+                in: joinPath(directory, "fixtures/" + subdirectory), hosts: urls.map(\.host),
+                years: Int(selfSignedYears), log)
         } catch { throw StartupError("\(error)") }
     }
 }
@@ -61,16 +66,17 @@ extension SelfSigned {
         let disk = FileSystem()
         if try disk.status(of: files.certificate) != nil, try disk.status(of: files.key) != nil { return files }
         try disk.createDirectories(directoryPath)
+
         // The certificate gets its name last, and an old one is removed first, because a crash must not leave half a
         // file, or files that do not belong together.
         if try disk.status(of: files.certificate) != nil { try disk.remove(files.certificate) }
-        let new = (certificate: files.certificate + ".tmp", key: files.key + ".tmp")
+        let temporary = (certificate: files.certificate + ".tmp", key: files.key + ".tmp")
         try write(
-            certificate: new.certificate, key: new.key, hosts: hosts,
+            certificate: temporary.certificate, key: temporary.key, hosts: hosts,
             now: Int(EventLoop.calendarSeconds), validityYears: years)
-        for (name, path) in [(new.key, files.key), (new.certificate, files.certificate)] {
-            try disk.open(name, .writing).sync()
-            try disk.rename(name, to: path)
+        for (temporaryPath, path) in [(temporary.key, files.key), (temporary.certificate, files.certificate)] {
+            try disk.open(temporaryPath, .writing).sync()
+            try disk.rename(temporaryPath, to: path)
             try disk.syncDirectory(directoryPath)
         }
         log.warn("automatically generate certificates") { $0.text("path", files.certificate) }

@@ -96,21 +96,20 @@ package final class EtcdServer {
     private(set) var faultPage: FaultPage?
 
     init(
-        _ parts: consuming ServerComponents, _ tokens: Authenticator.Kind, _ compatibility: Compatibility,
-        settings: Settings,
-        log: ServerLog, loop: EventLoop
+        _ components: consuming ServerComponents, _ tokens: Authenticator.Kind, _ compatibility: Compatibility,
+        settings: Settings, log: ServerLog, loop: EventLoop
     ) {
         self.settings = settings
         self.log = log
         self.loop = loop
         self.compatibility = compatibility
-        trace = parts.trace
-        disks = parts.disks
-        listeners = parts.listeners
+        trace = components.trace
+        disks = components.disks
+        listeners = components.listeners
         peers = listeners.peers
         grpc = listeners.grpc
         handlers = Handlers(on: loop)
-        member = parts.takeMember()
+        member = components.takeMember()
 
         authenticator = Authenticator(tokens, of: self)
         peerMessages = PeerMessages(of: self)

@@ -23,7 +23,12 @@ package enum InternalReply: Sendable {
     /// Messages larger than this are converted on another thread.
     package static var longBytes: Int { GatewayCall.longBytes }
 
-    package var isLong: Bool { if case .whole(let bytes) = self { bytes.count > GatewayCall.longBytes } else { true } }
+    package var isLong: Bool {
+        switch self {
+        case .whole(let bytes): bytes.count > GatewayCall.longBytes
+        case .parts: true
+        }
+    }
 
     /// Decodes the reply. Call it only once, because it consumes the buffers of a large reply.
     package func decoded<Message: WireMessage>(as _: Message.Type) -> Message {

@@ -40,21 +40,46 @@ internal import Protobuf
 internal import ServerSettings
 
 final class LatencyMonitor {
+    /// A stretch of the member's work that may explain a slow turn.
+    private struct SlowWork {
+        let end: UInt64
+        /// The commands that it applied, or "requests" if there were none.
+        let names: Set<String>
+    }
+
+    private static let millisecond: UInt64 = 1_000_000
+    /// Work that takes longer than this is remembered in `slowWork`.
+    private static let notableWork = millisecond
+    /// The upper limit for the interval at which we read the CPU clock.
+    private static let maxSamplingInterval = 10 * millisecond
+    /// A turn without slow work by the member must exceed this to get a warning, however low the flag is set.
+    private static let slowConnectionTurn = 10 * millisecond
+    /// Turns that take longer than this are counted in `Metrics.longTurns`.
+    private static let longTurn = 50 * millisecond
+    /// An fsync or round trip that takes longer than this is listed as a possible cause of slow requests.
+    private static let notableDelay = 100 * millisecond
+    private static let slowFsync = 1_000 * millisecond
+    private static let maxClockDrift = 1_000 * millisecond
+    private static let firstNoLeaderWarningSeconds = 10
+    private static let noLeaderWarningIntervalSeconds = 30
+
     private unowned let server: EtcdServer
     private let settings: Settings
     private let log: ServerLog
-    /// How long the last sync of the write-ahead log took, in nanoseconds.
-    private var lastSync: UInt64 = 0
+    private var lastFsyncDuration: UInt64 = 0
     /// When the member last received a tick, in milliseconds of `EtcdServer.now`.
     private var lastTick: Int64 = 0
-    /// How long this thread had used a processor when the event loop last reported a turn, in nanoseconds.
-    private var processorTime: UInt64 = 0
-    /// When the member has needed more than a millisecond since then, and for what.
-    private var slowWork: [(end: UInt64, names: Set<String>)] = []
-    /// The duration of a job that has ended in this turn.
-    private var jobTime: UInt64 = 0
+    /// The event loop thread's total CPU time when the loop last reported a turn.
+    private var cpuTime: UInt64 = 0
+    /// The member's slow work since that report.
+    private var slowWork: [SlowWork] = []
+    /// The duration of the background job that finished in this turn, or 0 if none did.
+    private var jobDuration: UInt64 = 0
     /// The peers whose clocks differ from that of this machine.
     private var driftingPeers: Set<MemberID> = []
+
+    /// The value of `--warning-apply-duration`.
+    private var slowApplyLimit: UInt64 { UInt64(max(0, settings.slowApply)) }
 
     init(of server: EtcdServer) {
         self.server = server
@@ -65,39 +90,57 @@ final class LatencyMonitor {
     /// Begins to observe calls and connections.
     func start() {
         lastTick = server.now
+        observeCalls()
+        observeTurns()
+        observePeers()
+    }
+
+    private func observeCalls() {
         let limit = UInt64(max(0, settings.slowRequest))
-        let countsAll = settings.metrics == "extensive"
-        server.grpc.slowCallThreshold = countsAll ? 0 : limit
+        let timesEveryCall = settings.metrics == "extensive"
+        server.grpc.slowCallThreshold = timesEveryCall ? 0 : limit
         server.grpc.reportSlow = { [unowned self] call, time in
-            if countsAll { server.metrics.calls[call.method.path, default: .ofCalls].add(time) }
+            if timesEveryCall { server.metrics.calls[call.method.path, default: .grpcLatency].add(time) }
             guard time >= limit else { return }
+
             // Thousands of slow calls end at once when their connection is closed.
             let method = call.method
             let peer = call.exchange.connection.peer
-            server.loop.admit(for: server.grpc) { [unowned self] in report(method, from: peer, time) }
-        }
-        // The processor time of a turn can include that of the interval before it, so the interval is a tenth of the
-        // limit.
-        server.loop.reportTurns(every: UInt64(max(0, min(10_000_000, settings.slowApply / 10)))) { [unowned self] in
-            reportIfLong($0)
-            FreeMemory.mergeSmallBlocks()
-        }
-        server.peers.reportRoundTrip = { [unowned self] peer, time, reply in
-            server.metrics.roundTrips[peer, default: Histogram(from: 100, buckets: 16)].add(time)
-            server.v2Service?.count(.roundTrip(time, to: peer))
-            reportClock(of: peer, reply, after: time)
+            server.loop.admit(for: server.grpc) { [unowned self] in reportSlowCall(method, from: peer, time) }
         }
     }
 
-    /// Compares the clock of a peer, which its reply to a probe contains, with the clock of this machine. Logs a
-    /// warning when they begin to differ.
-    private func reportClock(of peer: MemberID, _ reply: ByteSlice, after time: UInt64) {
-        guard let text = (try? JSONValue(parsing: reply.view))?["Now"]?.string, let theirs = RFC3339Time.parse(text)
+    private func observeTurns() {
+        // Reading the CPU clock is a system call, which is too expensive for every turn. The loop calls us at most once
+        // per interval, but never skips a turn that's longer than that. A turn's CPU time can thus include up to one
+        // interval of earlier work, so we keep the interval within a tenth of the warning limit.
+        let interval = min(Self.maxSamplingInterval, slowApplyLimit / 10)
+        server.loop.reportTurns(every: interval) { [unowned self] in
+            reportIfLong($0)
+
+            // The allocator also needs regular upkeep while the loop is busy, so it shares this callback.
+            FreeMemory.mergeSmallBlocks()
+        }
+    }
+
+    private func observePeers() {
+        server.peers.reportRoundTrip = { [unowned self] peer, roundTrip, reply in
+            server.metrics.roundTrips[peer, default: Histogram(fromMicroseconds: 100, buckets: 16)].add(roundTrip)
+            server.v2Service?.count(.roundTrip(roundTrip, to: peer))
+            checkClockDrift(of: peer, reply, after: roundTrip)
+        }
+    }
+
+    /// Compares the time in a peer's probe reply with our own clock. Warns once each time they drift apart.
+    private func checkClockDrift(of peer: MemberID, _ reply: ByteSlice, after roundTrip: UInt64) {
+        guard let text = (try? JSONValue(parsing: reply.view))?["Now"]?.string, let peerClock = RFC3339Time.parse(text)
         else { return }
-        // The peer has read its clock at some time between the request and now.
-        let halfTime = Int64(clamping: time / 2)
-        let drift = SystemClock.wallNanoseconds &- halfTime &- theirs
-        guard drift.magnitude > 1_000_000_000 + halfTime.magnitude else {
+
+        // The peer read its clock at some point during the round trip. We assume it was the midpoint, and allow for
+        // being wrong by half a round trip.
+        let halfRoundTrip = Int64(clamping: roundTrip / 2)
+        let drift = SystemClock.wallNanoseconds &- halfRoundTrip &- peerClock
+        guard drift.magnitude > Self.maxClockDrift + halfRoundTrip.magnitude else {
             driftingPeers.remove(peer)
             return
         }
@@ -105,19 +148,20 @@ final class LatencyMonitor {
         log.warn("prober found high clock drift") {
             $0.text("remote-peer-id", "\(peer)")
             $0.text("clock-drift", GoText.duration(drift))
-            $0.text("rtt", GoText.duration(Int64(clamping: time)))
+            $0.text("rtt", durationText(roundTrip))
         }
     }
 
-    private func report(_ method: GRPCMethod, from peer: SocketAddress, _ time: UInt64) {
+    private func reportSlowCall(_ method: GRPCMethod, from peer: SocketAddress, _ time: UInt64) {
         let path = method.path.view.lossyText
+
         // A stream stays open as long as its client wants.
         guard EtcdAPISchema.calls.first(where: { $0.path == path })?.kind == .unary else { return }
         log.warn("request stats") {
-            $0.text("time spent", GoText.duration(Int64(clamping: time)))
+            $0.text("time spent", durationText(time))
             $0.text("remote", "\(peer)")
             $0.text("response type", path)
-            $0.texts("causes", causes(of: time))
+            $0.texts("causes", likelyCauses(of: time))
         }
     }
 
@@ -125,51 +169,56 @@ final class LatencyMonitor {
     func reportTurn(applying commands: [Member.Output.Applied], compacting: Bool, since turnBegan: UInt64) {
         let end = EventLoop.preciseNow
         let time = end &- turnBegan
-        if !commands.isEmpty { server.metrics.count(commands, in: time + jobTime) }
+        if !commands.isEmpty { server.metrics.count(commands, in: time + jobDuration) }
         server.metrics.watchResponses.endTurn(after: time)
-        jobTime = 0
+        jobDuration = 0
         if compacting { server.metrics.compactionPauses.add(time) }
-        if time > min(1_000_000, UInt64(max(0, settings.slowApply))) {
-            slowWork.append((end, commands.isEmpty ? ["requests"] : Set(commands.map(\.name))))
+        if time > min(Self.notableWork, slowApplyLimit) {
+            let names: Set<String> = commands.isEmpty ? ["requests"] : Set(commands.map(\.name))
+            slowWork.append(SlowWork(end: end, names: names))
         }
     }
 
     private func reportIfLong(_ turn: Range<UInt64>) {
-        // Reading this clock is a system call, which would cost too much in each turn.
-        let before = exchange(&processorTime, with: SystemClock.threadNanoseconds)
+        let previousCPUTime = exchange(&cpuTime, with: SystemClock.threadNanoseconds)
+
         let names = exchange(&slowWork, with: []).filter { $0.end >= turn.lowerBound }.flatMap(\.names)
         let work = names.isEmpty ? ["connections"] : Set(names).sorted()
+
         let time = UInt64(turn.count)
-        if time > 50_000_000 { server.metrics.longTurns[work.joined(separator: ","), default: 0] += 1 }
-        guard time > UInt64(max(0, settings.slowApply)), !names.isEmpty || time > 10_000_000 else { return }
-        warnOfSlow(work, took: time, loopTime: min(time, processorTime - before))
+        if time > Self.longTurn { server.metrics.longTurns[work.joined(separator: ","), default: 0] += 1 }
+        let isWorthReporting = !names.isEmpty || time > Self.slowConnectionTurn
+        guard time > slowApplyLimit, isWorthReporting else { return }
+        warnAboutSlowWork(work, took: time, loopCPUTime: min(time, cpuTime - previousCPUTime))
     }
 
     /// Call this when a job has returned.
     func report(_ job: Job, since began: UInt64) {
-        jobTime = EventLoop.preciseNow &- began
-        if jobTime > UInt64(max(0, settings.slowApply)) { warnOfSlow(job.tasks, took: jobTime, loopTime: nil) }
+        jobDuration = EventLoop.preciseNow &- began
+        if jobDuration > slowApplyLimit { warnAboutSlowWork(job.tasks, took: jobDuration, loopCPUTime: nil) }
     }
 
-    /// `loopTime` is how long the event loop has used a processor for this work. Nil for a job.
-    private func warnOfSlow(_ work: [String], took time: UInt64, loopTime: UInt64?) {
+    /// Logs a slow turn or job. `loopCPUTime` is the CPU time that the event loop spent on it. It's nil for a job,
+    /// which runs on another thread and doesn't hold up Raft.
+    private func warnAboutSlowWork(_ work: [String], took time: UInt64, loopCPUTime: UInt64?) {
         server.metrics.slowTurns += 1
         log.warn("apply request took too long") {
-            $0.text("took", GoText.duration(Int64(clamping: time)))
+            $0.text("took", durationText(time))
             $0.text("expected-duration", GoText.duration(settings.slowApply))
             $0.texts("commands", work)
-            $0.bool("raft-waited", loopTime != nil)
-            // At other times, the thread waited for a processor, or for pages of the database that are not in memory.
-            if let loopTime { $0.text("processor-time", GoText.duration(Int64(clamping: loopTime))) }
+            $0.bool("raft-waited", loopCPUTime != nil)
+
+            // For the rest of the time, the thread was waiting for a CPU or for database pages to be read from disk.
+            if let loopCPUTime { $0.text("processor-time", durationText(loopCPUTime)) }
         }
     }
 
     /// Call this after each sync of the write-ahead log.
     func reportSync(_ time: UInt64) {
-        lastSync = time
-        guard time > 1_000_000_000 else { return }
+        lastFsyncDuration = time
+        guard time > Self.slowFsync else { return }
         log.warn("slow fdatasync") {
-            $0.text("took", GoText.duration(Int64(clamping: time)))
+            $0.text("took", durationText(time))
             $0.text("expected-duration", "1s")
         }
     }
@@ -177,52 +226,58 @@ final class LatencyMonitor {
     /// Call this for each tick, with which a leader sends its heartbeats.
     func reportLateHeartbeat() {
         let interval = Int64(settings.heartbeatMilliseconds)
-        let passed = server.now - lastTick
+        let elapsed = server.now - lastTick
         lastTick = server.now
-        guard passed > 2 * interval, server.member.isLeader, server.member.membership.peers.count > 1 else { return }
+        guard elapsed > 2 * interval, server.member.isLeader, server.member.membership.peers.count > 1 else { return }
         server.metrics.lateHeartbeats += 1
         log.warn(
             "leader failed to send out heartbeat on time; took too long, leader is overloaded likely from slow disk"
         ) {
             $0.text("heartbeat-interval", "\(interval)ms")
             $0.text("expected-duration", "\(2 * interval)ms")
-            $0.text("exceeded-duration", "\(passed - 2 * interval)ms")
+            $0.text("exceeded-duration", "\(elapsed - 2 * interval)ms")
         }
     }
 
     /// Call this for each tick.
     func reportMissingLeader() {
-        let second = max(1, Int(1_000 / settings.heartbeatMilliseconds))
-        let ticks = server.timers.leaderlessTicks
-        guard ticks >= 10 * second, (ticks - 10 * second) % (30 * second) == 0 else { return }
-        log.warn("there is no leader, so this member rejects writes") { $0.texts("causes", causes()) }
+        let ticksPerSecond = max(1, Int(1_000 / settings.heartbeatMilliseconds))
+        let ticksSinceFirstWarning = server.timers.leaderlessTicks - Self.firstNoLeaderWarningSeconds * ticksPerSecond
+        let intervalTicks = Self.noLeaderWarningIntervalSeconds * ticksPerSecond
+        guard ticksSinceFirstWarning >= 0, ticksSinceFirstWarning % intervalTicks == 0 else { return }
+        log.warn("there is no leader, so this member rejects writes") { $0.texts("causes", likelyCauses()) }
     }
 
-    /// What may delay requests at this moment, or has delayed one that took `time`.
-    private func causes(of time: UInt64 = 0) -> [String] {
-        var found: [String] = []
+    /// Describes what may be delaying requests now, or may have delayed one that just finished after `time`.
+    private func likelyCauses(of time: UInt64 = 0) -> [String] {
+        var causes: [String] = []
         if server.timers.leaderlessTicks > 0 {
-            let time = UInt64(server.timers.leaderlessTicks) * settings.heartbeatMilliseconds * 1_000_000
-            found.append("there has been no leader for \(GoText.duration(Int64(clamping: time)))")
+            let leaderlessTime =
+                UInt64(server.timers.leaderlessTicks) * settings.heartbeatMilliseconds * Self.millisecond
+            causes.append("there has been no leader for \(durationText(leaderlessTime))")
         } else if EventLoop.preciseNow &- server.metrics.leaderSince < time {
             let leader = server.member.leader
-            found.append("\(name(of: server.member.membership[leader])) became the leader meanwhile")
+            causes.append("\(name(of: server.member.membership[leader])) became the leader meanwhile")
         }
-        if lastSync > 100_000_000 {
-            found.append("syncing the write-ahead log took \(GoText.duration(Int64(clamping: lastSync)))")
+
+        if lastFsyncDuration > Self.notableDelay {
+            causes.append("syncing the write-ahead log took \(durationText(lastFsyncDuration))")
         }
+
         for peer in server.member.membership.peers where peer.id != server.member.id {
             let name = name(of: peer)
-            guard let time = server.peers.counters(of: peer.id).roundTrip else {
-                found.append("\(name) does not respond")
+            guard let roundTrip = server.peers.counters(of: peer.id).roundTrip else {
+                causes.append("\(name) does not respond")
                 continue
             }
-            if time > 100_000_000 {
-                found.append("\(name) needed \(GoText.duration(Int64(clamping: time))) to respond")
+            if roundTrip > Self.notableDelay {
+                causes.append("\(name) needed \(durationText(roundTrip)) to respond")
             }
         }
-        return found
+        return causes
     }
+
+    private func durationText(_ nanoseconds: UInt64) -> String { GoText.duration(Int64(clamping: nanoseconds)) }
 
     private func name(of peer: ClusterPeer?) -> String {
         guard let peer else { return "another member" }

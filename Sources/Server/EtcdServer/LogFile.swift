@@ -23,11 +23,15 @@ internal import Zlib
 
 /// A file that any thread may append lines to.
 final class LogFile: Sendable {
+    private static let gzipSuffix = ".gz"
+    private static let compressionChunkBytes = 1 << 20
+    private static let nanosecondsPerDay: Int64 = 86_400_000_000_000
+
     private let path: String
     private let rotation: LogRotation?
     private let file: Mutex<OpenFile>
-    /// Locked while older files are deleted and compressed.
-    private let tidying = Mutex(())
+    /// Held while pruning and compressing, since the next rotation can come before that has finished.
+    private let backupLock = Mutex(())
 
     init(_ path: String, _ rotation: LogRotation?) throws(SettingsError) {
         self.path = path
@@ -40,89 +44,113 @@ final class LogFile: Sendable {
     func write(_ line: ByteView) {
         file.withLock { file in
             do throws(DiskError) {
-                // Another program may have truncated the file.
-                if let rotation, case let end = try file.size(), end > 0, end + line.count > rotation.maxBytes {
-                    // If this fails, the log continues in the old file.
-                    file = nextFile(rotation, at: SystemClock.wallNanoseconds) ?? file
+                if let rotation {
+                    // Ask for the size every time, because another process may have truncated the file.
+                    let size = try file.size()
+                    if size > 0, size + line.count > rotation.maxBytes {
+                        // If rotation fails, keep writing to the old file.
+                        file = rotate(rotation, at: SystemClock.wallNanoseconds) ?? file
+                    }
                 }
                 try file.append(line)
             } catch {}
         }
     }
 
-    /// Renames the current file, and begins a new one.
-    private func nextFile(_ rotation: LogRotation, at now: Int64) -> OpenFile? {
-        // This fails if an earlier attempt has renamed the file, but could not open a new one.
-        try? FileSystem().rename(path, to: joinPath(parentPath(of: path), older(rotation, now)))
-        guard let next = try? FileSystem().openForAppending(path) else { return nil }
+    /// Renames the current file to a backup and returns a new file, or nil if it can't be opened.
+    private func rotate(_ rotation: LogRotation, at now: Int64) -> OpenFile? {
+        // Carry on if the rename fails. An earlier attempt may have renamed the file and then failed to open a new one.
+        try? FileSystem().rename(path, to: joinPath(parentPath(of: path), backupName(rotation, at: now)))
+        guard let newFile = try? FileSystem().openForAppending(path) else { return nil }
         if rotation.compresses {
-            // 100 MiB take seconds, and this function blocks all threads that write to the log.
-            _ = WorkerThread(named: "log-gzip") { self.tidy(rotation, at: now) }
+            // Compressing 100 MiB takes seconds, and we're holding the lock that every logging thread needs.
+            _ = WorkerThread(named: "log-gzip") { self.pruneAndCompress(rotation, at: now) }
         } else {
-            tidy(rotation, at: now)
+            pruneAndCompress(rotation, at: now)
         }
-        return next
+        return newFile
     }
 
-    /// The name of a file that was renamed at this time.
-    private func older(_ rotation: LogRotation, _ time: Int64) -> String {
+    /// The name for a backup made at `time`, in nanoseconds since 1970.
+    private func backupName(_ rotation: LogRotation, at time: Int64) -> String {
         let name = path.split(separator: "/").last ?? ""
         let dot = name.lastIndex(of: ".") ?? name.endIndex
         let offset = rotation.usesLocalTime ? SystemClock.localOffset(at: time) : 0
-        return name[..<dot] + "-" + Self.stamp(time + offset) + name[dot...]
+        return name[..<dot] + "-" + Self.timestamp(time + offset) + name[dot...]
     }
 
-    /// Deletes the older files that are too many or too old, and compresses the others.
-    private func tidy(_ rotation: LogRotation, at now: Int64) {
-        tidying.withLock { _ in
+    /// Deletes the backups that exceed the count or age limit, and compresses the rest if that's enabled.
+    private func pruneAndCompress(_ rotation: LogRotation, at now: Int64) {
+        backupLock.withLock { _ in
             let disk = FileSystem()
             let directory = parentPath(of: path)
-            // Other logs can have similar names, such as `etcd-1.log`. The names sort by time.
-            func shape(_ name: String) -> String { String(name.map { $0.isNumber ? "0" : $0 }) }
-            let newest = older(rotation, now)
-            let files = Set((try? disk.list(directory)) ?? [])
-            let start = newest.prefix(newest.utf8.count - Self.stamp(now).utf8.count)
-            // If the server has stopped while it compressed a file, both forms exist.
-            let names = Set(files.map { $0.hasSuffix(".gz") ? String($0.dropLast(3)) : $0 })
-                .filter { $0.hasPrefix(start) && shape($0) == shape(newest) }.sorted()
-            let surplus = rotation.maxFiles == 0 ? 0 : max(0, names.count - rotation.maxFiles)
-            let oldest = older(rotation, now - Int64(rotation.maxDays) * 86_400_000_000_000)
-            for (position, name) in names.enumerated() {
-                let file = joinPath(directory, name)
-                if position < surplus || rotation.maxDays > 0 && name < oldest {
-                    for end in ["", ".gz"] { try? disk.remove(file + end) }
-                } else if rotation.compresses, files.contains(name) {
-                    compress(file)
+            let fileNames = Set((try? disk.list(directory)) ?? [])
+            let backups = backupNames(among: fileNames, rotation, at: now)
+
+            // Backup names sort by time, so we can check a backup's age by comparing names. A limit of 0 means none.
+            let surplus = rotation.maxFiles == 0 ? 0 : max(0, backups.count - rotation.maxFiles)
+            let oldestNameToKeep = backupName(rotation, at: now - Int64(rotation.maxDays) * Self.nanosecondsPerDay)
+            for (position, name) in backups.enumerated() {
+                let backupPath = joinPath(directory, name)
+                let isExpired = rotation.maxDays > 0 && name < oldestNameToKeep
+                if position < surplus || isExpired {
+                    try? disk.remove(backupPath)
+                    try? disk.remove(backupPath + Self.gzipSuffix)
+                } else if rotation.compresses, fileNames.contains(name) {
+                    compress(backupPath)
                 }
             }
         }
     }
 
+    /// Picks this file's backups out of a directory listing. Returns their names without ".gz", oldest first.
+    private func backupNames(among fileNames: Set<String>, _ rotation: LogRotation, at now: Int64) -> [String] {
+        // Other servers' logs can have similar names, such as etcd-1.log. A name only counts if it starts like our
+        // newest backup's and differs from it in nothing but digits.
+        func maskingDigits(_ name: String) -> String { String(name.map { $0.isNumber ? "0" : $0 }) }
+        let newest = backupName(rotation, at: now)
+        let prefix = newest.prefix(newest.utf8.count - Self.timestamp(now).utf8.count)
+
+        // If the server stopped while compressing a backup, both forms exist. The set counts them once.
+        var backups: Set<String> = []
+        for var name in fileNames {
+            if name.hasSuffix(Self.gzipSuffix) { name.removeLast(Self.gzipSuffix.count) }
+            if name.hasPrefix(prefix), maskingDigits(name) == maskingDigits(newest) { backups.insert(name) }
+        }
+        return backups.sorted()
+    }
+
     /// Replaces a file by a compressed one. It consists of several gzip members, so that only a part is in memory.
     private func compress(_ path: String) {
         let disk = FileSystem()
+        let compressedPath = path + Self.gzipSuffix
         do throws(DiskError) {
             let source = try disk.open(path, .reading)
             let target = try disk.open(
-                path + ".gz", OpenMode(writable: true, creation: .ifMissing, truncating: true, permissions: .shared))
-            var from = 0
-            var to = 0
-            var text = ByteBuffer()
-            var packed = ByteBuffer()
-            while case let count = try source.read(1 << 20, at: from, into: &text), count > 0 {
-                Gzip.compress(text.view, into: &packed)
-                try target.write(packed.view, at: to)
-                from += count
-                to += packed.count
-                text.removeAll()
-                packed.removeAll()
+                compressedPath, OpenMode(writable: true, creation: .ifMissing, truncating: true, permissions: .shared))
+
+            // Concatenated gzip streams form a valid gzip file, so we only need one chunk in memory at a time.
+            var readOffset = 0
+            var writeOffset = 0
+            var chunk = ByteBuffer()
+            var compressed = ByteBuffer()
+            while true {
+                let bytesRead = try source.read(Self.compressionChunkBytes, at: readOffset, into: &chunk)
+                guard bytesRead > 0 else { break }
+                Gzip.compress(chunk.view, into: &compressed)
+                try target.write(compressed.view, at: writeOffset)
+                readOffset += bytesRead
+                writeOffset += compressed.count
+                chunk.removeAll()
+                compressed.removeAll()
             }
             try disk.remove(path)
-        } catch { try? disk.remove(path + ".gz") }
+        } catch { try? disk.remove(compressedPath) }
     }
 
-    /// For example `2026-11-20T13-24-23.955`.
-    private static func stamp(_ nanoseconds: Int64) -> String {
-        String(RFC3339Time.text(nanoseconds).prefix(23).map { $0 == ":" ? "-" : $0 })
+    /// Formats a time for use in a file name, such as `2026-11-20T13-24-23.955`.
+    private static func timestamp(_ nanoseconds: Int64) -> String {
+        let time = RFC3339Time.text(nanoseconds).prefix("YYYY-MM-DDThh:mm:ss.mmm".count)
+        return String(time.map { $0 == ":" ? "-" : $0 })
     }
 }

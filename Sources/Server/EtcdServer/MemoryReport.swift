@@ -9,36 +9,53 @@ internal import EventLoop
 package import HTTP
 
 package enum MemoryReport {
+    private static let maxListedConnections = 5
+
     /// The metrics, in the Prometheus text format.
     package static func metrics(of memory: ClientMemory, prefix: String) -> String {
-        func metric(_ name: String, _ type: String, _ help: String, _ samples: [(labels: String, value: Int)]) -> String
-        {
-            guard !samples.isEmpty else { return "" }
-            let name = prefix + "client_memory_" + name
-            return "# HELP \(name) \(help)\n# TYPE \(name) \(type)\n" + samples.map { "\(name)\($0) \($1)\n" }.joined()
+        var bytesByUse = MemoryUse.allCases.map { Metric.Sample(memory.held[$0], labels: [("use", "\($0)")]) }
+        bytesByUse.append(Metric.Sample(memory.sharedBytes, labels: [("use", "member")]))
+        let actionCounts = ClientMemory.PressureAction.allCases.map { action in
+            Metric.Sample(memory.counts[action] ?? 0, labels: [("measure", "\(action)")])
         }
-        let uses = MemoryUse.allCases.map { ("{use=\"\($0)\"}", memory.held[$0]) }
-        // Each address is a new series for Prometheus, so ordinary clients are left out.
-        var largest: [(labels: String, value: Int)] = []
-        for account in memory.largest(above: memory.limit / 100).prefix(5) {
-            let labels = "{remote_addr=\"\(account.peer.host == nil ? "local" : "\(account.peer)")\"}"
-            if !largest.contains(where: { $0.labels == labels }) { largest.append((labels, account.total)) }
+
+        let name = prefix + "client_memory"
+        let metrics: [Metric] = [
+            .gauge("\(name)_bytes", "Memory held for clients.", samples: bytesByUse),
+            .gauge(
+                "\(name)_largest_bytes", "The connections that hold the most, if it is over 1 %.",
+                samples: largestConnections(in: memory)),
+            .gauge("\(name)_limit_bytes", "The memory limit for clients.", memory.limit),
+            .counter(
+                "\(name)_measures_total", "Requests that waited or were refused, connections closed.",
+                samples: actionCounts),
+        ]
+        return metrics.map(\.text).joined()
+    }
+
+    /// The connections that hold the most memory. Prometheus stores a new time series for every address it sees, so we
+    /// only list a few, and only if they hold over one percent of the budget.
+    private static func largestConnections(in memory: ClientMemory) -> [Metric.Sample] {
+        let onePercent = memory.limit / 100
+        var samples: [Metric.Sample] = []
+        var listedAddresses: Set<String> = []
+        for account in memory.largest(above: onePercent).prefix(maxListedConnections) {
+            // Labels have to be unique, but all connections without a host, such as Unix sockets, are called "local".
+            let address = account.peer.host == nil ? "local" : "\(account.peer)"
+            guard listedAddresses.insert(address).inserted else { continue }
+            samples.append(Metric.Sample(account.total, labels: [("remote_addr", address)]))
         }
-        let measures = ClientMemory.PressureAction.allCases.map { ("{measure=\"\($0)\"}", memory.counts[$0] ?? 0) }
-        return metric("bytes", "gauge", "Memory held for clients.", uses + [("{use=\"member\"}", memory.sharedBytes)])
-            + metric("largest_bytes", "gauge", "The connections that hold the most, if it is over 1 %.", largest)
-            + metric("limit_bytes", "gauge", "The memory limit for clients.", [("", memory.limit)])
-            + metric("measures_total", "counter", "Requests that waited or were refused, connections closed.", measures)
+        return samples
     }
 }
 
 extension ServerLog {
     package func reportPressure(of memory: ClientMemory) {
-        memory.report = { [unowned memory] measure, account in
-            // It is normal that a client with many large requests waits for its own share.
-            write(measure == .waited ? .info : .warn, "a client has reached its share of --max-client-memory-bytes") {
+        memory.report = { [unowned memory] action, account in
+            // Waiting is normal backpressure for a client with many large requests, so it doesn't merit a warning.
+            write(action == .waited ? .info : .warn, "a client has reached its share of --max-client-memory-bytes") {
                 $0.text("remote-addr", "\(account.peer)")
-                $0.text("measure", measure.rawValue)
+                $0.text("measure", action.rawValue)
                 $0.number("requests-bytes", account.held[.requests])
                 $0.number("responses-bytes", account.held[.responses])
                 $0.number("events-bytes", account.held[.events])

@@ -17,11 +17,16 @@ package struct RejectionLogThrottle: Sendable {
         let error: String
     }
 
-    /// The maximum number of reasons that are remembered. A client can use many addresses, but not much memory.
-    private static let limit = 100
-    private static let second: UInt64 = 1_000_000_000
-    /// The time of the last line, and the attempts since then.
-    private var lines: [Reason: (time: UInt64, attempts: Int)] = [:]
+    private struct LastLine {
+        let loggedAt: UInt64
+        let attemptsSince: Int
+    }
+
+    /// Caps the table's size, so that a client with many addresses can't use up our memory.
+    private static let maxReasons = 100
+    private static let intervalNanoseconds: UInt64 = 1_000_000_000
+
+    private var lastLines: [Reason: LastLine] = [:]
 
     package init() {}
 
@@ -29,14 +34,16 @@ package struct RejectionLogThrottle: Sendable {
     /// line. `now` is in nanoseconds.
     package mutating func add(from host: String, _ error: String, at now: UInt64) -> Int? {
         let reason = Reason(host: host, error: error)
-        let last = lines[reason]
-        let attempts = (last?.attempts ?? 0) + 1
-        if let last, now < last.time + Self.second {
-            lines[reason] = (last.time, attempts)
+        let last = lastLines[reason]
+        let attempts = (last?.attemptsSince ?? 0) + 1
+        if let last, now < last.loggedAt + Self.intervalNanoseconds {
+            lastLines[reason] = LastLine(loggedAt: last.loggedAt, attemptsSince: attempts)
             return nil
         }
-        if last == nil, lines.count == Self.limit { lines.removeAll() }
-        lines[reason] = (now, 0)
+
+        // When the table is full we start over. That loses the pending counts and lets some lines through early.
+        if last == nil, lastLines.count == Self.maxReasons { lastLines.removeAll() }
+        lastLines[reason] = LastLine(loggedAt: now, attemptsSince: 0)
         return attempts
     }
 }

@@ -25,7 +25,6 @@ internal import Bytes
 internal import Files
 internal import JSON
 package import ServerSettings
-internal import Trace
 
 /// Writes log lines of at least a given level.
 package struct ServerLog: Sendable {
@@ -46,8 +45,19 @@ package struct ServerLog: Sendable {
         /// An error that ends the process.
         case fatal
 
+        /// The matching syslog severity, for systemd's journal.
+        fileprivate var syslogPriority: Int {
+            switch self {
+            case .debug: 7
+            case .info: 6
+            case .warn: 4
+            case .error, .dpanic: 3
+            case .panic, .fatal: 2
+            }
+        }
+
         package static func < (left: Level, right: Level) -> Bool {
-            allCases.firstIndex(of: left) ?? 0 < allCases.firstIndex(of: right) ?? 0
+            (allCases.firstIndex(of: left) ?? 0) < (allCases.firstIndex(of: right) ?? 0)
         }
     }
 
@@ -57,32 +67,34 @@ package struct ServerLog: Sendable {
         case file(LogFile)
     }
 
-    private static let journal = "/run/systemd/journal/socket"
+    private static let journalSocket = "/run/systemd/journal/socket"
+    private static let emptyObjectBytes = "{}".utf8.count
 
     let threshold: Level
-    private let isForPeople: Bool
+    private let usesConsoleFormat: Bool
     private let outputs: [Output]
 
     /// Writes to standard error.
     package init(level: Level = .info) {
         threshold = level
-        isForPeople = false
+        usesConsoleFormat = false
         outputs = [.stream(.error)]
     }
 
     /// Writes in the format and to the outputs that the settings name. Opens the files.
     package init(level: Level, _ settings: Settings) throws(SettingsError) {
         threshold = level
-        isForPeople = settings.logFormat == "console"
+        usesConsoleFormat = settings.logFormat == "console"
         let rotation = try settings.rotatesLog ? LogRotation(parsing: settings.logRotation) : nil
         var outputs: [Output] = []
-        for name in Set(settings.logOutputs.map { $0 == "default" ? "stderr" : $0 }).sorted() {
+        let outputNames = Set(settings.logOutputs.map { $0 == "default" ? "stderr" : $0 })
+        for name in outputNames.sorted() {
             switch name {
             case "stderr", "/dev/stderr": outputs.append(.stream(.error))
             case "stdout", "/dev/stdout": outputs.append(.stream(.output))
             case "systemd/journal":
-                guard (try? FileSystem().status(of: Self.journal)) != nil else {
-                    throw SettingsError("can't find journal: there is no \(Self.journal). Is systemd running?")
+                guard (try? FileSystem().status(of: Self.journalSocket)) != nil else {
+                    throw SettingsError("can't find journal: there is no \(Self.journalSocket). Is systemd running?")
                 }
                 outputs.append(.journal)
             default: outputs.append(.file(try LogFile(name, rotation)))
@@ -97,49 +109,49 @@ package struct ServerLog: Sendable {
         _ fields: (inout LogFields) -> Void = { _ in }
     ) {
         guard level >= threshold else { return }
-        var members = LogFields()
-        fields(&members)
-        write(level, message, from: "\(file):\(line)", members.finish())
+        var extraFields = LogFields()
+        fields(&extraFields)
+        write(level, message, from: "\(file):\(line)", extraFields.finish())
     }
 
-    /// A function of its own, because the compiler makes a copy of the one above for each closure.
-    private func write(_ level: Level, _ message: String, from caller: String, _ members: borrowing ByteBuffer) {
+    /// Formats a line and sends it to every output. This is a separate function to keep the binary small, because the
+    /// compiler copies the one above for each closure that's passed to it.
+    private func write(_ level: Level, _ message: String, from caller: String, _ extraFields: borrowing ByteBuffer) {
         let time = SystemClock.wallNanoseconds
         var text =
-            isForPeople
-            ? Self.consoleLine(level, message, at: time, caller: caller, members)
-            : Self.line(level, message, at: time, caller: caller, members)
+            usesConsoleFormat
+            ? Self.consoleLine(level, message, at: time, caller: caller, extraFields)
+            : Self.jsonLine(level, message, at: time, caller: caller, extraFields)
         text.append(UInt8(ascii: "\n"))
         for output in outputs {
             switch output {
             case .stream(let stream): stream.write(text.view)
             case .file(let file): file.write(text.view)
             case .journal:
-                let priority = level >= .panic ? 2 : level >= .error ? 3 : level == .warn ? 4 : level == .info ? 6 : 7
                 let entry = ByteSlice(
-                    utf8: "SYSLOG_IDENTIFIER=etcd\nPRIORITY=\(priority)\nMESSAGE=\(text.view.lossyText)")
-                ThisProcess.send(entry.view, toSocket: Self.journal)
+                    utf8: "SYSLOG_IDENTIFIER=etcd\nPRIORITY=\(level.syslogPriority)\nMESSAGE=\(text.view.lossyText)")
+                ThisProcess.send(entry.view, toSocket: Self.journalSocket)
             }
         }
     }
 
-    /// Returns one line in the format `console`, without the newline character. `members` is a JSON object.
-    static func consoleLine(
-        _ level: Level, _ message: String, at nanoseconds: Int64, caller: String, _ members: borrowing ByteBuffer
+    /// Formats a tab-separated line, without the newline. `extraFields` is an encoded JSON object.
+    private static func consoleLine(
+        _ level: Level, _ message: String, at nanoseconds: Int64, caller: String, _ extraFields: borrowing ByteBuffer
     ) -> ByteBuffer {
         var line = ByteBuffer()
-        let words = [RFC3339Time.localText(nanoseconds), level.rawValue, caller, message].joined(separator: "\t")
-        line.append(words)
-        if members.count > 2 {
+        let columns = [RFC3339Time.localText(nanoseconds), level.rawValue, caller, message].joined(separator: "\t")
+        line.append(columns)
+        if extraFields.count > emptyObjectBytes {
             line.append(UInt8(ascii: "\t"))
-            line.append(members.view)
+            line.append(extraFields.view)
         }
         return line
     }
 
-    /// Returns one line without the newline character: an object with these members and those of `members`.
-    static func line(
-        _ level: Level, _ message: String, at nanoseconds: Int64, caller: String, _ members: borrowing ByteBuffer
+    /// Formats a JSON line, without the newline. `extraFields` is an encoded JSON object.
+    private static func jsonLine(
+        _ level: Level, _ message: String, at nanoseconds: Int64, caller: String, _ extraFields: borrowing ByteBuffer
     ) -> ByteBuffer {
         var fields = LogFields()
         fields.text("level", level.rawValue)
@@ -147,10 +159,10 @@ package struct ServerLog: Sendable {
         fields.text("caller", caller)
         fields.text("msg", message)
         var line = fields.finish()
-        if members.count > 2 {
+        if extraFields.count > emptyObjectBytes {
             line.truncate(to: line.count - 1)
             line.append(UInt8(ascii: ","))
-            line.append(members.view.dropFirst(1))
+            line.append(extraFields.view.dropFirst(1))
         }
         return line
     }
@@ -200,44 +212,5 @@ package struct LogFields: ~Copyable {
     consuming func finish() -> ByteBuffer {
         json.endObject()
         return json.finish()
-    }
-}
-
-/// Formats wall-clock times, given in nanoseconds since 1970 in UTC.
-package enum RFC3339Time {
-    /// With microseconds, such as `2026-11-20T13:24:23.955291Z`.
-    package static func text(_ nanoseconds: Int64) -> String { wallClockText(nanoseconds).prefix(26) + "Z" }
-
-    /// The same in local time, such as `2026-11-20T22:24:23.955291+0900`. This costs little more, because the C library
-    /// reads the time zone only once.
-    static func localText(_ nanoseconds: Int64) -> String {
-        let offset = SystemClock.localOffset(at: nanoseconds)
-        if offset == 0 { return text(nanoseconds) }
-        let minutes = abs(offset) / 60_000_000_000
-        // The first digit keeps the zeros after it.
-        let digits = "\(10_000 + minutes / 60 * 100 + minutes % 60)".dropFirst()
-        return "\(text(nanoseconds + offset).dropLast())\(offset < 0 ? "-" : "+")\(digits)"
-    }
-
-    /// With nanoseconds but without trailing zeros, as Go prints times in JSON.
-    package static func preciseText(_ nanoseconds: Int64) -> String {
-        var text = wallClockText(nanoseconds).dropLast()
-        while text.hasSuffix("0") { text.removeLast() }
-        return (text.hasSuffix(".") ? text.dropLast() : text) + "Z"
-    }
-
-    /// Parses a time as Go prints it in JSON. In place of `Z`, it can end with the offset of a time zone, as in
-    /// `+09:00`.
-    package static func parse(_ text: String) -> Int64? {
-        let rest = text.dropFirst(19)
-        let fraction = rest.first == "." ? rest.dropFirst().prefix(while: \.isNumber) : ""
-        let zone = rest.drop { $0 == "." || $0.isNumber }
-        let zeros = String(repeating: "0", count: max(0, 9 - fraction.count))
-        guard let time = wallClock(parsing: "\(text.prefix(19)).\(fraction)\(zeros)Z") else { return nil }
-        if zone == "Z" { return time }
-        let numbers = zone.dropFirst().split(separator: ":").compactMap { Int64($0) }
-        guard numbers.count == 2, let sign = zone.first, "+-".contains(sign) else { return nil }
-        let offset = (numbers[0] &* 60 &+ numbers[1]) &* 60_000_000_000
-        return sign == "+" ? time &- offset : time &+ offset
     }
 }

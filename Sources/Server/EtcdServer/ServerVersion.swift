@@ -40,10 +40,10 @@ package enum ServerVersion {
         #endif
     }
 
-    /// The operating system and processor, in Go's names.
-    package static let platform = "\(system)/\(processor)"
+    /// The operating system and CPU architecture as Go names them, such as "linux/amd64".
+    package static let platform = "\(operatingSystem)/\(architecture)"
 
-    private static var system: String {
+    private static var operatingSystem: String {
         #if os(macOS)
             "darwin"
         #else
@@ -51,7 +51,7 @@ package enum ServerVersion {
         #endif
     }
 
-    private static var processor: String {
+    private static var architecture: String {
         #if arch(arm64)
             "arm64"
         #else
@@ -64,7 +64,10 @@ package enum ServerVersion {
         let release = member.versions.announced
         let cluster = member.membership.version?.description ?? "not_decided"
         var fields = #""etcdserver":"\#(release.text)","etcdcluster":"\#(cluster)""#
-        if release.has(.newReplies) { fields += #","storage":"\#(member.versions.storage?.description ?? "unknown")""# }
+        if release.has(.newReplies) {
+            let storage = member.versions.storage?.description ?? "unknown"
+            fields += #","storage":"\#(storage)""#
+        }
         return "{\(fields)}"
     }
 }

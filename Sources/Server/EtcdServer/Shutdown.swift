@@ -28,6 +28,10 @@ internal import ServerSettings
 internal import Trace
 
 package final class Shutdown {
+    /// After this many election timeouts without a leader, we assume that the cluster has lost quorum.
+    private static let leaderlessElectionTimeouts = 3
+    private static let removalDelayNanoseconds: UInt64 = 1_000_000_000
+
     private unowned let server: EtcdServer
     private let settings: Settings
     private let log: ServerLog
@@ -57,6 +61,7 @@ package final class Shutdown {
         log.info("received signal; shutting down") {
             $0.text("signal", signal == .interrupt ? "interrupt" : "terminated")
         }
+
         guard self.signal == nil else { ThisProcess.terminate(bySignal: signal.rawValue) }
         self.signal = signal
         server.faultPage?.prepareForShutdown()
@@ -64,17 +69,24 @@ package final class Shutdown {
             $0.text("name", settings.name)
             $0.text("data-dir", settings.directory)
         }
+
         server.handlers.endStreams(with: .stopped)
         server.v2Service?.endWatches()
         server.trace.page?.close()
-        var open = server.listeners.clientPorts.count
-        // If an election does not end, the requests that wait for a leader would only reach their time limit.
-        let lacksLeader = server.timers.leaderlessTicks > 3 * settings.electionTicks
-        let limit = lacksLeader ? settings.heartbeatMilliseconds : settings.requestMilliseconds
+        drainClientPorts()
+    }
+
+    /// Gives pending requests time to finish, and closes the member once every client port has shut down.
+    private func drainClientPorts() {
+        // Without a leader, pending requests would most likely just time out, so we only wait a heartbeat interval.
+        let lacksLeader = server.timers.leaderlessTicks > Self.leaderlessElectionTimeouts * settings.electionTicks
+        let graceMilliseconds = lacksLeader ? settings.heartbeatMilliseconds : settings.requestMilliseconds
+
+        var openPorts = server.listeners.clientPorts.count
         for port in server.listeners.clientPorts {
-            port.shutdown(within: limit * 1_000_000) { [unowned self] in
-                open -= 1
-                if open == 0 { closeMember() }
+            port.shutdown(within: graceMilliseconds * 1_000_000) { [unowned self] in
+                openPorts -= 1
+                if openPorts == 0 { closeMember() }
             }
         }
     }
@@ -91,6 +103,7 @@ package final class Shutdown {
     /// Ends the event loop once the member has nothing left to write.
     func endIfClosed() {
         guard isClosing, server.member.isClosed else { return }
+
         // Not earlier, because open requests need the other members, and a leader hands over the leadership.
         server.peers.close()
         server.listeners.peerPort.closeAll()
@@ -119,15 +132,17 @@ package final class Shutdown {
         log.warn(
             "to join the cluster again, remove the data directory, run `etcdctl member add`, and start this server with "
                 + "--initial-cluster-state=existing")
+
         // A removed member that is started again never becomes ready. With `Restart=on-failure`, systemd would restart
         // it forever if it ended without this message.
         ThisProcess.reportReady()
+
         let timer = Timer(on: server.loop) { [unowned self] in
             server.member.trace.emit(MemberStopped.removal)
             server.trace.close()
             ThisProcess.exit(0)
         }
-        timer.start(after: 1_000_000_000)
+        timer.start(after: Self.removalDelayNanoseconds)
         removalTimer = timer
     }
 

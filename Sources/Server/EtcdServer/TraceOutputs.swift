@@ -26,21 +26,35 @@ struct TraceOutputs {
     let tracer: Tracer
 
     init(_ settings: Settings, of member: MemberID, _ log: ServerLog, on loop: EventLoop) throws(DiskError) {
-        if !settings.traceDirectory.isEmpty { try FileSystem().createDirectories(settings.traceDirectory) }
-        files = try settings.traceDirectory.isEmpty ? nil : TraceFiles(settings.traceFiles, member: member)
-        // Without files, nothing counts the starts of this member. The time distinguishes them, too.
-        let start = BootEpoch(rawValue: UInt64(SystemClock.wallNanoseconds / 1_000_000_000))
-        let origin = files?.origin ?? TraceOrigin(member: member, epoch: start)
+        if settings.traceDirectory.isEmpty {
+            files = nil
+        } else {
+            try FileSystem().createDirectories(settings.traceDirectory)
+            files = try TraceFiles(settings.traceFiles, member: member)
+        }
+
+        // Events carry an epoch that tells one run of a member from the next. Trace files provide it by counting
+        // restarts. Without them, we use the startup time in seconds.
+        let clockEpoch = BootEpoch(rawValue: UInt64(SystemClock.wallNanoseconds / 1_000_000_000))
+        let origin = files?.origin ?? TraceOrigin(member: member, epoch: clockEpoch)
         page = settings.servesTrace ? TracePage(origin) : nil
-        spans = settings.spans.exporter(log, on: loop)
+        spans = settings.spans.makeExporter(log, on: loop)
+
         let outputs: [(any TraceSink)?] = [files, page, spans]
         let sinks = outputs.compactMap { $0 }
-        tracer = Tracer(
-            to: sinks.isEmpty ? nil : TraceRecorder(origin, sink: sinks.count == 1 ? sinks[0] : TraceFanOut(sinks)))
+        if sinks.isEmpty {
+            tracer = Tracer(to: nil)
+        } else {
+            let sink: any TraceSink = sinks.count == 1 ? sinks[0] : TraceFanOut(sinks)
+            tracer = Tracer(to: TraceRecorder(origin, sink: sink))
+        }
     }
 
     /// Exports the spans of all requests that have ended, and then calls `done`.
-    func flushSpans(_ done: @escaping () -> Void) { if let spans { spans.close(done) } else { done() } }
+    func flushSpans(_ done: @escaping () -> Void) {
+        guard let spans else { return done() }
+        spans.close(done)
+    }
 
     /// Call this after the last event.
     func close() { files?.close() }
@@ -48,16 +62,17 @@ struct TraceOutputs {
 
 extension Settings {
     fileprivate var traceFiles: TraceSettings {
-        var wanted = TraceSettings(directory: traceDirectory)
-        wanted.fileLimitBytes = Int(traceFileBytes)
-        wanted.totalLimitBytes = Int(traceTotalBytes)
-        wanted.thinsIdleFiles = thinsIdleTraces
-        return wanted
+        var fileSettings = TraceSettings(directory: traceDirectory)
+        fileSettings.fileLimitBytes = Int(traceFileBytes)
+        fileSettings.totalLimitBytes = Int(traceTotalBytes)
+        fileSettings.thinsIdleFiles = thinsIdleTraces
+        return fileSettings
     }
 }
 
 extension SpanSettings {
-    fileprivate func exporter(_ log: ServerLog, on loop: EventLoop) -> SpanExporter? {
+    /// Creates an exporter that logs its failures. Returns nil if it's disabled or the collector's address is invalid.
+    fileprivate func makeExporter(_ log: ServerLog, on loop: EventLoop) -> SpanExporter? {
         guard isOn, let endpoint = Endpoint(collector) else { return nil }
         var options = SpanExporter.Options(collector: endpoint)
         options.service = service

@@ -132,7 +132,7 @@ extension EtcdServer: TurnParticipant {
         case .sendSnapshot(let offer): peerMessages.snapshots.send(offer)
         case .membership: peerMessages.updatePeers()
         case .requestVersions: peerMessages.requestVersions()
-        case .compareHash(let own): peerMessages.requestHashes(own)
+        case .compareHash(let localHash): peerMessages.requestHashes(localHash)
         case .forwardPromotion(let id, let learner): peerMessages.forwardPromotion(id, of: learner)
         case .compacted(let revision, let milliseconds): reportCompaction(at: revision, milliseconds)
         case .defragmented(let before, let after, let milliseconds):
@@ -280,7 +280,7 @@ extension EtcdServer: TurnParticipant {
             disks.databaseKept(failure: failure)
         case .databaseRestored(let database, let snapshot): restore(database, snapshot)
         case .purged(let names): log.info("removed files that are no longer needed") { $0.texts("files", names) }
-        case .failed(let why): member.storageFailed(why, into: &output)
+        case .failed(let reason): member.storageFailed(reason, into: &output)
         }
     }
 

@@ -33,6 +33,7 @@ struct Etcd {
         let arguments = Array(ThisProcess.commandLine.dropFirst())
         if arguments.first == "gateway" { return runGateway(arguments.dropFirst()) }
         if arguments.first == "grpc-proxy" { ThisProcess.exit(ProxyCommand.run(arguments)) }
+
         var warnings: [String] = []
         let verdict = FlagParser.read(
             arguments: arguments, environment: ThisProcess.environment, warnings: &warnings)
@@ -45,8 +46,8 @@ struct Etcd {
             printError(text + "\n" + Usage.short)
             ThisProcess.exit(2)
         case .rejected(let error):
-            announce(ServerLog(), warnings)
-            reject(error)
+            logCommandLine(ServerLog(), warnings)
+            exitWithInvalidSettings(error)
         case .start(let settings):
             guard let level = ServerLog.Level(rawValue: settings.logLevel.lowercased()) else {
                 printError("unrecognized level: \"\(settings.logLevel)\"\n")
@@ -54,13 +55,13 @@ struct Etcd {
             }
             do throws(SettingsError) {
                 let log = try ServerLog(level: level, settings)
-                announce(log, warnings)
+                logCommandLine(log, warnings)
                 serve(settings, log)
-            } catch { reject(error) }
+            } catch { exitWithInvalidSettings(error) }
         }
     }
 
-    private static func reject(_ error: SettingsError) -> Never {
+    private static func exitWithInvalidSettings(_ error: SettingsError) -> Never {
         ServerLog().warn("failed to verify flags") { $0.error(error) }
         ThisProcess.exit(1)
     }
@@ -76,7 +77,7 @@ struct Etcd {
         }
     }
 
-    private static func announce(_ log: ServerLog, _ warnings: [String]) {
+    private static func logCommandLine(_ log: ServerLog, _ warnings: [String]) {
         log.info("Running: ") { $0.texts("args", ThisProcess.commandLine) }
         for warning in warnings { log.warn(warning) }
     }
@@ -105,18 +106,19 @@ struct Etcd {
     /// Starts a timer that returns free heap memory to the operating system. This is here rather than in the server
     /// because the heap belongs to the whole process.
     private static func returnFreeMemory(on loop: EventLoop) -> Timer {
-        var isBusy = false
+        var isDiscarding = false
         let timer = Timer(on: loop) {
-            guard !isBusy, let memory = FreeMemory.take() else { return }
-            isBusy = true
+            guard !isDiscarding, let memory = FreeMemory.take() else { return }
+            isDiscarding = true
             loop.offload {
                 memory.discard()
             } then: {
                 memory.release()
-                isBusy = false
+                isDiscarding = false
             }
         }
-        timer.start(after: 250_000_000, repeating: 250_000_000)
+        let intervalNanoseconds: UInt64 = 250_000_000
+        timer.start(after: intervalNanoseconds, repeating: intervalNanoseconds)
         return timer
     }
 

@@ -32,7 +32,7 @@ struct Liveness {
 
     init(_ run: Run) {
         // With tiny slices of work, compacting 150 keys takes as long as 40,000 keys would.
-        let slices = ["threshold EtcdServer/ServerStartup.swift 2...1000": 4]
+        let slices = ["threshold EtcdServer/MemberSettings.swift 2...1000": 4]
         SmallThresholds.current.withLock { $0 = SmallThresholds(fixed: slices) }
         run.hasUsers = false
         run.hasV2 = false

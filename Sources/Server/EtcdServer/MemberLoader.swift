@@ -1,0 +1,201 @@
+// MemberLoader.swift: rebuilds a member from its data directory at startup, or bootstraps a new one.
+//
+// A member keeps its state in two places. The write-ahead log (WAL) holds its Raft log and its vote, and the database
+// holds the result of applying that log. We read and check both before we write to the WAL:
+//
+//     1  planBootstrap    With no WAL, this is a first start. Find the other members (DNSDiscovery.swift) and ask them
+//                         for their member lists (BootstrapQueries.swift).
+//     2  openStorage      Lock and map the database, and read the WAL.
+//     3  makeComponents   Rebuild the member in memory. Then create or repair the WAL and start the storage threads.
+//
+// The server refuses to start if it finds any of these:
+//
+//   - A hole in the fsynced part of the WAL. Acknowledged entries may be missing (WriteAheadLog/Recovery.swift).
+//   - A database without its WAL. The member has forgotten its vote, so it could vote twice in one term.
+//   - A cluster version newer than this binary or `--cluster-version` allows. The cluster may rely on its features.
+//   - Data that differs from the majority's, if that check's feature gate is on (InitialCorruptionCheck.swift).
+//
+// READ NEXT  MemberSettings.swift
+
+internal import Backend
+internal import BoltFile
+internal import Bytes
+internal import Crypt
+internal import Disk
+internal import EtcdAPI
+internal import EventLoop
+internal import Files
+internal import Identifiers
+internal import MVCC
+internal import Member
+internal import MemberStorage
+internal import Membership
+internal import Peers
+internal import Raft
+internal import RaftMessages
+internal import ServerSettings
+internal import StateMachine
+internal import StorageThreads
+internal import TLS
+internal import Trace
+
+/// Everything that has to be opened or created before the server.
+struct ServerComponents: ~Copyable {
+    var member: Member
+    let disks: Disks
+    let listeners: Listeners
+    let trace: TraceOutputs
+
+    consuming func takeMember() -> Member { member }
+}
+
+/// Turns a data directory into a member that's ready to run.
+struct MemberLoader {
+    let directory: DataDirectory<FileSystem>
+    /// The loader's own copy, which cluster discovery may update.
+    var settings: Settings
+    let log: ServerLog
+    let listeners: Listeners
+    /// Where the storage threads will report finished writes.
+    let reports: Mailbox<StorageReport>
+
+    /// Restores or bootstraps the member and starts its storage threads. Blocks while the directory is locked.
+    mutating func load() throws(StartupError) -> ServerComponents {
+        log.warnAboutUnexpectedFiles(in: settings.directory)
+        let isFirstStart = try StartupError.wrapping(dataDirectory: settings.directory) { try !directory.hasLog() }
+        let bootstrap = try planBootstrap(isFirstStart: isFirstStart)
+        log.announceStart(settings, isInitialized: !isFirstStart)
+
+        return try StartupError.wrapping(dataDirectory: settings.directory) { () throws in
+            var storage = try openStorage(bootstrap, isFirstStart: isFirstStart)
+            if settings.forceNewCluster { try forceNewCluster(&storage, isFirstStart: isFirstStart) }
+            return try makeComponents(from: &storage)
+        }
+    }
+
+    /// Works out the IDs and Raft entries that a new member starts with. A restarting member has those in its WAL, so
+    /// on a restart, an error in the bootstrap flags just returns nil.
+    private mutating func planBootstrap(isFirstStart: Bool) throws(StartupError) -> Bootstrap? {
+        do throws(SettingsError) {
+            var runningMembers = RunningMembers()
+            if isFirstStart {
+                try settings.discoverCluster(log)
+                runningMembers = try listeners.peers.queryRunningMembers(settings)
+            }
+            return try settings.bootstrap(with: runningMembers) { Digest.sha1.of($0) }
+        } catch {
+            if isFirstStart { throw StartupError(error.description + directory.missingWALHint) }
+            return nil
+        }
+    }
+
+    /// Opens the database and reads the WAL. Any changes that the WAL needs are only planned at this point.
+    private func openStorage(_ bootstrap: Bootstrap?, isFirstStart: Bool) throws -> MemberStorage<FileSystem> {
+        try directory.prepare()
+
+        // If the database is missing, we create an empty one and refill it by replaying the WAL. Check first that this
+        // can work, so a refusal doesn't leave an empty database behind.
+        if !isFirstStart, try !directory.hasDatabase() { _ = try directory.checkLog(against: AppliedState()) }
+        let database = try openDatabaseWhenUnlocked()
+        try directory.checkIsWritable()
+
+        let firstEntries = bootstrap.map {
+            FirstEntries(of: $0.membership.ownID, in: $0.membership.clusterID, $0.entries, $0.hardState)
+        }
+        return try directory.open(database, beginningWith: firstEntries, acceptsAnyDatabase: settings.forceNewCluster)
+    }
+
+    /// Opens and locks the database. Like etcd, we wait indefinitely if another process holds the lock, since it may be
+    /// a server that's still shutting down.
+    private func openDatabaseWhenUnlocked() throws(DiskError) -> DatabaseFile<FileSystem> {
+        // Retry every 100 ms. Warn after one second, and then every ten.
+        let retryNanoseconds: UInt64 = 100_000_000
+        let retriesBeforeWarning = 10
+        let retriesBetweenWarnings = 100
+
+        // Nobody signals this semaphore, so waiting on it is just a sleep.
+        let semaphore = BinarySemaphore()
+        var retries = 0
+        while true {
+            switch try directory.openDatabase() {
+            case .success(let database): return database
+            case .failure(let inUse):
+                if retries % retriesBetweenWarnings == retriesBeforeWarning {
+                    log.warn("the database is locked; waiting for it") { $0.error(inUse) }
+                }
+                retries += 1
+                _ = semaphore.wait(upTo: retryNanoseconds)
+            }
+        }
+    }
+
+    /// Handles `--force-new-cluster` by planning Raft entries that remove all other members (ForcedCluster.swift).
+    private func forceNewCluster(_ storage: inout MemberStorage<FileSystem>, isFirstStart: Bool) throws {
+        // A member without data has nothing to recover, and may be about to join a running cluster. Obeying the flag
+        // would start a second cluster with the same ID, so we ignore it, as etcd does.
+        if isFirstStart, try storage.database.backend().applied.index == .zero {
+            log.warn("ignored --force-new-cluster, because this member has no data yet. Remove the flag")
+            return
+        }
+
+        let membership = try storage.membershipAtLogStart(settings)
+        log.warn("this member removes all others, because of --force-new-cluster")
+        let forced = ForcedCluster(
+            storage.persistentState, membership,
+            peerURLs: settings.advertisePeers.map(\.description), database: try storage.database.backend().applied)
+        guard let forced else {
+            throw StartupError(
+                "--force-new-cluster cannot be used, because member \(storage.owner.nodeID) was removed from its cluster and may "
+                    + "lack later writes. Use it on a member that was not removed, or restore a snapshot of the database."
+            )
+        }
+        storage.append(forced.snapshot, forced.entries, leadingTo: forced.persistentState)
+    }
+
+    /// Rebuilds the member in memory, runs the remaining checks, and starts the storage threads.
+    private func makeComponents(from storage: inout MemberStorage<FileSystem>) throws -> ServerComponents {
+        let id = storage.owner.nodeID
+        let cluster = storage.owner.clusterID
+        log.info("starting local member") {
+            $0.text("local-member-id", "\(id)")
+            $0.text("cluster-id", "\(cluster)")
+        }
+        let database = storage.database
+        let backend = try database.backend(settings.backendLimits)
+
+        // The member replays membership changes from the Raft log itself, but our checks need their outcome now.
+        let membership = try storage.membershipAtLogStart(settings)
+        let latestMembership = membership.after(storage.persistentState.entries)
+        try settings.check(learners: latestMembership.learners.count)
+
+        // Creating the member scans the database to rebuild the key index. That can take a while, so we log progress.
+        let trace = try TraceOutputs(settings, of: id, log, on: listeners.loop)
+        var options = settings.makeMemberOptions()
+        options.renewalConnections = listeners.renewalConnections
+        let wallMilliseconds = UInt64(SystemClock.wallNanoseconds / 1_000_000)
+        var member = try Member(
+            id: id, cluster: cluster, options: options, persistentState: storage.persistentState, backend: backend,
+            membership: membership, requestSeed: wallMilliseconds, trace: trace.tracer
+        ) { count in log.info("restoring the key index") { $0.number("revisions", count) } }
+        if settings.isOn(.initialCorruptCheck) {
+            try listeners.peers.runInitialCorruptionCheck(of: &member, with: latestMembership.peers, settings, log)
+        }
+
+        // Every check has passed. Create or repair the WAL, and leave further writes to the storage threads.
+        let writer = try storage.beginWriting(report: log.reportRepair)
+        let faults = listeners.peers.faults
+        let logThread = LogThread(writer, faults: faults) { [reports] in reports.post($0) }
+        let pageThread = PageThread(database, in: directory, faults: faults) { [reports] in reports.post($0) }
+        let disks = Disks(directory, database, logThread, pageThread, reportingTo: reports)
+        return ServerComponents(member: member, disks: disks, listeners: listeners, trace: trace)
+    }
+}
+
+extension MemberStorage {
+    /// The membership as of the start of the Raft log. Throws if the files are corrupt or their version is too new.
+    fileprivate func membershipAtLogStart(_ settings: Settings) throws -> Membership {
+        try Member.checkedMembership(
+            of: owner, snapshot, persistentState.entries, database.backend(), version: settings.version,
+            maxLearners: settings.maxLearners)
+    }
+}
