@@ -1,6 +1,6 @@
 // DryStart.swift: finds out whether a member can start from its files, by starting it without its writes.
 //
-// A server reads the log, restores its member in memory, and only then writes (EtcdServer/ServerStartup.swift). A tool
+// A server reads the log, restores its member in memory, and only then writes (EtcdServer/MemberLoader.swift). A tool
 // reads the log with `DataDirectory.checkLog`, restores the same member here, and drops it. It therefore meets every
 // refusal of a start, except those that depend on flags or on other members.
 //

@@ -1,16 +1,14 @@
-// AutoTLS.swift: encryption without certificates from the operator (`--auto-tls` and `--peer-auto-tls`).
+// AutoTLS.swift: generates self-signed certificates for `--auto-tls` and `--peer-auto-tls`.
 //
-// A member creates one certificate for its clients and one for the other members, when it starts for the first time:
+// These flags encrypt traffic without the operator having to provide certificates. The member creates its own the first
+// time it needs them, and reuses them after a restart:
 //
 //     <data-dir>/fixtures/client/cert.pem and key.pem       --auto-tls
 //     <data-dir>/fixtures/peer/cert.pem and key.pem         --peer-auto-tls
 //
-// THE PROTECTION IS LIMITED. An attacker who can only listen learns nothing. But no CA has signed the certificates, so
-// the members accept any certificate from each other. An attacker who can connect to the peer port, or redirect
-// connections, can still pretend to be a member. Use certificates of a CA where that matters.
-//
-// As in etcd, `--peer-auto-tls` has no effect if there is a certificate for the peer port. Otherwise,
-// `--peer-client-cert-auth` and `--peer-trusted-ca-file` have no effect, because no CA has signed these certificates.
+// This stops eavesdropping, but it doesn't authenticate anyone. No certificate authority (CA) has signed the
+// certificates, so members have to accept any certificate from each other. An attacker who can reach the peer port or
+// redirect connections can still impersonate a member. Use CA-signed certificates where that matters.
 //
 // READ NEXT  Shutdown.swift
 
@@ -22,7 +20,8 @@ internal import ServerSettings
 package import TLS
 
 extension Settings {
-    /// Uses the member's own certificates where the flags ask for them. Creates those that do not exist.
+    /// Points the settings at self-signed certificates where the flags ask for them, creating any that are missing. As
+    /// in etcd, a certificate that the operator has configured takes precedence.
     mutating func configureAutoTLS(_ log: ServerLog) throws(StartupError) {
         if autoTLS, certificate.isEmpty, key.isEmpty {
             let paths = try selfSignedFiles(in: "client", for: listenClients, log)
@@ -34,6 +33,7 @@ extension Settings {
                 log.warn("--peer-client-cert-auth and --peer-trusted-ca-file have no effect with --peer-auto-tls")
             }
 
+            // Without a CA there's nothing to verify peers against, so drop the other peer TLS settings.
             peerTLS = PeerTLS()
             let paths = try selfSignedFiles(in: "peer", for: listenPeers, log)
             peerTLS.certificate = paths.certificate
@@ -58,7 +58,7 @@ extension Settings {
 }
 
 extension SelfSigned {
-    /// The paths of the certificate and the key in `directoryPath`. Creates them if they do not exist.
+    /// Returns the paths of the certificate and key in `directoryPath`, generating a new pair unless both exist.
     package static func files(
         in directoryPath: String, hosts: [String], years: Int, _ log: ServerLog
     ) throws -> (certificate: String, key: String) {
@@ -67,8 +67,9 @@ extension SelfSigned {
         if try disk.status(of: files.certificate) != nil, try disk.status(of: files.key) != nil { return files }
         try disk.createDirectories(directoryPath)
 
-        // The certificate gets its name last, and an old one is removed first, because a crash must not leave half a
-        // file, or files that do not belong together.
+        // A crash must not leave a partial file, or a certificate that doesn't match the key. So we delete any old
+        // certificate, write both files under temporary names, and rename the certificate last. Until that rename, a
+        // restart finds no certificate and starts over.
         if try disk.status(of: files.certificate) != nil { try disk.remove(files.certificate) }
         let temporary = (certificate: files.certificate + ".tmp", key: files.key + ".tmp")
         try write(

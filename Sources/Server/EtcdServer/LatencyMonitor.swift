@@ -1,28 +1,23 @@
-// LatencyMonitor.swift: says in the log why requests are slow.
+// LatencyMonitor.swift: logs warnings that explain why requests are slow.
 //
-// A client whose request fails or takes long sees only "context deadline exceeded". The reason is usually in the
-// cluster: there is no leader, a disk is slow, or a member cannot be reached. This file looks for these causes and adds
-// them to the warning about a slow request:
+// A client whose request times out only sees "context deadline exceeded". The cause is usually in the cluster: there's
+// no leader, a disk is slow, or a member is unreachable. We look for those causes and attach them to the warning:
 //
 //     {"level":"warn","msg":"request stats","time spent":"7.001s","response type":"/etcdserverpb.KV/Put",
 //      "causes":["there has been no leader for 12s","m2 does not respond","m3 does not respond"]}
 //
-//     warning                             when
-//     request stats                       a request took longer than `--warning-unary-request-duration`
-//     apply request took too long         a turn of the event loop or a job took longer than
-//                                         `--warning-apply-duration`, with the commands that it applied. Only in the
-//                                         first case is `raft-waited` true
-//     slow fdatasync                      a sync of the write-ahead log took longer than a second
-//     leader failed to send out heart-    this leader was busy or paused for more than two heartbeat intervals, so the
-//         beat on time; took too long     others may elect a new one
-//     there is no leader                  after ten seconds without one, and then every 30 seconds; with the causes
-//     prober found high clock drift       the clock of another member differs by more than a second. The cluster works,
-//                                         but certificates, signed tokens and the times in logs depend on the clocks
+// These are the warnings. All of them use etcd's wording except the last, which etcd doesn't have:
 //
-// All but the fifth message are etcd's.
+//     request stats                    A request exceeded `--warning-unary-request-duration`.
+//     apply request took too long      An event loop turn or a background job exceeded `--warning-apply-duration`.
+//     slow fdatasync                   An fsync of the write-ahead log (WAL) took over a second.
+//     leader failed to send out ...    The leader stalled for over two heartbeat intervals, and risks being replaced.
+//     prober found high clock drift    A peer's clock is off by over a second. The cluster still works, but
+//                                      certificates, signed tokens and log timestamps depend on the clocks.
+//     there is no leader               Logged after ten seconds without one, and then every 30 seconds.
 //
 // READ NEXT  AutoTLS.swift
-// SHOWN BY   Tests/Processes/Server/test_flags.py, and test_fault_injection.py with hanging disks and separated members
+// SHOWN BY   Tests/Processes/Server/test_flags.py, and test_fault_injection.py with hanging disks and partitions
 
 internal import Bytes
 internal import EtcdAPI
@@ -39,6 +34,7 @@ internal import Peers
 internal import Protobuf
 internal import ServerSettings
 
+/// Times requests, turns, fsyncs and peers for the logs and metrics. Times are in nanoseconds unless noted otherwise.
 final class LatencyMonitor {
     /// A stretch of the member's work that may explain a slow turn.
     private struct SlowWork {
@@ -75,7 +71,7 @@ final class LatencyMonitor {
     private var slowWork: [SlowWork] = []
     /// The duration of the background job that finished in this turn, or 0 if none did.
     private var jobDuration: UInt64 = 0
-    /// The peers whose clocks differ from that of this machine.
+    /// The peers whose current clock drift we've already warned about.
     private var driftingPeers: Set<MemberID> = []
 
     /// The value of `--warning-apply-duration`.
@@ -87,7 +83,7 @@ final class LatencyMonitor {
         log = server.log
     }
 
-    /// Begins to observe calls and connections.
+    /// Installs the callbacks that time calls, turns and round trips to peers.
     func start() {
         lastTick = server.now
         observeCalls()
@@ -103,7 +99,8 @@ final class LatencyMonitor {
             if timesEveryCall { server.metrics.calls[call.method.path, default: .grpcLatency].add(time) }
             guard time >= limit else { return }
 
-            // Thousands of slow calls end at once when their connection is closed.
+            // Closing a connection can end thousands of slow calls at once. `admit` spreads their warnings over several
+            // turns if necessary, so that logging doesn't stall the loop.
             let method = call.method
             let peer = call.exchange.connection.peer
             server.loop.admit(for: server.grpc) { [unowned self] in reportSlowCall(method, from: peer, time) }
@@ -155,7 +152,7 @@ final class LatencyMonitor {
     private func reportSlowCall(_ method: GRPCMethod, from peer: SocketAddress, _ time: UInt64) {
         let path = method.path.view.lossyText
 
-        // A stream stays open as long as its client wants.
+        // We only warn about unary calls, since a stream stays open for as long as its client wants.
         guard EtcdAPISchema.calls.first(where: { $0.path == path })?.kind == .unary else { return }
         log.warn("request stats") {
             $0.text("time spent", durationText(time))
@@ -165,7 +162,7 @@ final class LatencyMonitor {
         }
     }
 
-    /// Call this when the effects of a turn have been executed.
+    /// Records how long the member's part of a turn took. Call it after executing the effects.
     func reportTurn(applying commands: [Member.Output.Applied], compacting: Bool, since turnBegan: UInt64) {
         let end = EventLoop.preciseNow
         let time = end &- turnBegan
@@ -179,9 +176,11 @@ final class LatencyMonitor {
         }
     }
 
+    /// Counts and logs a turn if it was slow. `turn` runs from its start time to its end time.
     private func reportIfLong(_ turn: Range<UInt64>) {
         let previousCPUTime = exchange(&cpuTime, with: SystemClock.threadNanoseconds)
 
+        // Attribute the turn to the member's slow work during it. If there was none, put it down to connection I/O.
         let names = exchange(&slowWork, with: []).filter { $0.end >= turn.lowerBound }.flatMap(\.names)
         let work = names.isEmpty ? ["connections"] : Set(names).sorted()
 
@@ -192,7 +191,7 @@ final class LatencyMonitor {
         warnAboutSlowWork(work, took: time, loopCPUTime: min(time, cpuTime - previousCPUTime))
     }
 
-    /// Call this when a job has returned.
+    /// Records a finished background job, and warns if it was slow.
     func report(_ job: Job, since began: UInt64) {
         jobDuration = EventLoop.preciseNow &- began
         if jobDuration > slowApplyLimit { warnAboutSlowWork(job.tasks, took: jobDuration, loopCPUTime: nil) }
@@ -213,7 +212,7 @@ final class LatencyMonitor {
         }
     }
 
-    /// Call this after each sync of the write-ahead log.
+    /// Records the duration of a WAL fsync, and warns if it was slow.
     func reportSync(_ time: UInt64) {
         lastFsyncDuration = time
         guard time > Self.slowFsync else { return }
@@ -223,7 +222,7 @@ final class LatencyMonitor {
         }
     }
 
-    /// Call this for each tick, with which a leader sends its heartbeats.
+    /// Warns if a leader's tick is late, since that delays its heartbeats. Call it on every tick.
     func reportLateHeartbeat() {
         let interval = Int64(settings.heartbeatMilliseconds)
         let elapsed = server.now - lastTick
@@ -239,7 +238,7 @@ final class LatencyMonitor {
         }
     }
 
-    /// Call this for each tick.
+    /// Warns periodically while there's no leader. Call it on every tick.
     func reportMissingLeader() {
         let ticksPerSecond = max(1, Int(1_000 / settings.heartbeatMilliseconds))
         let ticksSinceFirstWarning = server.timers.leaderlessTicks - Self.firstNoLeaderWarningSeconds * ticksPerSecond

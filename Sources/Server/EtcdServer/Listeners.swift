@@ -1,19 +1,18 @@
-// Listeners.swift: opens the ports for clients and for peers.
+// Listeners.swift: opens the ports for clients and peers.
 //
-// A member has two kinds of listening addresses. Clients use gRPC and a few HTTP pages on one port; the other members
-// use the peer port. Both are opened before the data is read, so that a server whose address is already in use exits
-// without having changed any data.
+// A member runs four HTTP servers, each on the URLs in one flag. The last two only listen if their flag is set:
 //
-// Until the member is ready, connections to the client port wait in the kernel (`HTTPServer.isAcceptPaused`), so an early
-// client gets no error. The peer port rejects requests until the member has started.
+//     --listen-client-urls         gRPC, plus the HTTP endpoints and the JSON gateway.
+//     --listen-peer-urls           Traffic from the other members of the cluster.
+//     --listen-client-http-urls    Takes over the HTTP endpoints and JSON, leaving only gRPC on the client port.
+//     --listen-metrics-urls        Only health checks and metrics, for a supervisor such as Kubernetes.
 //
-// TWO MORE SERVERS for clients listen only if a flag names addresses for them:
+// We open them all before reading any data, so a server whose address is in use exits without having changed it. That
+// means the ports are open before there's a member to answer. Until the member is ready, client connections wait in the
+// kernel's backlog (`HTTPServer.isAcceptPaused`) instead of failing. The metrics port answers as soon as the member has
+// started, even without a leader, and the peer port rejects requests until then.
 //
-//     --listen-client-http-urls    HTTP pages and JSON. The client port then accepts only gRPC
-//     --listen-metrics-urls        only health checks and metrics, for probes of a supervisor such as Kubernetes. They
-//                                  get a response as soon as the member runs, even if it has no leader yet
-//
-// READ NEXT  RejectionLogThrottle.swift
+// READ NEXT  ListenerTLS.swift
 
 internal import EventLoop
 internal import Faults
@@ -27,7 +26,7 @@ internal import Peers
 internal import ServerSettings
 internal import TLS
 
-/// The servers of all ports. They listen before the member exists, and are connected to it later.
+/// The HTTP servers behind all of a member's ports. They start listening before the member exists.
 struct Listeners {
     /// How far a gRPC message may exceed `--max-request-bytes` before the transport rejects it.
     private static let grpcOverheadBytes = 512 * 1024
@@ -37,9 +36,10 @@ struct Listeners {
     let httpOnly: HTTPServer
     let monitoring: HTTPServer
     let peerPort: HTTPServer
+    /// The peer transport, which serves `peerPort` and also connects to the other members.
     let peers: Peers
     let grpc: GRPCServer
-    /// The budget of all clients. The peer port has one of its own, so that clients never stop other members.
+    /// The memory budget that all clients share. The peer port has its own, so clients can't starve the peers.
     let memory: ClientMemory
     private let clientPages = ClientPages()
     private let monitoringPages = ClientPages(isForMonitoring: true)
@@ -56,6 +56,7 @@ struct Listeners {
         grpc = GRPCServer(options)
         let descriptors = FileDescriptorBudget(limit: ThisProcess.raiseFileLimit(), settings)
 
+        // The three client servers share one memory budget, but each has its own connection limit.
         var limits = settings.clientLimits
         limits.widenWindow(forRequestsOf: options.maxReceiveBytes)
         memory = ClientMemory(limit: settings.clientMemoryBytes, on: loop)
@@ -70,7 +71,7 @@ struct Listeners {
             on: loop, limits: limits.capped(connections: descriptors.monitoring), memory: memory,
             service: PacedService(monitoringPages))
 
-        // The member's ID and its cluster are in the data directory, which is not open yet.
+        // Set up the peer transport. Its IDs are placeholders, since the real ones are in the unopened data directory.
         let identity = PeerIdentity(
             member: .none, cluster: ClusterID(rawValue: 0), version: ServerVersion.text,
             urls: settings.advertisePeers.map(\.description))
@@ -130,7 +131,7 @@ struct Listeners {
         try Self.listen(monitoring, at: settings.listenMetrics, tls, settings)
     }
 
-    /// Call this when the member has started. Clients still wait until it is ready.
+    /// Attaches the HTTP endpoints to `server` and starts accepting on the metrics port. Other clients keep waiting.
     func connect(to server: EtcdServer) {
         clientPages.server = server
         monitoringPages.server = server
@@ -188,7 +189,6 @@ extension HTTPLimits {
 }
 
 extension Settings {
-    /// Operators set a long election timeout for a slow network, where connecting takes longer, too.
     fileprivate var peerOptions: Peers.Options {
         var options = Peers.Options()
 
@@ -198,8 +198,8 @@ extension Settings {
         options.connectTimeout = connectMilliseconds * 1_000_000
         options.readTimeout = max(options.readTimeout, UInt64(max(0, peerReadTimeout)))
 
-        // With TLS, other members compare the address of a connection with the certificate. On a machine with several
-        // addresses, the system may choose another one than the advertised one.
+        // With TLS, peers check a connection's source address against our certificate. On a machine with several
+        // addresses the kernel may pick the wrong one, so this feature gate binds to the first advertised IP address.
         if isOn(.setMemberLocalAddr) {
             let wildcardHosts = ["", "0.0.0.0", "::"]
             let hosts = advertisePeers.filter { !$0.isLoopback && !wildcardHosts.contains($0.host) }.map(\.host)
@@ -208,6 +208,7 @@ extension Settings {
         return options
     }
 
+    /// The HTTP/2 stream limit and keepalive policy for client connections.
     fileprivate var clientLimits: HTTPLimits {
         var limits = HTTPLimits()
         if maxConcurrentStreams < UInt32.max { limits.concurrentStreams = UInt32(maxConcurrentStreams) }

@@ -1,18 +1,19 @@
-// LogFile.swift: writes the log to a file, and begins a new one when it is large (`--enable-log-rotation`).
+// LogFile.swift: appends the server's logs to a file, and optionally rotates it.
 //
-//     etcd.log                              the current file
-//     etcd-2026-11-20T13-24-23.955.log      an older one. The time is when it was renamed
-//     etcd-2026-11-20T09-01-17.023.log.gz   the same, compressed
+// With `--enable-log-rotation`, a file that reaches its size limit is renamed to a backup and we start a new one. Old
+// backups are then pruned or compressed, according to `--log-rotation-config-json`:
 //
-// After a new file has begun, the oldest ones are deleted, as the limits in `--log-rotation-config-json` say. A tool
-// such as logrotate can do the same from outside. It must copy and truncate the file, because the server keeps it open.
+//     etcd.log                              The current file.
+//     etcd-2026-11-20T13-24-23.955.log      A backup, named for the time it was rotated.
+//     etcd-2026-11-20T09-01-17.023.log.gz   A compressed backup.
 //
-// The file can also be a pipe or a terminal, such as /proc/1/fd/1, the standard output of a container.
+// An external tool such as logrotate works too, but it has to copy and truncate the file, because we keep it open. The
+// path can also be a pipe or a terminal, such as /proc/1/fd/1, a container's standard output.
 //
-// IF THE DISK IS FULL, lines are lost. The log must not stop the server.
+// Logging must never stop the server, so write errors are ignored. If the disk is full, lines are lost.
 //
 // READ NEXT  ServerVersion.swift
-// SHOWN BY  LogTests
+// SHOWN BY   LogTests
 
 internal import Bytes
 internal import Disk
@@ -28,6 +29,7 @@ final class LogFile: Sendable {
     private static let nanosecondsPerDay: Int64 = 86_400_000_000_000
 
     private let path: String
+    /// Nil if rotation is off.
     private let rotation: LogRotation?
     private let file: Mutex<OpenFile>
     /// Held while pruning and compressing, since the next rotation can come before that has finished.
@@ -120,7 +122,7 @@ final class LogFile: Sendable {
         return backups.sorted()
     }
 
-    /// Replaces a file by a compressed one. It consists of several gzip members, so that only a part is in memory.
+    /// Replaces a file with a gzipped copy. If that fails, the original stays.
     private func compress(_ path: String) {
         let disk = FileSystem()
         let compressedPath = path + Self.gzipSuffix

@@ -1,17 +1,19 @@
-// MemoryReport.swift: tells an operator who uses the memory for clients.
+// MemoryReport.swift: shows an operator which clients are using the server's memory.
 //
-// The log names a connection when the budget stops it (HTTP/Limits/ClientMemory.swift). The metrics show what the memory is used
-// for, and which connections hold the most. The gRPC proxy reports the same.
+// All client connections share one memory budget (HTTP/Limits/ClientMemory.swift). When a client reaches its share, its
+// requests are delayed or refused, or its connection is closed. To help find that client, we log its address, and the
+// metrics show what the memory is used for and which connections hold the most. The gRPC proxy uses this file too.
 //
 // READ NEXT  ServerLog.swift
 
 internal import EventLoop
 package import HTTP
 
+/// The metrics for the client memory budget.
 package enum MemoryReport {
     private static let maxListedConnections = 5
 
-    /// The metrics, in the Prometheus text format.
+    /// Returns the metrics in the Prometheus text format, with names that start with `prefix`.
     package static func metrics(of memory: ClientMemory, prefix: String) -> String {
         var bytesByUse = MemoryUse.allCases.map { Metric.Sample(memory.held[$0], labels: [("use", "\($0)")]) }
         bytesByUse.append(Metric.Sample(memory.sharedBytes, labels: [("use", "member")]))
@@ -50,6 +52,7 @@ package enum MemoryReport {
 }
 
 extension ServerLog {
+    /// Makes `memory` log the actions that it takes against clients that have reached their share.
     package func reportPressure(of memory: ClientMemory) {
         memory.report = { [unowned memory] action, account in
             // Waiting is normal backpressure for a client with many large requests, so it doesn't merit a warning.

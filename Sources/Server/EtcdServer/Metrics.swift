@@ -1,29 +1,22 @@
-// Metrics.swift: the table of all metrics on the /metrics page.
+// Metrics.swift: the counters and histograms that the server updates for its /metrics endpoint.
 //
-// Names, labels and buckets are the same as in etcd, so that its dashboards and alerts work unchanged. The page uses
-// the Prometheus text format:
+// Most metrics need no bookkeeping, because their values already exist in the member or in the HTTP and gRPC servers.
+// This file holds the rest, which have to be recorded when something happens. Turn.swift updates many of them, since
+// every effect and every report from the storage threads passes through it.
 //
-//     # HELP etcd_server_has_leader Whether this member knows a leader.
-//     # TYPE etcd_server_has_leader gauge
-//     etcd_server_has_leader 1
+// MetricTable.swift gives each value its Prometheus name. Histogram buckets match etcd's, so its dashboards still work.
 //
-// MOST VALUES exist already, as the state of the member or the counters of HTTP and gRPC. A row of the table reads them
-// when the page is requested; until then they cost nothing. Values that have to be counted when something happens are
-// in `Metrics`. Turn.swift updates most of them, because all effects and all reports from the disks pass through it.
-//
-// TO ADD A METRIC, add a row to `Metric.all`. If etcd has no such metric, GatewayTests must know its name.
-//
-// READ NEXT  ResponseDurations.swift
-// SHOWN BY  GatewayTests, which compare the page with that of etcd
+// READ NEXT  Histogram.swift
+// SHOWN BY   GatewayTests, which compare our metrics with etcd's
 
 internal import Bytes
 internal import Files
 internal import Identifiers
 internal import Member
 
-/// Values that are counted when something happens.
+/// The measurements recorded since the server started. Timestamps are in nanoseconds.
 package struct Metrics {
-    /// One check of `/livez` or `/readyz`.
+    /// Identifies one of the health checks behind `/livez` or `/readyz`.
     struct Check: Hashable {
         var type: String
         var name: String
@@ -47,23 +40,22 @@ package struct Metrics {
     }
 
     var leaderChanges = 0
-    /// Since when this member has known the current leader (`EventLoop.preciseNow`).
+    /// When this member learned of the current leader (`EventLoop.preciseNow`).
     package var leaderSince: UInt64 = 0
     var healthSuccesses = 0
     var healthFailures = 0
-    /// Total size of the data in all records written to the write-ahead log.
+    /// The total size of the record data written to the write-ahead log (WAL).
     var walBytes = 0
-    /// Durations of write-ahead log writes, without the syncs.
+    /// WAL write latency, excluding the fsync.
     var walWrites = Histogram()
-    /// Durations of write-ahead log syncs.
     var walFsyncs = Histogram()
-    /// Durations of database commits.
+    /// Database commit latency.
     var commits = Histogram()
     /// How long each compaction took from start to finish.
     var compactions = Histogram(fromMicroseconds: 100_000, buckets: 14)
-    /// Durations of the turns of the event loop with a slice of a compaction. Other requests waited that long.
+    /// The duration of each turn that did compaction work, which is how long other requests had to wait.
     var compactionPauses = Histogram(buckets: 13)
-    /// When the last compaction ended, on the wall clock. 0 after a start.
+    /// The wall-clock time when the last compaction finished, or 0 if none has since startup.
     var lastCompaction: Int64 = 0
     private(set) var applied: [ApplyDurations] = []
     /// How long a database version stayed pinned while it was sent to a client or follower as a snapshot.
@@ -76,30 +68,30 @@ package struct Metrics {
     var promotions = 0
     var checks: [Check: CheckResults] = [:]
     var defragmentations = Histogram(fromMicroseconds: 100_000, buckets: 13)
-    /// Durations of syncs of databases that a leader has sent.
+    /// The time to fsync a database snapshot from the leader.
     var receivedDatabaseSyncs = Histogram()
     /// The total time to receive and save such a snapshot.
     var receivedDatabases = Histogram(fromMicroseconds: 100_000, buckets: 10)
-    /// Durations of writing and syncing the files of snapshots.
+    /// The time to write and fsync a .snap file.
     var snapshotFiles = Histogram()
-    /// Durations of saving this member's own snapshots.
+    /// The total time to save one of this member's own snapshots.
     var snapshots = Histogram()
-    /// When the last of them began, on the event loop's clock.
+    /// When the member started saving its latest snapshot, on the event loop's clock.
     var snapshotBegan: UInt64 = 0
     /// Snapshot transfers to and from each peer.
     var sentSnapshots: [MemberID: SnapshotTransfers] = [:]
     var receivedSnapshots: [MemberID: SnapshotTransfers] = [:]
-    /// Times until other members responded.
+    /// Round-trip times to each peer.
     var roundTrips: [MemberID: Histogram] = [:]
-    /// Durations of all calls by method, with `--metrics=extensive`.
+    /// Call latency by gRPC method path. Only recorded with `--metrics=extensive`.
     var calls: [ByteSlice: Histogram] = [:]
     var requests: [RequestDurations] = []
     var watchResponses = WatchDurations()
     /// Calls that failed because the cluster could not process them.
     var failedProposals = 0
-    /// Turns of the event loop that were longer than `--warning-apply-duration`.
+    /// How many turns and background jobs were logged for exceeding `--warning-apply-duration`.
     var slowTurns = 0
-    /// Turns of more than 50 ms, by what they did.
+    /// How many turns took over 50 ms, keyed by the work they did (LatencyMonitor.swift).
     var longTurns: [String: Int] = [:]
     /// How often this member, as leader, sent heartbeats too late.
     var lateHeartbeats = 0

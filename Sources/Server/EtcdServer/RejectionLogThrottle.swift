@@ -1,8 +1,8 @@
-// RejectionLogThrottle.swift: limits how often the log repeats that connections were rejected.
+// RejectionLogThrottle.swift: rate-limits the warnings about rejected connections.
 //
-// A member with a wrong certificate connects again about 20 times per second, until an operator corrects it. etcd
-// writes a line for each attempt, which hides everything else. Here, the same host and the same error get at most one
-// line per second. The line contains the number of attempts since the previous one:
+// A member with a bad certificate reconnects about 20 times per second until an operator fixes it. etcd logs every
+// attempt, which drowns out everything else. We log at most one line per second for each combination of host and error,
+// and include the number of attempts since the previous line:
 //
 //     {"level":"warn","msg":"rejected connection on peer endpoint","remote-addr":"10.0.0.2:41312",
 //      "error":"handshake_failed: it rejects our certificate: wrong name (SAN), ...","attempts":19}

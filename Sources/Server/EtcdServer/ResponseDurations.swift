@@ -1,7 +1,8 @@
-// ResponseDurations.swift: how long requests and responses to watchers took, for the metrics.
+// ResponseDurations.swift: latency histograms for requests and watch responses.
 //
-// etcd reads the clock before and after each of them. Here that would cost about one percent of a put, so these
-// histograms use times that the event loop has measured anyway.
+// etcd reads the clock before and after each request and each watch response. For us that would add about one percent
+// to the cost of a put, so these histograms reuse times that the event loop has already measured. The price is
+// precision: requests are timed in whole milliseconds, and watch responses are estimated from the length of their turn.
 //
 // READ NEXT  MemoryReport.swift
 // SHOWN BY   Tests/Processes/API/test_newer_releases.py
@@ -10,7 +11,7 @@ internal import Bytes
 internal import EtcdAPI
 internal import Protobuf
 
-/// The calls of one method, from their arrival to their end. The clock of the event loop counts whole milliseconds.
+/// The latency of one gRPC method's calls, from arrival to completion.
 final class RequestDurations {
     /// Separate histograms for failed and successful calls.
     struct ByOutcome {
@@ -33,7 +34,7 @@ final class RequestDurations {
     /// Range calls also have a metric of their own, with finer buckets. Nil for other methods.
     private(set) var ranges: ByOutcome?
 
-    /// Nil for the calls that etcd does not count: all that neither read keys nor become a command in the log.
+    /// Returns nil for the methods that etcd doesn't time, which neither read keys nor become a Raft log command.
     init?(of call: CallSchema) {
         let (service, method) = call.names
         if service == "etcdserverpb.Auth" {
@@ -54,7 +55,7 @@ final class RequestDurations {
     }
 }
 
-/// The responses to watchers. Each gets an equal share of the turn in which it was sent.
+/// Estimates the time spent sending watch responses, by giving each an equal share of the turn that sent it.
 struct WatchDurations {
     /// How many responses of each kind the current turn has sent, and how many events they held in total.
     private struct TurnCounts {
@@ -71,15 +72,17 @@ struct WatchDurations {
         static let events: UInt32 = 11
     }
 
+    /// Responses that carry events.
     private(set) var withEvents = Histogram()
-    /// The same, divided by the mean number of events in these responses.
+    /// The same durations, divided by the turn's average number of events per response.
     private(set) var perEvent = Histogram()
-    /// Responses that confirm the creation or the end of a watcher.
+    /// Responses that confirm a watcher's creation or cancellation.
     private(set) var control = Histogram()
+    /// Progress notifications, which only report the current revision.
     private(set) var progress = Histogram()
     private var turn = TurnCounts()
 
-    /// Counts an encoded WatchResponse.
+    /// Counts an encoded WatchResponse. Its field numbers tell us what kind it is, so we don't have to decode it.
     mutating func count(_ response: ByteView) {
         var reader = WireReader(response)
         var events = 0
@@ -98,7 +101,7 @@ struct WatchDurations {
         }
     }
 
-    /// Counts a response that is sent in parts. Reading all of them would take long, so it counts as one event.
+    /// Counts a response that's large enough to be sent in chunks. Scanning it would be slow, so we call it one event.
     mutating func countLong() {
         turn.withEvents += 1
         turn.events += 1

@@ -7,18 +7,15 @@
 //     {"level":"info","ts":"2026-11-20T13:24:23.955291Z","caller":"EtcdServer/EtcdServer.swift:120",
 //      "msg":"ready to serve client requests"}
 //
-// For people, `--log-format=console` writes the same fields without names, separated by tabs:
+// `--log-format=console` is easier for people to read. It writes the same fields without names, separated by tabs:
 //
 //     2026-11-20T13:24:23.955291Z  info  EtcdServer/EtcdServer.swift:120  serving client traffic  {"address":":2379"}
 //
-// THE OUTPUTS are standard error, standard output, systemd's journal and files (LogFile.swift), in any combination.
+// Lines can go to any combination of standard error, standard output, systemd's journal and files (LogFile.swift). Each
+// line is written with a single call, so lines from different threads never interleave. Timestamps use the machine's
+// time zone, or the one in TZ. Ordinary requests are only logged at the `debug` level (Services/LoggedCall.swift).
 //
-// Each line is written with one call, so lines from different threads are never mixed. Normal requests are logged only
-// at the level `debug` (Services/LoggedCall.swift).
-//
-// TIMES are local. The time zone is that of the machine, or of the variable TZ.
-//
-// READ NEXT  LogFile.swift
+// READ NEXT  RFC3339Time.swift
 // SHOWN BY  LogTests
 
 internal import Bytes
@@ -26,9 +23,9 @@ internal import Files
 internal import JSON
 package import ServerSettings
 
-/// Writes log lines of at least a given level.
+/// A structured logger that any thread can use.
 package struct ServerLog: Sendable {
-    /// The severity. The names are those of etcd's logger, zap.
+    /// A line's severity, from lowest to highest. The names come from zap, etcd's logging library.
     package enum Level: String, Comparable, Sendable, CaseIterable {
         /// Details for debugging.
         case debug
@@ -70,6 +67,7 @@ package struct ServerLog: Sendable {
     private static let journalSocket = "/run/systemd/journal/socket"
     private static let emptyObjectBytes = "{}".utf8.count
 
+    /// Lines below this level are dropped.
     let threshold: Level
     private let usesConsoleFormat: Bool
     private let outputs: [Output]
@@ -81,7 +79,7 @@ package struct ServerLog: Sendable {
         outputs = [.stream(.error)]
     }
 
-    /// Writes in the format and to the outputs that the settings name. Opens the files.
+    /// Uses the format and outputs in `settings`. Throws if an output can't be opened.
     package init(level: Level, _ settings: Settings) throws(SettingsError) {
         threshold = level
         usesConsoleFormat = settings.logFormat == "console"
@@ -103,7 +101,7 @@ package struct ServerLog: Sendable {
         self.outputs = outputs
     }
 
-    /// Writes one line. `fields` adds further JSON members to it.
+    /// Logs one line. `fields` adds key-value pairs to it, and is only called if the level is enabled.
     package func write(
         _ level: Level, _ message: String, file: StaticString = #fileID, line: UInt = #line,
         _ fields: (inout LogFields) -> Void = { _ in }
@@ -160,6 +158,7 @@ package struct ServerLog: Sendable {
         fields.text("msg", message)
         var line = fields.finish()
         if extraFields.count > emptyObjectBytes {
+            // Merge the two objects by replacing the braces between them with a comma.
             line.truncate(to: line.count - 1)
             line.append(UInt8(ascii: ","))
             line.append(extraFields.view.dropFirst(1))
@@ -178,7 +177,7 @@ package struct ServerLog: Sendable {
     ) { write(.warn, message, file: file, line: line, fields) }
 }
 
-/// The JSON members of a log line.
+/// Collects a log line's key-value pairs into a JSON object.
 package struct LogFields: ~Copyable {
     private var json = JSONWriter(escaping: .minimal)
 
@@ -208,7 +207,7 @@ package struct LogFields: ~Copyable {
 
     package mutating func error(_ error: some Error) { text("error", "\(error)") }
 
-    /// The object with all members.
+    /// Closes the object and returns its JSON text.
     consuming func finish() -> ByteBuffer {
         json.endObject()
         return json.finish()

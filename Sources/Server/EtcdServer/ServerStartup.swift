@@ -1,27 +1,20 @@
-// ServerStartup.swift: starts a server, with a new or an existing data directory.
+// ServerStartup.swift: starts a server from a new or existing data directory.
 //
-//     1  listeners     opened first, so that an address in use is reported before the data changes
-//     2  cluster       only if there is no log yet: finds the other members (DNSDiscovery.swift), and requests their
-//                      list of members (BootstrapQueries.swift)
-//     3  database      opened, locked and mapped; waits here while another server uses the same directory
-//     4  log           read, if it exists
-//     5  member        restores the index of the keys from the database. All checks have passed after this step
-//     6  writing       creates or repairs the log; then threads receive the log and the database, to write them
-//     7  first turn    the only voter of a cluster becomes its leader without waiting for an election timeout
-//     8  ready         the cluster knows this member's name and has a version: clients are served (EtcdServer-E4)
+// A server that refuses to start should leave its data the way the operator found it. So startup opens and checks
+// everything first, and only then writes to the write-ahead log (WAL):
 //
-// THE SERVER DOES NOT START, and logs the reason, if it finds
+//     1  listen        Open the ports, so that an address that's in use is reported early (Listeners.swift).
+//     2  load          Rebuild the member from the database and the WAL, or bootstrap a new one. Once every check has
+//                      passed, hand the files to the storage threads (MemberLoader.swift).
+//     3  startMember   Register the services, start the timers and connect to the peers. A cluster's only voter
+//                      becomes the leader without waiting for an election timeout.
+//     4  becomeReady   Serve clients, once the cluster knows this member's name and has a version (EtcdServer-E4).
 //
-//     a hole in the synced log            acknowledged entries may be missing (WriteAheadLog/Recovery.swift)
-//     a database without its log          with a new log, the member could vote twice in the same term
-//     a later cluster version             than it supports, or than --cluster-version: the cluster may rely on it
-//     other data than a majority has      only with the gate InitialCorruptCheck (InitialCorruptionCheck.swift)
+// `start` returns after step 3. Step 4 depends on committed Raft entries, so it happens later, on the event loop.
 //
-// THE FIRST START IS FAST, because it syncs little: the directories, an empty database, the log with the cluster's
-// first entries, and then the first entry of the leader's term, the member's name and the cluster version. Certificates
-// are read only if TLS is configured.
-//
-// READ NEXT  TraceOutputs.swift
+// COST       A first start needs few fsyncs: the directories, an empty database, the WAL with the initial members, and
+//            then the leader's first entry, the member's name and the cluster version.
+// READ NEXT  MemberLoader.swift
 
 internal import Backend
 internal import Disk
@@ -39,9 +32,9 @@ package import ServerSettings
 internal import StateMachine
 internal import StorageThreads
 
-/// Why a server does not start.
+/// The reason that a server refused to start.
 package struct StartupError: Error, CustomStringConvertible {
-    /// What happened, what it means, what to do.
+    /// A message for the operator that says what happened and what to do about it.
     package let description: String
 
     init(_ description: String) { self.description = description }
@@ -79,6 +72,7 @@ extension EtcdServer {
                     + "the unit file, or with `ulimit -l unlimited`")
         }
 
+        // Open the ports before touching the data. Early clients wait in the kernel's backlog until we're ready.
         let loop = EventLoop()
         let listeners = try Listeners(settings, log, on: loop)
 
@@ -101,13 +95,13 @@ extension EtcdServer {
         return server
     }
 
-    /// Passes the reports of the storage threads to the server. The mailbox for them is created before the server, so
-    /// its handler refers to this object, whose `server` is set later.
+    /// Forwards the storage threads' reports to the server. Their mailbox has to exist before the server does, so its
+    /// handler captures this object and we fill in `server` afterward.
     private final class ReportRelay {
         weak var server: EtcdServer?
     }
 
-    // MARK: Restoring the member
+    // MARK: - Running the member
 
     /// Registers the services, starts the timers, and runs the member's first turn.
     private func startMember() {
@@ -124,7 +118,7 @@ extension EtcdServer {
         peerMessages.connect()
     }
 
-    /// Says that too little of the database is free for `--bootstrap-defrag-threshold-megabytes`.
+    /// Logs a line if the database has too little free space to trigger `--bootstrap-defrag-threshold-megabytes`.
     private func reportSkippedDefragmentation() {
         guard settings.bootstrapDefragMegabytes > 0, !member.isDefragmenting else { return }
         let totalBytes = member.backendBytes
@@ -136,7 +130,7 @@ extension EtcdServer {
         }
     }
 
-    /// Begins to serve clients, including those that have already connected.
+    /// Starts serving clients, including those that have already connected, and tells systemd that we're up.
     func becomeReady() {
         logReadiness()
         v2Service = compatibility.startV2Service(self)

@@ -1,8 +1,8 @@
 // ServerVersion.swift: the etcd version that this server reports.
 //
 // Clients, peers and operators use the version to decide what a server supports. `--version` prints the newest version
-// of etcd that this program implements. A running member reports the one that it has chosen: in `/version`, in the
-// response of Maintenance/Status and in messages to peers (Member/Cluster/MemberVersions.swift).
+// of etcd that this binary implements. A running member may act as an older one (Member/Cluster/MemberVersions.swift),
+// and it reports that version in `/version`, in Maintenance/Status and to its peers.
 //
 // READ NEXT  Listeners.swift
 
@@ -11,11 +11,14 @@ internal import Member
 internal import Membership
 internal import ProjectVersion
 
+/// Version and build information, in the formats that etcd uses.
 package enum ServerVersion {
+    /// The newest etcd version that this binary implements.
     package static let text = EtcdVersion.text
     private static let isOptimized = !_isDebugAssertConfiguration()
 
-    /// Nil in the optimized build. Tutorials/scripts/programs.sh looks for these words in the output of `--version`.
+    /// A warning for debug builds, or nil in a release build. Tutorials/scripts/programs.sh looks for it in the output
+    /// of `--version`.
     package static var buildWarning: String? {
         if isOptimized { return nil }
         return "this server was built without the optimizer, which is fine for learning. "
@@ -31,7 +34,7 @@ package enum ServerVersion {
         \(ProjectVersion.line)
         """
 
-    /// The version of the compiler, in the place where etcd reports that of Go.
+    /// The Swift version, which we report wherever etcd reports its Go version.
     static var compiler: String {
         #if compiler(>=6.4)
             "swift6.4 or later"
@@ -59,7 +62,7 @@ package enum ServerVersion {
         #endif
     }
 
-    /// The text of the page `/version`.
+    /// The JSON response for the `/version` endpoint.
     static func responseBody(of member: Member.Summary) -> String {
         let release = member.versions.announced
         let cluster = member.membership.version?.description ?? "not_decided"

@@ -1,17 +1,18 @@
-// Shutdown.swift: how a server shuts down, and how it exits after a fatal error.
+// Shutdown.swift: graceful shutdown, and exiting after a removal or a fatal error.
 //
-// SHUTDOWN (SIGTERM or SIGINT). Open requests are completed, within the time limit of a request, unless the cluster has
-// lost its quorum; open streams, which have no natural end, are closed. Then the database commits everything that was
-// applied, and both storage threads finish the work already submitted. Finally the process ends itself with the signal
-// that it received, so that its parent process sees the usual exit status:
+// On SIGTERM or SIGINT, the server finishes the work it has accepted before it exits:
 //
-//     signal --> no new connections, calls end --> member.stop --> pages durable --> loop and threads stop --> exit
+//     1  begin         Stop accepting connections and let pending requests finish, for up to a request timeout.
+//                      Streams such as watches would never finish, so we close them.
+//     2  closeMember   Stop the member, which commits everything it has applied to the database.
+//     3  endIfClosed   Once that's on disk, disconnect from the peers and stop the event loop.
+//     4  finish        Wait for the background threads.
 //
-// A second signal ends the process immediately.
+// The process then kills itself with the signal it received, so its parent sees the usual exit status. A second signal
+// kills it immediately.
 //
-// FATAL ERROR (a disk failed, the database file was truncated, or the member found a contradiction in its data). The
-// process exits in the middle of the turn, without sending the replies of that turn. No client has seen a result that
-// might be lost.
+// A fatal error skips all of this. If a disk fails, the database file is truncated or the member finds its data
+// inconsistent, we exit without sending the current turn's replies. That way no client sees a result that may be lost.
 //
 // This is the last file of the module.
 
@@ -27,6 +28,7 @@ internal import Peers
 internal import ServerSettings
 internal import Trace
 
+/// Stops a running server, either gracefully or immediately.
 package final class Shutdown {
     /// After this many election timeouts without a leader, we assume that the cluster has lost quorum.
     private static let leaderlessElectionTimeouts = 3
@@ -40,7 +42,7 @@ package final class Shutdown {
     /// Whether `member.stop` has been called.
     private(set) var isClosing = false
     private var signalWatches: [SignalWatch] = []
-    /// Ends the process after this member was removed from the cluster.
+    /// Exits the process after this member has been removed from the cluster.
     private var removalTimer: Timer?
 
     init(of server: EtcdServer) {
@@ -62,6 +64,7 @@ package final class Shutdown {
             $0.text("signal", signal == .interrupt ? "interrupt" : "terminated")
         }
 
+        // A second signal means that the operator doesn't want to wait.
         guard self.signal == nil else { ThisProcess.terminate(bySignal: signal.rawValue) }
         self.signal = signal
         server.faultPage?.prepareForShutdown()
@@ -91,6 +94,7 @@ package final class Shutdown {
         }
     }
 
+    /// Exports the remaining tracing spans, then tells the member to stop.
     private func closeMember() {
         guard !isClosing else { return }
         isClosing = true
@@ -100,17 +104,17 @@ package final class Shutdown {
         }
     }
 
-    /// Ends the event loop once the member has nothing left to write.
+    /// Stops the event loop if we're shutting down and the member has nothing left to write. Call it after each turn.
     func endIfClosed() {
         guard isClosing, server.member.isClosed else { return }
 
-        // Not earlier, because open requests need the other members, and a leader hands over the leadership.
+        // We needed the peers until now, to commit pending requests and so that a leader could transfer leadership.
         server.peers.close()
         server.listeners.peerPort.closeAll()
         server.loop.stop()
     }
 
-    /// Runs after the last turn. Waits until both storage threads have finished the work already submitted.
+    /// Waits for the background threads after the event loop has stopped. Returns the signal to exit with.
     func finish() -> Signal {
         server.disks.stop()
         server.jobThread.stop()
@@ -124,8 +128,8 @@ package final class Shutdown {
 
     // MARK: Removal
 
-    /// This member was removed from the cluster. The process exits after a second, so that the client that requested
-    /// the removal still gets its response.
+    /// Handles this member's removal from the cluster. The process exits after a short delay, so the client that
+    /// requested the removal still gets its response.
     func exitAfterRemoval() {
         log.warn("server error") { $0.text("error", "the member has been permanently removed from the cluster") }
         log.warn("data-dir used by this member must be removed") { $0.text("data-dir", settings.directory) }
@@ -133,8 +137,8 @@ package final class Shutdown {
             "to join the cluster again, remove the data directory, run `etcdctl member add`, and start this server with "
                 + "--initial-cluster-state=existing")
 
-        // A removed member that is started again never becomes ready. With `Restart=on-failure`, systemd would restart
-        // it forever if it ended without this message.
+        // A removed member that's restarted never becomes ready. If it exited without reporting readiness, systemd
+        // would count that as a failure and, with `Restart=on-failure`, restart it forever.
         ThisProcess.reportReady()
 
         let timer = Timer(on: server.loop) { [unowned self] in
@@ -148,8 +152,8 @@ package final class Shutdown {
 
     // MARK: Fatal errors
 
-    /// EtcdServer-E2: beyond the end of a truncated file, the mapping contains zeros. They must not be sent to a
-    /// client.
+    /// Exits if the database file has been truncated. Its memory mapping then reads as zeros past the new end, and
+    /// those must never reach a client (EtcdServer-E2).
     func stopIfFileWasTruncated() {
         if let reason = truncationError { stopNow(reason) }
     }

@@ -5,7 +5,7 @@
 //
 //     tick     Every heartbeat interval. Advances Raft's clock, runs periodic checks and frees replaced databases.
 //     purge    Every 30 seconds. Deletes old WAL segments and snapshot files.
-//     wake     On demand. Starts a turn (an event loop iteration) when the member has a deadline or leftover work.
+//     wake     On demand. Starts a turn when the member has a deadline or leftover work.
 //
 // READ NEXT  JobThread.swift
 
@@ -16,6 +16,7 @@ internal import Member
 internal import MemberStorage
 internal import ServerSettings
 
+/// Wakes the member periodically and at its deadlines.
 final class Timers {
     private unowned let server: EtcdServer
     /// The number of consecutive ticks without a leader.
@@ -79,8 +80,8 @@ final class Timers {
     private func wake() {
         wakesAt = nil
 
-        // There's no input to pass. Entering updates the member's clock and schedules `finishTurn`, which is enough for
-        // it to do whatever is due.
+        // There's no input to pass. This call updates the member's clock and schedules `finishTurn`, which is enough
+        // for it to do whatever is due.
         server.prepareForInput()
     }
 }

@@ -1,12 +1,13 @@
-// TraceOutputs.swift: where the events go that the member records.
+// TraceOutputs.swift: routes the member's trace events to the outputs that are enabled.
 //
-// The member emits each event once (the module Trace). Up to three outputs receive it:
+// The member describes what it does, such as casting a vote or committing an entry, by emitting events to a `Tracer`.
+// It doesn't know who is listening. At startup, we connect that tracer to up to three outputs:
 //
-//     --trace-dir                     files, for the visualizer                    TraceFiles
-//     --enable-trace-page             clients that read /debug/trace               Pages/TracePage.swift
-//     --enable-distributed-tracing    spans of single requests, for a collector    OpenTelemetry
+//     --trace-dir                     Files that the visualizer reads.             TraceFiles
+//     --enable-trace-page             A live stream at /debug/trace.               Pages/TracePage.swift
+//     --enable-distributed-tracing    Per-request spans, sent to a collector.      OpenTelemetry
 //
-// COST     without any of them, one branch for each event, and one for each request.
+// COST       With all three off, one branch per event and one per request.
 // READ NEXT  Disks.swift
 
 internal import Disk
@@ -18,11 +19,12 @@ internal import ServerSettings
 internal import Trace
 internal import TraceFiles
 
+/// The destinations for trace events. Each is nil unless its flag is set.
 struct TraceOutputs {
     let files: TraceFiles?
     let page: TracePage?
     let spans: SpanExporter?
-    /// What the member emits its events to.
+    /// The member's tracer, which feeds all of the enabled outputs.
     let tracer: Tracer
 
     init(_ settings: Settings, of member: MemberID, _ log: ServerLog, on loop: EventLoop) throws(DiskError) {
@@ -56,7 +58,7 @@ struct TraceOutputs {
         spans.close(done)
     }
 
-    /// Call this after the last event.
+    /// Closes the trace files. Call it after the last event.
     func close() { files?.close() }
 }
 

@@ -82,6 +82,7 @@ struct Etcd {
         for warning in warnings { log.warn(warning) }
     }
 
+    /// Starts the server and runs it until it shuts down, then terminates the process.
     private static func serve(_ settings: Settings, _ log: ServerLog) {
         if let warning = ServerVersion.buildWarning { log.warn(warning) }
         if settings.dataDirectory.isEmpty {
