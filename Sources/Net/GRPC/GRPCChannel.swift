@@ -153,7 +153,7 @@ package final class GRPCChannel {
     /// `waitsForReady` fail.
     func dispatch() {
         while let call = waiting.first {
-            guard let (endpoint, connection) = pick() else { break }
+            guard let (endpoint, connection) = pickConnection() else { break }
             waiting.removeFirst()
             call.endpoint = endpoint.endpoint
             call.start(on: connection, authority: endpoint.authority, isTLS: isTLS)
@@ -170,7 +170,7 @@ package final class GRPCChannel {
         for call in failed { call.fail(GRPCStatus(.unavailable, reason)) }
     }
 
-    private func pick() -> (ChannelEndpoint, HTTP2ClientConnection)? {
+    private func pickConnection() -> (ChannelEndpoint, HTTP2ClientConnection)? {
         for step in 0..<endpoints.count {
             let index = (nextEndpoint + step) % endpoints.count
             if let connection = endpoints[index].available {
@@ -214,12 +214,12 @@ final class ChannelEndpoint: HTTP2ClientDelegate {
     private var stage = Stage.idle
     private var connection: HTTP2ClientConnection?
     /// Connections that were full, or that the server is closing. Each one stays until its streams have ended.
-    private var earlier: [HTTP2ClientConnection] = []
+    private var olderConnections: [HTTP2ClientConnection] = []
     /// The addresses of the host to which this attempt has not tried to connect yet.
     private var untried: [SocketAddress] = []
     private var backoff: Backoff
     /// Ends the pause after a failed attempt.
-    private let alarm = Deadline()
+    private let backoffTimer = Deadline()
     /// Whether an attempt to connect has failed since the last one that succeeded.
     private(set) var hasFailed = false
 
@@ -227,7 +227,7 @@ final class ChannelEndpoint: HTTP2ClientDelegate {
         self.endpoint = endpoint
         self.channel = channel
         backoff = channel.options.backoff
-        alarm.action = { [unowned self] in
+        backoffTimer.action = { [unowned self] in
             stage = .idle
             connectIfIdle()
         }
@@ -237,7 +237,7 @@ final class ChannelEndpoint: HTTP2ClientDelegate {
 
     /// A connection with a free stream. The newest one is preferred, so that the earlier ones become empty.
     var available: HTTP2ClientConnection? {
-        stage == .ready && connection?.hasCapacity == true ? connection : earlier.first(where: \.hasCapacity)
+        stage == .ready && connection?.hasCapacity == true ? connection : olderConnections.first(where: \.hasCapacity)
     }
 
     var authority: String {
@@ -278,7 +278,7 @@ final class ChannelEndpoint: HTTP2ClientDelegate {
     private func fail(_ reason: String) {
         stage = .waiting
         hasFailed = true
-        channel.loop.deadlines.arm(alarm, after: backoff.next())
+        channel.loop.deadlines.arm(backoffTimer, after: backoff.next())
         channel.observer?(endpoint, .failed(reason: reason))
         channel.failed(self, "transport: Error while dialing: \(reason)")
     }
@@ -289,16 +289,16 @@ final class ChannelEndpoint: HTTP2ClientDelegate {
     }
 
     private func setAside(_ current: HTTP2ClientConnection) {
-        earlier.append(current)
+        olderConnections.append(current)
         stage = .idle
         connection = nil
     }
 
     func close() {
         stage = .closed
-        channel.loop.deadlines?.cancel(alarm)
+        channel.loop.deadlines?.cancel(backoffTimer)
         connection?.close()
-        for connection in earlier { connection.close() }
+        for connection in olderConnections { connection.close() }
     }
 
     func clientReady(_ client: HTTP2ClientConnection) {
@@ -322,7 +322,7 @@ final class ChannelEndpoint: HTTP2ClientDelegate {
     }
 
     func clientClosed(_ client: HTTP2ClientConnection, reason: String) {
-        earlier.removeAll { $0 === client }
+        olderConnections.removeAll { $0 === client }
         guard client === connection else { return }
         connection = nil
         switch stage {

@@ -71,7 +71,7 @@ package final class GRPCClientCall {
     private var canSendAgain = true
     private var hasFinishedSending = false
     private var deframer: GRPCDeframer
-    private var alarm: Deadline?
+    private var deadlineTimer: Deadline?
     /// Bytes that were received while `holdsMessages` was set, and were not consumed yet.
     private var heldBytes = 0
     private var sawHead = false
@@ -89,13 +89,13 @@ package final class GRPCClientCall {
         deframer = GRPCDeframer(limit: channel.options.maxReceiveBytes, encoding: .identity)
         deadline = timeout.map { channel.loop.now &+ $0 }
         guard let timeout else { return }
-        let alarm = Deadline { [unowned self] in
+        let deadlineTimer = Deadline { [unowned self] in
             let reason = self.channel?.lastConnectionError
             let text = stream == nil ? reason.map { "context deadline exceeded: latest connection error: \($0)" } : nil
             end(GRPCStatus(.deadlineExceeded, text ?? "context deadline exceeded"), trailers: nil, reset: .cancel)
         }
-        self.alarm = alarm
-        channel.loop.deadlines.arm(alarm, after: timeout)
+        self.deadlineTimer = deadlineTimer
+        channel.loop.deadlines.arm(deadlineTimer, after: timeout)
     }
 
     // MARK: Sending
@@ -192,8 +192,8 @@ package final class GRPCClientCall {
     private func end(_ status: GRPCStatus, trailers: HeaderList?, reset code: HTTP2ErrorCode?) {
         guard !isEnded else { return }
         isEnded = true
-        if let alarm { channel?.loop.deadlines?.cancel(alarm) }
-        alarm = nil
+        if let deadlineTimer { channel?.loop.deadlines?.cancel(deadlineTimer) }
+        deadlineTimer = nil
         if stream == nil { channel?.forget(self) }
         if let code, let stream { stream.reset(code) }
         let handler = self.handler

@@ -45,7 +45,7 @@ package enum GRPCEncoding: Sendable {
 package struct GRPCDeframer: ~Copyable {
     private let limit: Int
     private let encoding: GRPCEncoding
-    private var gathered = ByteBuffer()
+    private var partial = ByteBuffer()
     private var needed = 5
 
     /// `limit` is the maximum size of a message after decompression, in bytes.
@@ -55,18 +55,18 @@ package struct GRPCDeframer: ~Copyable {
     }
 
     /// The size of the incomplete message that is stored.
-    package var heldBytes: Int { gathered.count }
+    package var heldBytes: Int { partial.count }
 
     /// The size that this message will have. Nil until its prefix is complete.
-    var expectedBytes: Int? { gathered.count >= 5 ? needed - 5 : nil }
+    var expectedBytes: Int? { partial.count >= 5 ? needed - 5 : nil }
 
     /// Whether the received bytes end in the middle of a message.
-    package var isMidMessage: Bool { !gathered.isEmpty }
+    package var isMidMessage: Bool { !partial.isEmpty }
 
     /// If `bytes` consists of exactly one uncompressed message, returns that message. This is the case for nearly all
     /// requests.
     package func single(in bytes: ByteView) -> ByteView? {
-        guard bytes.count >= 5, bytes[0] == 0, gathered.isEmpty, bytes.count - 5 <= limit,
+        guard bytes.count >= 5, bytes[0] == 0, partial.isEmpty, bytes.count - 5 <= limit,
             Int(bytes.bigEndian(at: 1, as: UInt32.self)) == bytes.count - 5
         else { return nil }
         return bytes.dropFirst(5)
@@ -77,34 +77,34 @@ package struct GRPCDeframer: ~Copyable {
     package mutating func take(_ bytes: ByteView, _ body: (ByteView) -> Bool) throws(GRPCStatus) {
         var rest = bytes
         while true {
-            if gathered.isEmpty {
+            if partial.isEmpty {
                 // The common case: the complete message is in `rest`.
                 guard rest.count >= 5 else { break }
                 let length = try lengthOf(rest)
                 guard rest.count - 5 >= length else { break }
-                let isPacked = rest[0] == 1
+                let isCompressed = rest[0] == 1
                 let message = rest[5..<(5 + length)]
                 rest = rest.dropFirst(5 + length)
-                guard try deliver(message, isPacked: isPacked, body) else { return }
+                guard try deliver(message, isCompressed: isCompressed, body) else { return }
             } else {
-                let part = rest.prefix(min(rest.count, needed - gathered.count))
-                gathered.append(part)
+                let part = rest.prefix(min(rest.count, needed - partial.count))
+                partial.append(part)
                 rest = rest.dropFirst(part.count)
-                guard gathered.count == needed else { return }
+                guard partial.count == needed else { return }
                 if needed == 5 {
-                    needed = 5 + (try lengthOf(gathered.view))
+                    needed = 5 + (try lengthOf(partial.view))
                     if needed > 5 { continue }
                 }
-                let whole = gathered.slice()
-                gathered = ByteBuffer()
+                let whole = partial.slice()
+                partial = ByteBuffer()
                 needed = 5
-                guard try deliver(whole.view.dropFirst(5), isPacked: whole[0] == 1, body) else { return }
+                guard try deliver(whole.view.dropFirst(5), isCompressed: whole[0] == 1, body) else { return }
             }
         }
         guard !rest.isEmpty else { return }
         needed = rest.count >= 5 ? 5 + (try lengthOf(rest)) : 5
-        gathered.reserve(min(needed, 64 * 1024))
-        gathered.append(rest)
+        partial.reserve(min(needed, 64 * 1024))
+        partial.append(rest)
     }
 
     private func lengthOf(_ head: ByteView) throws(GRPCStatus) -> Int {
@@ -122,9 +122,9 @@ package struct GRPCDeframer: ~Copyable {
     }
 
     private func deliver(
-        _ message: ByteView, isPacked: Bool, _ body: (ByteView) -> Bool
+        _ message: ByteView, isCompressed: Bool, _ body: (ByteView) -> Bool
     ) throws(GRPCStatus) -> Bool {
-        guard isPacked else { return body(message) }
+        guard isCompressed else { return body(message) }
         var plain = ByteBuffer()
         do throws(GzipError) {
             try Gzip.decompress(message, into: &plain, limit: limit)
@@ -144,7 +144,7 @@ package struct GRPCDeframer: ~Copyable {
 /// Writes messages with their five-byte prefix.
 package enum GRPCFramer {
     /// Larger messages are sent uncompressed, because zlib would need more than 5 ms.
-    private static let compressedBytes = 128 * 1024
+    private static let maxCompressibleBytes = 128 * 1024
 
     /// Appends a message, which `write` produces. Returns its size before compression. Throws and appends nothing if
     /// its length does not fit into the prefix.
@@ -161,7 +161,7 @@ package enum GRPCFramer {
             var plain = ByteBuffer(capacity: 256)
             write(&plain)
             plainLength = plain.count
-            if plain.count <= compressedBytes {
+            if plain.count <= maxCompressibleBytes {
                 output.overwrite(bigEndian: UInt8(1), at: start)
                 Gzip.compress(plain.view, into: &output)
             } else {

@@ -142,12 +142,12 @@ package final class GRPCServer: HTTPService {
     // MARK: Requests
 
     package func serve(_ exchange: HTTPExchange) {
-        if let known = exchange.head.reading as? ParsedHead, known.server === self {
+        if let cached = exchange.head.reading as? ParsedHead, cached.server === self {
             return begin(
-                exchange, known.method, timeout: known.timeout, encoding: known.encoding,
-                versionIndex: known.versionIndex)
+                exchange, cached.method, timeout: cached.timeout, encoding: cached.encoding,
+                versionIndex: cached.versionIndex)
         }
-        read(exchange)
+        parseAndServe(exchange)
     }
 
     package func refuse(_ exchange: HTTPExchange) {
@@ -156,7 +156,7 @@ package final class GRPCServer: HTTPService {
     }
 
     /// Parses the head of a request.
-    private func read(_ exchange: HTTPExchange) {
+    private func parseAndServe(_ exchange: HTTPExchange) {
         var path = ByteView()
         var isPost = false
         var isGRPC = false
@@ -178,7 +178,7 @@ package final class GRPCServer: HTTPService {
         }
         guard isGRPC, exchange.version == .http2 else { return serveOther(exchange, isGRPC: isGRPC) }
         guard isPost else { return exchange.respond(405, [("allow", "POST")]) }
-        guard let method = methods[path] else { return reject(exchange, unknown(path)) }
+        guard let method = methods[path] else { return reject(exchange, unknownMethodStatus(path)) }
         var nanoseconds: UInt64?
         if let timeout {
             nanoseconds = GRPCTimeout.parse(timeout)
@@ -230,7 +230,7 @@ package final class GRPCServer: HTTPService {
         exchange.respond(404, text: "404 page not found\n")
     }
 
-    private func unknown(_ path: ByteView) -> GRPCStatus {
+    private func unknownMethodStatus(_ path: ByteView) -> GRPCStatus {
         guard path.count > 1, path[0] == UInt8(ascii: "/"),
             let slash = path.dropFirst(1).firstIndex(of: UInt8(ascii: "/"))
         else {

@@ -61,12 +61,12 @@ package final class GRPCServerCall {
     private var handler: (any GRPCCallHandler)?
     private var deframer: GRPCDeframer
     private let encoding: GRPCEncoding
-    private var messages = 0
+    private var messageCount = 0
     /// The memory that is held for the request, or for the incomplete message of a stream.
     private var requestBytes = 0
     /// On the clock of the event loop, `EventLoop.now`.
     package let startedAt: UInt64
-    private var alarm: Deadline?
+    private var deadlineTimer: Deadline?
     /// Bytes received while `holdsMessages` was set. `releaseMessages` lets the client send as many again.
     private var heldBytes = 0
 
@@ -89,11 +89,11 @@ package final class GRPCServerCall {
         guard let timeout, !isEnded else { return }
         let loop = exchange.connection.loop
         deadline = loop.now &+ timeout
-        let alarm = Deadline { [unowned self] in
+        let deadlineTimer = Deadline { [unowned self] in
             finish(GRPCStatus(.deadlineExceeded, "context deadline exceeded"))
         }
-        self.alarm = alarm
-        loop.deadlines.arm(alarm, after: timeout)
+        self.deadlineTimer = deadlineTimer
+        loop.deadlines.arm(deadlineTimer, after: timeout)
     }
 
     // MARK: The request
@@ -255,15 +255,15 @@ package final class GRPCServerCall {
         isEnded = true
         if deframer.isMidMessage { deframer = GRPCDeframer(limit: 0, encoding: .identity) }
         if requestBytes > 0 { holdRequest(0) }
-        if let alarm { exchange.connection.loop.deadlines?.cancel(alarm) }
-        alarm = nil
+        if let deadlineTimer { exchange.connection.loop.deadlines?.cancel(deadlineTimer) }
+        deadlineTimer = nil
         // `method.shared?` and not `if let`, which would retain the handler. The same applies in `receive`.
         method.shared?.callEnded(self, status)
         if let handler {
             self.handler = nil
             handler.callEnded(self, status)
         }
-        method.received += UInt64(messages)
+        method.received += UInt64(messageCount)
         if status.code == .ok { method.succeeded += 1 } else { method.failed[status.code, default: 0] += 1 }
         let time = exchange.connection.loop.now &- startedAt
         if time >= server.slowCallThreshold { server.reportSlow?(self, time) }
@@ -289,7 +289,7 @@ extension GRPCServerCall: HTTPReceiver {
         swap(&working, &deframer)
         if deframer.isMidMessage || !method.takesOneMessage { holdRequest(deframer.heldBytes) }
         // Only an incomplete message is certain not to have been executed.
-        let mayRefuse = deframer.isMidMessage && (messages == 0 || !method.takesOneMessage)
+        let mayRefuse = deframer.isMidMessage && (messageCount == 0 || !method.takesOneMessage)
         if mayRefuse, exchange.isRefusedMemory() { finish(.tooManyRequests) }
     }
 
@@ -302,15 +302,15 @@ extension GRPCServerCall: HTTPReceiver {
     private func receiveMessages(in bytes: ByteView, with deframer: inout GRPCDeframer) {
         let loop = exchange.connection.loop
         let limit = server.options.maxReceiveBytes
-        var earlier = 0
+        var deliveredBytes = 0
         do throws(GRPCStatus) {
             try deframer.take(bytes) { message in
                 loop.count(input: Cost.frame + Cost.parsing(bytes: message.count))
                 // The loop cannot interrupt a frame, whose 16 KB can decompress to 16 MB.
-                if encoding == .gzip, earlier > limit {
+                if encoding == .gzip, deliveredBytes > limit {
                     finish(GRPCStatus(.resourceExhausted, "too many large compressed messages in one frame"))
                 } else {
-                    earlier += message.count
+                    deliveredBytes += message.count
                     receive(message)
                 }
                 return !isEnded
@@ -321,8 +321,8 @@ extension GRPCServerCall: HTTPReceiver {
     }
 
     private func receive(_ message: ByteView) {
-        messages += 1
-        if method.takesOneMessage, messages > 1 {
+        messageCount += 1
+        if method.takesOneMessage, messageCount > 1 {
             return finish(GRPCStatus(.internal, "a second message for a call that takes one"))
         }
         // The handler keeps a copy until it responds. A short one is included in the cost of the stream.
@@ -336,7 +336,7 @@ extension GRPCServerCall: HTTPReceiver {
         if deframer.isMidMessage {
             return finish(GRPCStatus(.internal, "the request ends in the middle of a message"))
         }
-        if method.takesOneMessage, messages == 0 {
+        if method.takesOneMessage, messageCount == 0 {
             return finish(GRPCStatus(.internal, "the request ends without a message"))
         }
         method.shared?.callReceivedEnd(self)

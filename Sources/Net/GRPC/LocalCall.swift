@@ -23,7 +23,7 @@ package final class LocalCall {
     private let ended: (GRPCStatus) -> Void
     /// The request of the external client for which this call is made.
     private let request: HTTPExchange
-    private var itself: LocalCall?
+    private var retainedSelf: LocalCall?
 
     /// Starts a call to answer `request`. Calls `received` with each message, which is valid until `received` returns.
     /// Calls `ended` once with the status, unless the call is cancelled.
@@ -39,7 +39,7 @@ package final class LocalCall {
         )
         let exchange = HTTPExchange(carrier: self, head: head, version: .http2, connection: request.connection)
         self.exchange = exchange
-        itself = self
+        retainedSelf = self
         server.serve(exchange)
     }
 
@@ -62,7 +62,7 @@ package final class LocalCall {
         guard let exchange else { return false }
         self.exchange = nil
         exchange.end(because: code)
-        itself = nil
+        retainedSelf = nil
         return true
     }
 

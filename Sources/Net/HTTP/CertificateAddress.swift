@@ -64,9 +64,9 @@ final class CertificateNameCheck {
                 check.finishLookup(isMatch: found.contains { $0.host == host })
             }
         }
-        loop.lookUp("name of \(host)", address.lookUpName) { own in
-            guard let own else { return check.finishLookup(isMatch: false) }
-            check.finishLookup(isMatch: names.contains { name($0, covers: own) })
+        loop.lookUp("name of \(host)", address.lookUpName) { hostName in
+            guard let hostName else { return check.finishLookup(isMatch: false) }
+            check.finishLookup(isMatch: names.contains { name($0, covers: hostName) })
         }
     }
 

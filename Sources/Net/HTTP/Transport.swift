@@ -96,11 +96,11 @@ package final class Transport {
     /// Whether the peer has closed its direction.
     private var peerEnded = false
     /// Received ciphertext for the next handshake step.
-    private var waiting = ByteBuffer()
+    private var handshakeInput = ByteBuffer()
     /// Bytes that are sent before any output of the protocol: handshake messages, alerts, the plain HTTP response.
     private var control = ByteBuffer()
     /// The time limit for connecting and for the handshake.
-    private var alarm: Deadline?
+    private var handshakeTimer: Deadline?
     private var closeReason: String?
     /// Nil unless the transport is connecting.
     private var dialer: Dialer?
@@ -137,14 +137,14 @@ package final class Transport {
         let dialer = Dialer(addresses, from: source, on: loop, handler: transport)
         transport.dialer = dialer
         transport.socket = dialer.attempts[0]
-        transport.startAlarm(nanoseconds)
+        transport.startHandshakeTimer(nanoseconds)
         return transport
     }
 
     /// Starts reading. With TLS, the handshake may take `nanoseconds`.
     package func open(handshakeWithin nanoseconds: UInt64, acceptsPlain: Bool = false) {
         self.acceptsPlain = acceptsPlain
-        if stage == .open { handler?.transportReady(self) } else { startAlarm(nanoseconds) }
+        if stage == .open { handler?.transportReady(self) } else { startHandshakeTimer(nanoseconds) }
         socket.startReading()
     }
 
@@ -183,25 +183,25 @@ package final class Transport {
 
     // MARK: The handshake
 
-    private func startAlarm(_ nanoseconds: UInt64) {
-        let alarm = Deadline { [unowned self] in
-            let what =
+    private func startHandshakeTimer(_ nanoseconds: UInt64) {
+        let handshakeTimer = Deadline { [unowned self] in
+            let operation =
                 switch stage {
                 case .connecting: "connecting"
                 case .checkingNames: "looking up the DNS names in the certificate"
                 default: "the TLS handshake"
                 }
             if !isServer { connectFailure = .timedOut }
-            reached(.handshakeTime, "\(what) took more than \(nanoseconds / 1_000_000) ms; closed")
+            reached(.handshakeTime, "\(operation) took more than \(nanoseconds / 1_000_000) ms; closed")
             close()
         }
-        self.alarm = alarm
-        loop.deadlines.arm(alarm, after: nanoseconds)
+        self.handshakeTimer = handshakeTimer
+        loop.deadlines.arm(handshakeTimer, after: nanoseconds)
     }
 
-    private func stopAlarm() {
-        if let alarm { loop.deadlines?.cancel(alarm) }
-        alarm = nil
+    private func stopHandshakeTimer() {
+        if let handshakeTimer { loop.deadlines?.cancel(handshakeTimer) }
+        handshakeTimer = nil
     }
 
     private func reached(_ limit: HTTPLimit, _ explanation: String) {
@@ -214,8 +214,8 @@ package final class Transport {
         guard let session, !isStepping else { return }
         isStepping = true
         socket.pauseReading()
-        let input = waiting.slice()
-        waiting.removeAll()
+        let input = handshakeInput.slice()
+        handshakeInput.removeAll()
         loop.offload {
             var plaintext = ByteBuffer()
             var output = ByteBuffer()
@@ -262,8 +262,8 @@ package final class Transport {
 
     private func becomeOpen(_ plaintext: ByteSlice) {
         stage = .open
-        waiting = ByteBuffer()
-        stopAlarm()
+        handshakeInput = ByteBuffer()
+        stopHandshakeTimer()
         handler?.transportReady(self)
         if !plaintext.isEmpty { handler?.transport(self, received: plaintext.view) }
         if session?.state == .closed { handler?.transportReachedEnd(self) }
@@ -271,7 +271,7 @@ package final class Transport {
     }
 
     private func failHandshake(_ error: TLSError) {
-        stopAlarm()
+        stopHandshakeTimer()
         reached(error.kind == .plainHTTP ? .plainOnTLSPort : .handshakeFailed, "\(error); closed")
         finish()
     }
@@ -280,13 +280,13 @@ package final class Transport {
     /// only for TLS, explains that in a plain HTTP response, because most clients would report a TLS alert only as a
     /// malformed response.
     private func isPlainHTTP(_ bytes: ByteView) -> Bool {
-        guard isServer, waiting.isEmpty, !isStepping, control.isEmpty, bytes[0] >= UInt8(ascii: "A"),
+        guard isServer, handshakeInput.isEmpty, !isStepping, control.isEmpty, bytes[0] >= UInt8(ascii: "A"),
             bytes[0] <= UInt8(ascii: "Z"), session?.state == .handshaking
         else { return false }
         if acceptsPlain {
             session = nil
             stage = .open
-            stopAlarm()
+            stopHandshakeTimer()
             handler?.transportReady(self)
             handler?.transport(self, received: bytes)
             return true
@@ -297,7 +297,7 @@ package final class Transport {
         let body = "Client sent an HTTP request to an HTTPS server: use https:// instead of http://.\n"
         control.append("HTTP/1.0 400 Bad Request\r\nContent-Type: text/plain; charset=utf-8\r\n")
         control.append("Content-Length: \(body.utf8.count)\r\nConnection: close\r\n\r\n\(body)")
-        stopAlarm()
+        stopHandshakeTimer()
         finish()
         return true
     }
@@ -355,7 +355,7 @@ extension Transport: SocketHandler {
         self.socket = socket
         dialer.take()?.stop(keeping: socket)
         if session == nil {
-            stopAlarm()
+            stopHandshakeTimer()
             stage = .open
             handler?.transportReady(self)
             socket.startReading()
@@ -375,7 +375,7 @@ extension Transport: SocketHandler {
         case .open: decrypt(bytes, with: session)
         case .handshaking:
             if isPlainHTTP(bytes) { return }
-            waiting.append(bytes)
+            handshakeInput.append(bytes)
             continueHandshake()
         case .connecting, .checkingNames, .closed: break
         }
@@ -409,7 +409,7 @@ extension Transport: SocketHandler {
         dialer.take()?.stop(keeping: socket)
         if stage == .connecting, let error { connectFailure = .system(error) }
         stage = .closed
-        stopAlarm()
+        stopHandshakeTimer()
         let handler = self.handler
         self.handler = nil
         handler?.transportClosed(self, error: error.map { "\($0)" } ?? closeReason)

@@ -74,18 +74,18 @@ extension TracedRequest {
             spans.append(span)
             return span.id
         }
-        let whole = spans[0].id
-        _ = add("raft.read_index", .readQueued, .readIndexKnown, in: whole, of: member, .internal)
+        let root = spans[0].id
+        _ = add("raft.read_index", .readQueued, .readIndexKnown, in: root, of: member, .internal)
         // A leader appends the entry before it reports the proposal, and a follower after it.
         let isForwarded = (times[.appended] ?? .max) > (times[.proposed] ?? .max)
         let commit = add(
-            "raft.commit", isForwarded ? .proposed : .appended, .committed, in: whole, of: member, .internal)
+            "raft.commit", isForwarded ? .proposed : .appended, .committed, in: root, of: member, .internal)
         if isForwarded { _ = add("raft.forward", .proposed, .appended, in: commit, of: member, .client) }
         _ = add("wal.sync", .written, .synced, in: commit, of: member, .internal)
         for follower in followers {
             _ = add("raft.replicate", .sent(follower), .acknowledged(follower), in: commit, of: follower, .client)
         }
-        _ = add("apply", .committed, .applied, in: whole, of: member, .internal)
+        _ = add("apply", .committed, .applied, in: root, of: member, .internal)
         return spans
     }
 }
@@ -136,9 +136,9 @@ struct SpanAttribute: SpanMessage {
 /// The message that a collector receives.
 struct SpanExport: SpanMessage {
     /// ResourceSpans
-    private struct Process: SpanMessage {
+    private struct ResourceSpans: SpanMessage {
         let resource: Resource
-        let scope: Scope
+        let scope: ScopeSpans
 
         func fields<Target: WireTarget & ~Copyable>(_ target: inout Target) {
             target.required(2, scope)
@@ -153,7 +153,7 @@ struct SpanExport: SpanMessage {
     }
 
     /// ScopeSpans. We do not name the part of this program that recorded the spans.
-    private struct Scope: SpanMessage {
+    private struct ScopeSpans: SpanMessage {
         let spans: [TimedSpan]
 
         func fields<Target: WireTarget & ~Copyable>(_ target: inout Target) { target.repeated(2, spans) }
@@ -192,13 +192,13 @@ struct SpanExport: SpanMessage {
         }
     }
 
-    private let process: Process
+    private let process: ResourceSpans
 
     init(_ spans: [Span], from options: SpanExporter.Options, wallDifference: Int64) {
         let instance = options.instance.isEmpty ? [] : [SpanAttribute("service.instance.id", options.instance)]
-        process = Process(
+        process = ResourceSpans(
             resource: Resource(attributes: [.init("service.name", options.service)] + instance),
-            scope: Scope(spans: spans.map { TimedSpan(span: $0, difference: wallDifference) }))
+            scope: ScopeSpans(spans: spans.map { TimedSpan(span: $0, difference: wallDifference) }))
     }
 
     func fields<Target: WireTarget & ~Copyable>(_ target: inout Target) { target.required(1, process) }

@@ -33,9 +33,9 @@ struct TraceContext: Hashable {
         // Later versions may add fields.
         guard isLast || field.count > 55 && field[55] == UInt8(ascii: "-"),
             [2, 35, 52].allSatisfy({ field[$0] == UInt8(ascii: "-") }),
-            let version = Self.number(field[0..<2]), version < 255, version > 0 || isLast,
-            let high = Self.number(field[3..<19]), let low = Self.number(field[19..<35]), high | low != 0,
-            let span = Self.number(field[36..<52]), span != 0, let flags = Self.number(field[53..<55])
+            let version = Self.parseHex(field[0..<2]), version < 255, version > 0 || isLast,
+            let high = Self.parseHex(field[3..<19]), let low = Self.parseHex(field[19..<35]), high | low != 0,
+            let span = Self.parseHex(field[36..<52]), span != 0, let flags = Self.parseHex(field[53..<55])
         else { return nil }
         self.high = high
         self.low = low
@@ -44,7 +44,7 @@ struct TraceContext: Hashable {
     }
 
     /// Reads lowercase hex digits.
-    private static func number(_ digits: ByteView) -> UInt64? {
+    private static func parseHex(_ digits: ByteView) -> UInt64? {
         var number: UInt64 = 0
         for position in 0..<digits.count {
             switch digits[position] {

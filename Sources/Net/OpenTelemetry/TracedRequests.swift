@@ -87,7 +87,7 @@ struct TracedRequests {
     /// How long to wait for the rest of a request that has ended, in nanoseconds.
     private static let gracePeriod: UInt64 = 5_000_000_000
     /// No request takes longer, except those that have no last event.
-    private static let longest: UInt64 = 60_000_000_000
+    private static let maxRequestAge: UInt64 = 60_000_000_000
 
     /// The request that the member receives next.
     private var expected: TracedRequest?
@@ -113,7 +113,7 @@ struct TracedRequests {
         for position in requests.indices.reversed() {
             let times = requests[position].times
             let isLate = times[.ended].map { now > $0 + Self.gracePeriod }
-            if isLate ?? (now > (times[.received] ?? 0) + Self.longest) {
+            if isLate ?? (now > (times[.received] ?? 0) + Self.maxRequestAge) {
                 finished.append(requests.remove(at: position))
             }
         }
@@ -133,13 +133,13 @@ struct TracedRequests {
             request.note(.received, at: time)
             requests.append(request)
         case .requestProposed(let event):
-            change(event.request) { request, history in
+            updateRequest(event.request) { request, history in
                 request.entry = event.id
                 request.note(.proposed, at: time)
-                Self.learn(event.index, of: &request, from: history)
+                Self.setIndex(event.index, of: &request, from: history)
             }
         case .readQueued(let event):
-            change(event.request) { request, _ in
+            updateRequest(event.request) { request, _ in
                 request.batch = event.batch
                 request.note(.readQueued, at: time)
             }
@@ -152,7 +152,7 @@ struct TracedRequests {
             }
         case .entryApplied(let event):
             guard event.id != 0, let position = requests.firstIndex(where: { $0.entry == event.id }) else { return }
-            Self.learn(event.index, of: &requests[position], from: history)
+            Self.setIndex(event.index, of: &requests[position], from: history)
             requests[position].note(.applied, at: time)
         default: if let (step, last) = Self.logStep(event) { note(LogStep(step: step, last: last, time: time)) }
         }
@@ -186,21 +186,21 @@ struct TracedRequests {
     }
 
     /// Call this when the index of a request's entry is known.
-    private static func learn(_ index: LogIndex, of request: inout TracedRequest, from history: [LogStep]) {
+    private static func setIndex(_ index: LogIndex, of request: inout TracedRequest, from history: [LogStep]) {
         guard index != .zero, request.index == .zero, let start = request.times[.received] else { return }
         request.index = index
         for step in history where step.time >= start { note(step, in: &request) }
     }
 
     private mutating func end(_ event: EventSequence, _ code: UInt64, _ error: String, at time: UInt64) {
-        change(event) { request, _ in
+        updateRequest(event) { request, _ in
             request.note(.ended, at: time)
             request.code = code
             request.error = error
         }
     }
 
-    private mutating func change(_ event: EventSequence, _ body: (inout TracedRequest, [LogStep]) -> Void) {
+    private mutating func updateRequest(_ event: EventSequence, _ body: (inout TracedRequest, [LogStep]) -> Void) {
         guard let position = requests.firstIndex(where: { $0.event == event }) else { return }
         body(&requests[position], history)
         finishIfComplete(position)

@@ -142,10 +142,10 @@ struct PEMFile: ~Copyable {
         OpenSSLErrors.clear()
         // SAFETY: OpenSSL copies the path.
         guard let bio = unsafe BIO_new_file(path, "r") else {
-            let words = OpenSSLErrors.drain().text
+            let reason = OpenSSLErrors.drain().text
             throw TLSError(
                 .unreadableFile,
-                "cannot read \(path), which should contain \(purpose): \(words). Does the file exist, and can this user read it?"
+                "cannot read \(path), which should contain \(purpose): \(reason). Does the file exist, and can this user read it?"
             )
         }
         unsafe self.bio = bio
@@ -173,10 +173,10 @@ package final class PrivateKey: @unchecked Sendable {
         // returned key.
         let pkey = unsafe PEM_read_bio_PrivateKey(file.bio, nil, { _, _, _, _ in -1 }, nil)
         guard let pkey = unsafe pkey else {
-            let words = OpenSSLErrors.drain().text
+            let reason = OpenSSLErrors.drain().text
             throw TLSError(
                 .malformedFile,
-                "\(path) contains no PEM private key that can be used without a passphrase (\(words)); "
+                "\(path) contains no PEM private key that can be used without a passphrase (\(reason)); "
                     + "`openssl pkey -in \(path) -noout` shows whether OpenSSL can read it")
         }
         return unsafe PrivateKey(owning: pkey)
@@ -185,8 +185,8 @@ package final class PrivateKey: @unchecked Sendable {
     /// Whether this is the private key of the certificate.
     package func belongs(to certificate: Certificate) -> Bool {
         // SAFETY: both objects are only read.
-        let reply = unsafe X509_check_private_key(certificate.x509, pkey) == 1
+        let isMatch = unsafe X509_check_private_key(certificate.x509, pkey) == 1
         OpenSSLErrors.clear()
-        return reply
+        return isMatch
     }
 }

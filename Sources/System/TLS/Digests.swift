@@ -62,8 +62,8 @@ package struct RunningDigest: ~Copyable {
         var bytes = [UInt8](repeating: 0, count: Int(EVP_MAX_MD_SIZE))
         var length: UInt32 = 0
         // SAFETY: no hash is longer than EVP_MAX_MD_SIZE.
-        let done = unsafe EVP_DigestFinal_ex(context, &bytes, &length)
-        precondition(done == 1, "OpenSSL could not compute a digest")
+        let result = unsafe EVP_DigestFinal_ex(context, &bytes, &length)
+        precondition(result == 1, "OpenSSL could not compute a digest")
         return ByteSlice(Array(bytes.prefix(Int(length))))
     }
 }
@@ -74,8 +74,8 @@ package enum Randomness {
     package static func bytes(_ count: Int) -> ByteSlice {
         var bytes = [UInt8](repeating: 0, count: count)
         // SAFETY: OpenSSL writes `count` bytes.
-        let done = unsafe RAND_bytes(&bytes, Int32(count))
-        precondition(done == 1, "the operating system provides no random bytes, so no secret can be created")
+        let result = unsafe RAND_bytes(&bytes, Int32(count))
+        precondition(result == 1, "the operating system provides no random bytes, so no secret can be created")
         return ByteSlice(bytes)
     }
 

@@ -53,8 +53,8 @@ package enum SelfSigned {
         _ = unsafe X509_set_pubkey(x509, key)
         // SAFETY: the name belongs to the certificate, and the text is copied.
         let name = unsafe X509_get_subject_name(x509)
-        let organisation = Array("etcd".utf8)
-        _ = unsafe X509_NAME_add_entry_by_txt(name, "O", MBSTRING_UTF8, organisation, Int32(organisation.count), -1, 0)
+        let organization = Array("etcd".utf8)
+        _ = unsafe X509_NAME_add_entry_by_txt(name, "O", MBSTRING_UTF8, organization, Int32(organization.count), -1, 0)
         _ = unsafe X509_set_issuer_name(x509, name)
         let alternatives = hosts.map { (isAddress($0) ? "IP:" : "DNS:") + $0 }.joined(separator: ",")
         var extensions: [(Int32, String)] = [
@@ -80,9 +80,9 @@ package enum SelfSigned {
     private static func write(to path: String, _ body: (OpaquePointer) -> Int32) throws(TLSError) {
         // SAFETY: the file is opened, written and closed here.
         guard let bio = unsafe BIO_new_file(path, "w") else { throw cannotWrite(path) }
-        let good = unsafe body(bio) == 1
+        let written = unsafe body(bio) == 1
         let flushed = unsafe BIO_free(bio) == 1
-        guard good, flushed else { throw cannotWrite(path) }
+        guard written, flushed else { throw cannotWrite(path) }
     }
 
     private static func cannotWrite(_ path: String) -> TLSError {

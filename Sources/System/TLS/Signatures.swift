@@ -109,7 +109,7 @@ package struct Signer: Sendable {
         guard canSign else { return nil }
         var signature: [UInt8] = []
         // SAFETY: OpenSSL first returns the maximum length, and then writes at most that many bytes.
-        let done = unsafe withContext(EVP_DigestSignInit, bytes) { context, data, count in
+        let succeeded = unsafe withContext(EVP_DigestSignInit, bytes) { context, data, count in
             var length = 0
             guard unsafe EVP_DigestSign(context, nil, &length, data, count) == 1 else { return false }
             signature = [UInt8](repeating: 0, count: length)
@@ -117,18 +117,18 @@ package struct Signer: Sendable {
             signature.removeLast(signature.count - length)
             return true
         }
-        guard done else { return nil }
-        return method.family == "ES" ? plainNumbers(signature) : ByteSlice(signature)
+        guard succeeded else { return nil }
+        return method.family == "ES" ? rawSignature(signature) : ByteSlice(signature)
     }
 
     /// Whether `signature` is a valid signature of `bytes`.
     package func isValid(_ signature: ByteView, for bytes: ByteView) -> Bool {
         if method.family == "HS" {
-            guard let own = sign(bytes), own.count == signature.count else { return false }
+            guard let expected = sign(bytes), expected.count == signature.count else { return false }
             // Compare all bytes, so that the duration does not reveal where the first difference is.
-            return (0..<own.count).reduce(UInt8(0)) { $0 | (own[$1] ^ signature[$1]) } == 0
+            return (0..<expected.count).reduce(UInt8(0)) { $0 | (expected[$1] ^ signature[$1]) } == 0
         }
-        guard let encoded = method.family == "ES" ? structured(signature) : signature.array else { return false }
+        guard let encoded = method.family == "ES" ? asn1Signature(signature) : signature.array else { return false }
         // SAFETY: OpenSSL only reads both byte ranges.
         return unsafe withContext(EVP_DigestVerifyInit, bytes) { context, data, count in
             unsafe EVP_DigestVerify(context, encoded, encoded.count, data, count) == 1
@@ -167,7 +167,7 @@ package struct Signer: Sendable {
     // MARK: ECDSA signatures
 
     /// Converts a signature from the ASN.1 structure to the two numbers. Nil if it is malformed.
-    private func plainNumbers(_ structure: [UInt8]) -> ByteSlice? {
+    private func rawSignature(_ structure: [UInt8]) -> ByteSlice? {
         // SAFETY: OpenSSL only reads the array. We own the signature object.
         let parsed = unsafe structure.withUnsafeBufferPointer { bytes -> OpaquePointer? in
             var start = bytes.baseAddress
@@ -178,28 +178,28 @@ package struct Signer: Sendable {
         let length = method.numberLength
         var numbers = [UInt8](repeating: 0, count: 2 * length)
         // SAFETY: each number is written to its own half of the array.
-        let done = unsafe numbers.withUnsafeMutableBufferPointer { space in
+        let succeeded = unsafe numbers.withUnsafeMutableBufferPointer { space in
             unsafe BN_bn2binpad(ECDSA_SIG_get0_r(signature), space.baseAddress, Int32(length)) == Int32(length)
                 && BN_bn2binpad(ECDSA_SIG_get0_s(signature), space.baseAddress! + length, Int32(length))
                     == Int32(length)
         }
-        return done ? ByteSlice(numbers) : nil
+        return succeeded ? ByteSlice(numbers) : nil
     }
 
     /// Converts a signature from the two numbers to the ASN.1 structure. Nil if it has the wrong length.
-    private func structured(_ numbers: ByteView) -> [UInt8]? {
+    private func asn1Signature(_ numbers: ByteView) -> [UInt8]? {
         // SAFETY: we own the signature object until `defer` frees it.
         let length = method.numberLength
         guard numbers.count == 2 * length, let signature = unsafe ECDSA_SIG_new() else { return nil }
         defer { unsafe ECDSA_SIG_free(signature) }
         let bytes = numbers.array
         // SAFETY: OpenSSL copies the numbers, and the signature takes ownership of both copies.
-        let made = unsafe bytes.withUnsafeBufferPointer { space in
+        let succeeded = unsafe bytes.withUnsafeBufferPointer { space in
             let r = unsafe BN_bin2bn(space.baseAddress, Int32(length), nil)
             let s = unsafe BN_bin2bn(space.baseAddress! + length, Int32(length), nil)
             return unsafe ECDSA_SIG_set0(signature, r, s) == 1
         }
-        guard made else { return nil }
+        guard succeeded else { return nil }
         // SAFETY: the first call returns the size, and the second writes that many bytes to the array.
         let size = unsafe i2d_ECDSA_SIG(signature, nil)
         guard size > 0 else { return nil }

@@ -103,7 +103,7 @@ package final class TLSContext: @unchecked Sendable {
     }
 
     private struct Current {
-        var loaded: Loaded
+        var loaded: LoadedContext
         var stamps: [FileStamp]
     }
 
@@ -118,7 +118,7 @@ package final class TLSContext: @unchecked Sendable {
         self.files = files
         self.rules = rules
         let stamps = files.all.map(FileStamp.init)
-        let loaded = try Loaded(side, files: files, rules: rules)
+        let loaded = try LoadedContext(side, files: files, rules: rules)
         current = Mutex(Current(loaded: loaded, stamps: stamps))
     }
 
@@ -133,7 +133,7 @@ package final class TLSContext: @unchecked Sendable {
             guard stamps != current.stamps else { return .unchanged }
             current.stamps = stamps
             do throws(TLSError) {
-                current.loaded = try Loaded(side, files: files, rules: rules)
+                current.loaded = try LoadedContext(side, files: files, rules: rules)
                 return .reloaded
             } catch {
                 return .kept(error)
@@ -177,7 +177,7 @@ private struct FileStamp: Hashable {
 ///
 /// SAFETY (`@safe`, `@unchecked Sendable`): nothing changes after `init`, and OpenSSL uses its own locks.
 @safe
-final class Loaded: @unchecked Sendable {
+final class LoadedContext: @unchecked Sendable {
     let context: OpaquePointer
     let chain: [Certificate]
     let revoked: RevokedSerials
@@ -255,12 +255,12 @@ final class Loaded: @unchecked Sendable {
                     + "compare `openssl x509 -in CERT -noout -pubkey` with `openssl pkey -in KEY -pubout`")
         }
         // SAFETY: OpenSSL retains what it is given.
-        var good = unsafe SSL_CTX_use_certificate(context, leaf.x509) == 1
-        good = unsafe good && SSL_CTX_use_PrivateKey(context, key.pkey) == 1
+        var succeeded = unsafe SSL_CTX_use_certificate(context, leaf.x509) == 1
+        succeeded = unsafe succeeded && SSL_CTX_use_PrivateKey(context, key.pkey) == 1
         for issuer in chain.dropFirst() {
-            good = unsafe good && tls_ctx_add_chain_certificate(context, issuer.x509) == 1
+            succeeded = unsafe succeeded && tls_ctx_add_chain_certificate(context, issuer.x509) == 1
         }
-        guard good else {
+        guard succeeded else {
             throw TLSError(.malformedFile, "OpenSSL rejects \(files.certificate): \(OpenSSLErrors.drain().text)")
         }
     }
@@ -309,15 +309,15 @@ final class Loaded: @unchecked Sendable {
         unsafe SSL_CTX_set_alpn_select_cb(
             context,
             { _, chosen, length, offered, offeredLength, argument in
-                let loaded = unsafe Unmanaged<Loaded>.fromOpaque(argument!).takeUnretainedValue()
+                let loaded = unsafe Unmanaged<LoadedContext>.fromOpaque(argument!).takeUnretainedValue()
                 return unsafe loaded.protocolList.view.withUnsafeBytes { ours in
                     // The server's order of preference decides.
                     // SAFETY: both lists have the format that OpenSSL expects. The result points into one of them.
                     let typed = unsafe ours.bindMemory(to: UInt8.self)
                     var match: UnsafeMutablePointer<UInt8>?
-                    let reply = unsafe SSL_select_next_proto(
+                    let result = unsafe SSL_select_next_proto(
                         &match, length, typed.baseAddress, UInt32(typed.count), offered, offeredLength)
-                    guard reply == OPENSSL_NPN_NEGOTIATED else { return SSL_TLSEXT_ERR_NOACK }
+                    guard result == OPENSSL_NPN_NEGOTIATED else { return SSL_TLSEXT_ERR_NOACK }
                     unsafe chosen?.pointee = UnsafePointer(match)
                     return SSL_TLSEXT_ERR_OK
                 }

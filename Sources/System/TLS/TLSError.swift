@@ -81,41 +81,41 @@ struct OpenSSLErrors {
             .map { tls_error_reason($0) }.first { $0 > base && $0 < base + 256 }.map { $0 - base }
     }
 
-    /// Translates the errors of a failed handshake or record. `doing` names the operation. `sentNone` is set if we have
+    /// Translates the errors of a failed handshake or record. `operation` names the operation. `sentNoCertificate` is set if we have
     /// received a certificate and have none of our own.
-    /// `isForServers` if we are a client with a certificate that only servers may use.
-    func explained(_ doing: String, sentNone: Bool, isForServers: Bool) -> TLSError {
+    /// `isServerOnly` if we are a client with a certificate that only servers may use.
+    func explained(_ operation: String, sentNoCertificate: Bool, isServerOnly: Bool) -> TLSError {
         if has(SSL_R_HTTP_REQUEST) || has(SSL_R_HTTPS_PROXY_REQUEST) {
-            return TLSError(.plainHTTP, "\(doing): the client sent plain HTTP to a TLS port; use https:// in its URL")
+            return TLSError(.plainHTTP, "\(operation): the client sent plain HTTP to a TLS port; use https:// in its URL")
         }
-        if let alert { return Self.rejection(doing, alert, sentNone, isForServers) }
+        if let alert { return Self.rejection(operation, alert, sentNoCertificate, isServerOnly) }
         if has(SSL_R_NO_SHARED_CIPHER) || has(SSL_R_UNSUPPORTED_PROTOCOL) || has(SSL_R_VERSION_TOO_LOW)
             || has(SSL_R_NO_PROTOCOLS_AVAILABLE) || has(SSL_R_NO_SUITABLE_SIGNATURE_ALGORITHM)
         {
             return TLSError(
                 .nothingInCommon,
-                "\(doing): no TLS version or cipher suite in common; compare --tls-min-version, "
+                "\(operation): no TLS version or cipher suite in common; compare --tls-min-version, "
                     + "--tls-max-version and --cipher-suites with what the other side offers (\(text))")
         }
         if has(SSL_R_PEER_DID_NOT_RETURN_A_CERTIFICATE) {
             return TLSError(
                 .refusedPeer,
-                "\(doing): the client sent no certificate, but one is required; use one "
+                "\(operation): the client sent no certificate, but one is required; use one "
                     + "(etcdctl: --cert and --key) signed by the CA of --trusted-ca-file")
         }
         if has(SSL_R_WRONG_VERSION_NUMBER) || has(SSL_R_PACKET_LENGTH_TOO_LONG) || has(SSL_R_UNEXPECTED_MESSAGE)
             || has(SSL_R_BAD_RECORD_TYPE)
         {
-            return TLSError(.notTLS, "\(doing): the other side does not use TLS (\(text))")
+            return TLSError(.notTLS, "\(operation): the other side does not use TLS (\(text))")
         }
-        return TLSError(.protocolViolation, "\(doing): \(text.isEmpty ? "the connection ended" : text)")
+        return TLSError(.protocolViolation, "\(operation): \(text.isEmpty ? "the connection ended" : text)")
     }
 
     private static func rejection(
-        _ doing: String, _ alert: Int32, _ sentNone: Bool, _ isForServers: Bool
+        _ operation: String, _ alert: Int32, _ sentNoCertificate: Bool, _ isServerOnly: Bool
     ) -> TLSError {
         // Only TLS 1.3 has an alert for a missing certificate. For older versions, servers send one of these.
-        let isMissing = sentNone && [SSL_AD_BAD_CERTIFICATE, SSL_AD_HANDSHAKE_FAILURE].contains(alert)
+        let isMissing = sentNoCertificate && [SSL_AD_BAD_CERTIFICATE, SSL_AD_HANDSHAKE_FAILURE].contains(alert)
         let meaning =
             switch isMissing ? SSL_AD_CERTIFICATE_REQUIRED : alert {
             case SSL_AD_UNKNOWN_CA:
@@ -123,8 +123,8 @@ struct OpenSSLErrors {
             case SSL_AD_DECRYPT_ERROR:
                 "it trusts a CA with the same name as the one that signed our certificate, but a different key; add "
                     + "our CA to its trusted CA file"
-            case SSL_AD_BAD_CERTIFICATE where isForServers,
-                SSL_AD_UNSUPPORTED_CERTIFICATE where isForServers:
+            case SSL_AD_BAD_CERTIFICATE where isServerOnly,
+                SSL_AD_UNSUPPORTED_CERTIFICATE where isServerOnly:
                 "our certificate is only for servers: its extended key usage lacks clientAuth"
             case SSL_AD_BAD_CERTIFICATE, SSL_AD_UNSUPPORTED_CERTIFICATE, SSL_AD_CERTIFICATE_UNKNOWN:
                 "it rejects our certificate: wrong name (SAN), a common name or use that it does not allow, or not signed by "
@@ -135,14 +135,14 @@ struct OpenSSLErrors {
             case SSL_AD_PROTOCOL_VERSION, SSL_AD_HANDSHAKE_FAILURE: "no TLS version or cipher suite in common"
             default: "alert \(alert)"
             }
-        let words = wordsInGo[alert] ?? "alert(\(alert))"
+        let alertName = goAlertNames[alert] ?? "alert(\(alert))"
         return TLSError(
             .refusedByPeer,
-            "\(doing): the other side rejected the connection: \(meaning) (remote error: tls: \(words))")
+            "\(operation): the other side rejected the connection: \(meaning) (remote error: tls: \(alertName))")
     }
 
     /// How Go, and therefore etcd, names the alerts. People search the web for these words.
-    private static let wordsInGo: [Int32: String] = [
+    private static let goAlertNames: [Int32: String] = [
         SSL_AD_HANDSHAKE_FAILURE: "handshake failure", SSL_AD_BAD_CERTIFICATE: "bad certificate",
         SSL_AD_UNSUPPORTED_CERTIFICATE: "unsupported certificate", SSL_AD_CERTIFICATE_REVOKED: "revoked certificate",
         SSL_AD_CERTIFICATE_EXPIRED: "expired certificate", SSL_AD_CERTIFICATE_UNKNOWN: "unknown certificate",

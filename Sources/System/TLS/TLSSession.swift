@@ -42,7 +42,7 @@ package final class TLSSession: @unchecked Sendable {
 
     package private(set) var state = State.handshaking
     private let ssl: OpaquePointer
-    private let loaded: Loaded
+    private let loaded: LoadedContext
     private let rules: TLSPolicy
     private let side: TLSContext.Side
     private let host: String
@@ -56,7 +56,7 @@ package final class TLSSession: @unchecked Sendable {
     private let busy = Atomic(false)
 
     init(
-        _ loaded: Loaded, side: TLSContext.Side, rules: TLSPolicy, host: String,
+        _ loaded: LoadedContext, side: TLSContext.Side, rules: TLSPolicy, host: String,
         problem: @escaping @Sendable (Certificate) -> String?
     ) throws(TLSError) {
         // SAFETY: SSL_new retains the context. The BIO refers to `pipe`, which this session retains until after the SSL
@@ -94,8 +94,8 @@ package final class TLSSession: @unchecked Sendable {
         if unsafe X509_VERIFY_PARAM_set1_ip_asc(parameters, host) == 1 { return }
         OpenSSLErrors.clear()
         unsafe X509_VERIFY_PARAM_set_hostflags(parameters, UInt32(X509_CHECK_FLAG_NEVER_CHECK_SUBJECT))
-        let good = unsafe tls_set_server_name(ssl, host) == 1 && X509_VERIFY_PARAM_set1_host(parameters, host, 0) == 1
-        guard good else { throw TLSError(.badSetting, "\"\(host)\" is not a host name: \(OpenSSLErrors.drain().text)") }
+        let succeeded = unsafe tls_set_server_name(ssl, host) == 1 && X509_VERIFY_PARAM_set1_host(parameters, host, 0) == 1
+        guard succeeded else { throw TLSError(.badSetting, "\"\(host)\" is not a host name: \(OpenSSLErrors.drain().text)") }
     }
 
     // MARK: Bytes in, bytes out
@@ -191,7 +191,7 @@ package final class TLSSession: @unchecked Sendable {
         }
     }
 
-    private func fail(_ doing: String) -> TLSError {
+    private func fail(_ operation: String) -> TLSError {
         state = .failed
         if let rejection {
             OpenSSLErrors.clear()
@@ -201,30 +201,30 @@ package final class TLSSession: @unchecked Sendable {
         let verdict = unsafe SSL_get_verify_result(ssl)
         let errors = OpenSSLErrors.drain()
         if verdict != X509_V_OK, errors.has(SSL_R_CERTIFICATE_VERIFY_FAILED) {
-            return refusedChain(doing, verdict: verdict)
+            return verificationError(operation, verdict: verdict)
         }
-        let sentNone = side == .client && loaded.chain.isEmpty && peerCertificate != nil
-        var isForServers = false
+        let sentNoCertificate = side == .client && loaded.chain.isEmpty && peerCertificate != nil
+        var isServerOnly = false
         if side == .client, !loaded.chain.isEmpty {
             // SAFETY: the session owns the certificate, and this only reads it.
-            isForServers = unsafe X509_check_purpose(SSL_get_certificate(ssl), X509_PURPOSE_SSL_CLIENT, 0) == 0
+            isServerOnly = unsafe X509_check_purpose(SSL_get_certificate(ssl), X509_PURPOSE_SSL_CLIENT, 0) == 0
         }
-        return errors.explained(doing, sentNone: sentNone, isForServers: isForServers)
+        return errors.explained(operation, sentNoCertificate: sentNoCertificate, isServerOnly: isServerOnly)
     }
 
     // MARK: Checking the peer
 
-    private func refusedChain(_ doing: String, verdict: Int) -> TLSError {
+    private func verificationError(_ operation: String, verdict: Int) -> TLSError {
         // SAFETY: the returned string is a constant of the library.
-        let words = unsafe String(cString: X509_verify_cert_error_string(verdict))
-        let other =
+        let reason = unsafe String(cString: X509_verify_cert_error_string(verdict))
+        let subject =
             side == .server ? "the client's certificate" : "the certificate of \(host.isEmpty ? "the server" : host)"
         let meaning =
             switch Int32(verdict) {
             case X509_V_ERR_CERT_HAS_EXPIRED: "it is expired, or this machine's clock is ahead"
             case X509_V_ERR_CERT_NOT_YET_VALID: "it is not valid yet, or this machine's clock is behind"
             case X509_V_ERR_HOSTNAME_MISMATCH, X509_V_ERR_IP_ADDRESS_MISMATCH:
-                wrongName
+                nameMismatchAdvice
             case X509_V_ERR_DEPTH_ZERO_SELF_SIGNED_CERT, X509_V_ERR_SELF_SIGNED_CERT_IN_CHAIN,
                 X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT_LOCALLY, X509_V_ERR_UNABLE_TO_VERIFY_LEAF_SIGNATURE:
                 "no CA in the trusted CA file signed it"
@@ -234,10 +234,10 @@ package final class TLSSession: @unchecked Sendable {
                 "its extended key usage does not allow this use (servers need serverAuth, clients clientAuth)"
             default: "it does not pass OpenSSL's checks"
             }
-        return TLSError(.refusedPeer, "\(doing): \(other) is rejected: \(meaning) (\(words))")
+        return TLSError(.refusedPeer, "\(operation): \(subject) is rejected: \(meaning) (\(reason))")
     }
 
-    private var wrongName: String {
+    private var nameMismatchAdvice: String {
         guard let names = rejectedCertificate?.alternativeNames, !names.isEmpty else {
             return "it has no subject alternative name (SAN), and its common name "
                 + "\(rejectedCertificate?.commonName ?? "") is not used for this check: reissue it with \(host) in its "

@@ -22,7 +22,7 @@ final class Dialer {
     private let source: SocketAddress?
     private let loop: EventLoop
     private unowned let handler: any SocketHandler
-    private let alarm = Deadline()
+    private let nextAttemptTimer = Deadline()
 
     /// Starts connecting to the first address. `handler` gets the events of all attempts, and must call `stop`.
     init(_ addresses: [SocketAddress], from source: SocketAddress?, on loop: EventLoop, handler: any SocketHandler) {
@@ -30,14 +30,14 @@ final class Dialer {
         self.source = source
         self.loop = loop
         self.handler = handler
-        alarm.action = { [unowned self] in tryNext() }
+        nextAttemptTimer.action = { [unowned self] in tryNext() }
         tryNext()
     }
 
     private func tryNext() {
         guard let address = untried.popFirst() else { return }
         attempts.append(Socket.connect(to: address, from: source, on: loop, handler: handler))
-        if !untried.isEmpty { loop.deadlines.arm(alarm, after: Self.headStart) }
+        if !untried.isEmpty { loop.deadlines.arm(nextAttemptTimer, after: Self.headStart) }
     }
 
     /// Moves on from a socket that couldn't connect. Returns one that's still trying, or nil if all have failed.
@@ -49,7 +49,7 @@ final class Dialer {
 
     /// Closes all other attempts without notifying the handler.
     func stop(keeping kept: Socket) {
-        loop.deadlines?.cancel(alarm)
+        loop.deadlines?.cancel(nextAttemptTimer)
         for socket in attempts where socket !== kept {
             socket.handler = nil
             socket.close()

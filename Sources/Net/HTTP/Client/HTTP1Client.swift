@@ -48,7 +48,7 @@ package enum HTTP1Body: Sendable {
 
 package final class HTTP1ClientConnection {
     /// When the silence limit is reached, the connection is checked once more after this time (`watchForSilence`).
-    private static let secondCheck: UInt64 = 20_000_000
+    private static let recheckDelay: UInt64 = 20_000_000
 
     private var transport: Transport!
     private var handler: (any HTTP1ResponseHandler)?
@@ -61,7 +61,7 @@ package final class HTTP1ClientConnection {
     private var inBody = false
     private var sendsChunks = false
     private var hasSentAll = true
-    private var isHead = false
+    private var isHeadRequest = false
     private var keepsAlive = true
     private var isOpen = true
     private var closeReason: String?
@@ -110,7 +110,7 @@ package final class HTTP1ClientConnection {
         precondition(self.handler == nil, "a connection handles one request at a time")
         guard isOpen else { return handler.responseFailed(self, reason: closeReason ?? "the connection is closed") }
         self.handler = handler
-        isHead = method == "HEAD"
+        isHeadRequest = method == "HEAD"
         finder = HTTP1HeadFinder()
         head = HTTP1Head()
         chunks = nil
@@ -182,12 +182,12 @@ package final class HTTP1ClientConnection {
         }
         if watchdog.action == nil { watchdog.action = { [unowned self] in watchForSilence() } }
         isOverdue = silence >= limit
-        loop.deadlines.arm(watchdog, after: isOverdue ? Self.secondCheck : limit - silence)
+        loop.deadlines.arm(watchdog, after: isOverdue ? Self.recheckDelay : limit - silence)
     }
 
     // MARK: The response
 
-    private func work() throws(HTTP1Error) {
+    private func processInput() throws(HTTP1Error) {
         while let handler, isOpen {
             if !inBody {
                 guard let end = try finder.end(in: input.view, limit: 64 * 1024) else { return }
@@ -212,7 +212,7 @@ package final class HTTP1ClientConnection {
         keepsAlive = head.keepsAlive
         chunks = nil
         bodyLeft = 0
-        guard !isHead, head.status != 204, head.status != 304 else { return }
+        guard !isHeadRequest, head.status != 204, head.status != 304 else { return }
         switch head.framing {
         case .chunked: chunks = ChunkDecoder()
         case .length(let length): bodyLeft = length
@@ -271,7 +271,7 @@ extension HTTP1ClientConnection: TransportHandler {
             var rest = bytes
             if inBody, input.isEmpty, let handler { rest = rest.dropFirst(try readBody(rest, handler)) }
             input.append(rest)
-            try work()
+            try processInput()
         } catch {
             fail("the server's response is malformed: \(error.reason)")
             transport.close()

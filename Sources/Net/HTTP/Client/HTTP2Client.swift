@@ -123,7 +123,7 @@ package final class HTTP2ClientConnection {
         transport.loop.deadlines.arm(watchdog, after: pingedAt == nil ? keepalive.time : keepalive.timeout)
     }
 
-    private func check() {
+    private func checkKeepalive() {
         guard let keepalive, stage == .ready || stage == .draining else { return }
         let now = transport.loop.now
         if let pingedAt {
@@ -157,7 +157,7 @@ extension HTTP2ClientConnection: TransportHandler {
 
     private func becomeReady() {
         stage = .ready
-        watchdog.action = { [unowned self] in check() }
+        watchdog.action = { [unowned self] in checkKeepalive() }
         transport.loop.deadlines.cancel(watchdog)
         rearm()
         delegate?.clientReady(self)

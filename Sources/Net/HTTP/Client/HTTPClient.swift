@@ -144,9 +144,9 @@ package final class HTTPClient {
         private var done: ((HTTPReply) -> Void)?
         private var connection: HTTP1ClientConnection?
         private var head: HeaderList?
-        private var gathered = ByteBuffer()
+        private var responseBody = ByteBuffer()
         private var mayRepeat: Bool
-        private let alarm = Deadline()
+        private let timeoutTimer = Deadline()
 
         init(
             _ client: HTTPClient, _ method: String, _ target: String, _ fields: [(String, String)], _ body: ByteSlice?,
@@ -163,12 +163,12 @@ package final class HTTPClient {
 
         func arm(_ loop: EventLoop, _ timeout: UInt64) {
             // The closure retains this object until `finish` releases the closure.
-            alarm.action = { [self] in
+            timeoutTimer.action = { [self] in
                 if connection?.hasServed == true { client.closeIdleConnections() }
                 finish(.failed("no response to \(method) \(target) within \(timeout / 1_000_000) ms"))
                 connection?.close()
             }
-            loop.deadlines.arm(alarm, after: timeout)
+            loop.deadlines.arm(timeoutTimer, after: timeout)
         }
 
         func begin(fresh: Bool) {
@@ -192,8 +192,8 @@ package final class HTTPClient {
         func response(_ connection: HTTP1ClientConnection, head: HeaderList) { self.head = head }
 
         func response(_ connection: HTTP1ClientConnection, body bytes: ByteView) {
-            gathered.append(bytes)
-            if gathered.count > client.maxBodyBytes {
+            responseBody.append(bytes)
+            if responseBody.count > client.maxBodyBytes {
                 finish(.failed("the response to \(method) \(target) exceeds \(client.maxBodyBytes) bytes"))
                 connection.close()
             }
@@ -202,7 +202,7 @@ package final class HTTPClient {
         func responseEnded(_ connection: HTTP1ClientConnection) {
             client.returnToPool(connection)
             let status = head?[":status"]?.decimal ?? 0
-            finish(.reply(status: status, fields: head ?? HeaderList(), body: gathered.slice()))
+            finish(.reply(status: status, fields: head ?? HeaderList(), body: responseBody.slice()))
         }
 
         func responseFailed(_ connection: HTTP1ClientConnection, reason: String) {
@@ -213,8 +213,8 @@ package final class HTTPClient {
         }
 
         private func finish(_ reply: HTTPReply) {
-            client.loop.deadlines?.cancel(alarm)
-            alarm.action = nil
+            client.loop.deadlines?.cancel(timeoutTimer)
+            timeoutTimer.action = nil
             let done = self.done
             self.done = nil
             done?(reply)

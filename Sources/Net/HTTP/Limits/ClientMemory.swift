@@ -58,18 +58,18 @@ package final class ClientMemory {
     private var accounts: [Int: MemoryAccount] = [:]
     private var lastNumber = 0
     /// The part of `used` that belongs to closed connections, and will be free soon.
-    private var leaving = 0
+    private var closingBytes = 0
     /// The accounts with waiting work, in the order in which they are served.
     private var waiting = Queue<MemoryAccount>()
     private var lastQueuePosition = 0
-    private let alarm = Deadline()
+    private let wakeTimer = Deadline()
     private let nextCheck = Deadline()
     private var reportedAt: [PressureAction: UInt64] = [:]
 
     package init(limit: Int = 1 << 30, on loop: EventLoop) {
         self.limit = limit
         self.loop = loop
-        alarm.action = { [weak self] in
+        wakeTimer.action = { [weak self] in
             if let self { self.loop.admit(for: self) { self.serveWaiting() } }
         }
         nextCheck.action = { [weak self] in self?.check() }
@@ -81,7 +81,7 @@ package final class ClientMemory {
     package var reservable: Int { limit - limit / 4 }
 
     /// What is used, and will not be free soon.
-    var retainedBytes: Int { used - leaving }
+    var retainedBytes: Int { used - closingBytes }
 
     /// M1. The events of one connection may take half of the space.
     func admits(_ bytes: Int, as use: MemoryUse, for account: MemoryAccount) -> Bool {
@@ -135,13 +135,13 @@ package final class ClientMemory {
 
     func close(_ account: MemoryAccount) {
         accounts[account.number] = nil
-        leaving += account.total
+        closingBytes += account.total
     }
 
     /// `bytes` is negative for memory that was released.
-    func add(_ bytes: Int, for use: MemoryUse, isLeaving: Bool) {
+    func add(_ bytes: Int, for use: MemoryUse, isClosing: Bool) {
         held[use] += bytes
-        if isLeaving { leaving += bytes }
+        if isClosing { closingBytes += bytes }
         add(bytes)
     }
 
@@ -152,11 +152,11 @@ package final class ClientMemory {
         if bytes < 0, !waiting.isEmpty { wakeSoon() }
     }
 
-    func count(_ measure: PressureAction, _ account: MemoryAccount) {
-        counts[measure, default: 0] += 1
-        if let last = reportedAt[measure], loop.now - last < 10_000_000_000 { return }
-        reportedAt[measure] = loop.now
-        report?(measure, account)
+    func count(_ action: PressureAction, _ account: MemoryAccount) {
+        counts[action, default: 0] += 1
+        if let last = reportedAt[action], loop.now - last < 10_000_000_000 { return }
+        reportedAt[action] = loop.now
+        report?(action, account)
     }
 
     // MARK: Waiting
@@ -175,13 +175,13 @@ package final class ClientMemory {
     /// Call this after slow connections were closed. Thousands more of their kind may be waiting, and a client that has
     /// just arrived would otherwise wait until each of them has had its two seconds.
     func serveNewestFirst() {
-        var line: [MemoryAccount] = []
-        while let account = waiting.popFirst() { line.append(account) }
-        for account in line.sorted(by: { $0.queuePosition > $1.queuePosition }) { waiting.append(account) }
+        var queued: [MemoryAccount] = []
+        while let account = waiting.popFirst() { queued.append(account) }
+        for account in queued.sorted(by: { $0.queuePosition > $1.queuePosition }) { waiting.append(account) }
     }
 
     /// Memory is released in the middle of other work, so the waiting work begins in a later turn.
-    func wakeSoon() { if !alarm.isArmed { loop.deadlines?.arm(alarm, after: 0) } }
+    func wakeSoon() { if !wakeTimer.isArmed { loop.deadlines?.arm(wakeTimer, after: 0) } }
 
     /// Lets the connections take turns, until none of them can begin anything or the turn has done enough.
     private func serveWaiting() {

@@ -55,7 +55,7 @@ package final class MemoryAccount {
     private var next: HTTPExchange?
     private var later = Queue<HTTPExchange>()
     /// Whether `memory` knows that something waits here.
-    private var isInLine = false
+    private var isQueued = false
 
     init(number: Int, _ socket: Socket, in memory: ClientMemory) {
         self.number = number
@@ -69,7 +69,7 @@ package final class MemoryAccount {
     fileprivate func add(_ bytes: Int, for use: MemoryUse) {
         held[use] += bytes
         total += bytes
-        memory.add(bytes, for: use, isLeaving: isClosed)
+        memory.add(bytes, for: use, isClosing: isClosed)
     }
 
     /// Whether the connection must be refused further memory (M2). Each `true` is counted as a refusal.
@@ -88,8 +88,8 @@ package final class MemoryAccount {
 
     /// What the client is responsible for (M4). It cannot read a response that the server is still preparing.
     var bytesAwaitingClient: Int {
-        let most = max(total, undrainedEventBytes)
-        return most > held[.requests] && hasOutput() ? most : held[.requests]
+        let outstanding = max(total, undrainedEventBytes)
+        return outstanding > held[.requests] && hasOutput() ? outstanding : held[.requests]
     }
 
     /// Closes the connection at once. It may be closed already.
@@ -113,8 +113,8 @@ package final class MemoryAccount {
         guard !isClosed else { return }
         if next == nil { next = exchange } else { later.append(exchange) }
         memory.count(.waited, self)
-        if !isInLine { memory.wait(self) }
-        isInLine = true
+        if !isQueued { memory.wait(self) }
+        isQueued = true
     }
 
     /// Begins the first waiting work if it fits, and returns whether it has.
@@ -128,8 +128,8 @@ package final class MemoryAccount {
     }
 
     func staysQueued() -> Bool {
-        isInLine = next != nil
-        return isInLine
+        isQueued = next != nil
+        return isQueued
     }
 }
 
@@ -143,10 +143,10 @@ struct MemoryCharge: ~Copyable {
     subscript(use: MemoryUse) -> Int {
         get { held[use] }
         set {
-            let more = newValue - held[use]
-            guard more != 0 else { return }
+            let delta = newValue - held[use]
+            guard delta != 0 else { return }
             held[use] = newValue
-            account.add(more, for: use)
+            account.add(delta, for: use)
         }
     }
 

@@ -64,10 +64,10 @@ struct MemoryPressure {
 extension ClientMemory {
     /// The three steps above.
     func relievePressure() {
-        let all = openAccounts.map { (account: $0, bytes: $0.bytesAwaitingClient) }
-        for (account, bytes) in all { account.transferRate.check(holding: bytes) }
+        let usage = openAccounts.map { (account: $0, bytes: $0.bytesAwaitingClient) }
+        for (account, bytes) in usage { account.transferRate.check(holding: bytes) }
 
-        let first = all.lazy.map(\.account).filter(isStarved).min { $0.queuePosition < $1.queuePosition }
+        let first = usage.lazy.map(\.account).filter(isStarved).min { $0.queuePosition < $1.queuePosition }
         let wanted = first?.wantedBytes ?? 0
         // Work that needs most of the budget must not stop all other work.
         pressure.promise(min(wanted, limit / 8), to: first)
@@ -76,7 +76,7 @@ extension ClientMemory {
         }
         pressure.checks += 1
 
-        let holders = all.sorted { ($0.bytes, $0.account.number) > ($1.bytes, $1.account.number) }
+        let holders = usage.sorted { ($0.bytes, $0.account.number) > ($1.bytes, $1.account.number) }
         if closeSlow(holders.filter(\.account.transferRate.isSlow)) { return serveNewestFirst() }
         guard pressure.checks >= 20, let largest = holders.first, largest.bytes > max(wanted, Self.smallUsageBytes)
         else {

@@ -62,7 +62,7 @@ final class HTTP1ServerConnection: ExchangeCarrier {
     private var isEnded = false
     /// Whether the client has closed its sending side.
     private var clientEnded = false
-    private var isWorking = false
+    private var isProcessing = false
     /// Bytes of the body that the service has received but not processed yet (`holdsBody`).
     private var heldBytes = 0
     /// The beginning of the current time limit: when the client last sent something, when the last response was
@@ -87,16 +87,16 @@ final class HTTP1ServerConnection: ExchangeCarrier {
         progressAt = info.loop.now
         if input.isEmpty, exchange == nil { headBeganAt = progressAt }
         input.append(bytes)
-        work()
+        processInput()
         throttle()
     }
 
     /// Processes as much of the input as possible. A service may respond immediately, which calls this method again;
-    /// `isWorking` prevents the recursion.
-    private func work() {
-        guard !isWorking else { return }
-        isWorking = true
-        defer { isWorking = false }
+    /// `isProcessing` prevents the recursion.
+    private func processInput() {
+        guard !isProcessing else { return }
+        isProcessing = true
+        defer { isProcessing = false }
         do throws(HTTP1Error) {
             while !isEnded, try parseMore() {}
         } catch {
@@ -184,7 +184,7 @@ final class HTTP1ServerConnection: ExchangeCarrier {
         // The client could not send while the service was busy, so its time limit begins now.
         progressAt = info.loop.now
         if exchange === self.exchange {
-            work()
+            processInput()
             throttle()
         }
     }
@@ -333,7 +333,7 @@ final class HTTP1ServerConnection: ExchangeCarrier {
             closesAfter = true
             abandonsBody = true
         }
-        work()
+        processInput()
         throttle()
     }
 
@@ -411,13 +411,13 @@ final class HTTP1ServerConnection: ExchangeCarrier {
         if exchange == nil {
             if !input.isEmpty, now - progressAt > limits.headTime || now - headBeganAt > limits.wholeHeadTime {
                 reject(HTTP1Error(status: 408, reason: "the request's head did not arrive in time"))
-                owner.counts(.headTime)
+                owner.count(.headTime)
             } else if input.isEmpty, now - progressAt > limits.idleTime {
-                owner.counts(.idleTime)
+                owner.count(.idleTime)
                 end()
             }
         } else if !bodyIsRead, !isSwitched, heldBytes == 0, now - progressAt > limits.bodyTime {
-            owner.counts(.bodyTime)
+            owner.count(.bodyTime)
             reject(HTTP1Error(status: 408, reason: "the request's body did not arrive in time"))
         }
     }

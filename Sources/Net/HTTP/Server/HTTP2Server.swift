@@ -157,7 +157,7 @@ final class HTTP2ServerConnection {
         }
         if session.openStreams == 0 { session.trim() }
         if session.openStreams == 0, now - max(idleSince, receivedAt) > limits.idleTime {
-            owner.counts(.idleTime)
+            owner.count(.idleTime)
             session.goAway(.noError)
             return owner.finish()
         }
@@ -182,10 +182,10 @@ final class HTTP2ServerConnection {
     /// Closes the connection because it reached a limit: sends a GOAWAY with `code` and `debug`, counts the limit and
     /// reports it.
     private func end(
-        _ limit: HTTPLimit, _ what: String, _ debug: StaticString, _ code: HTTP2ErrorCode = .enhanceYourCalm
+        _ limit: HTTPLimit, _ explanation: String, _ debug: StaticString, _ code: HTTP2ErrorCode = .enhanceYourCalm
     ) {
         guard !session.isAborted else { return }
-        owner.reached(limit, "\(what); closed with \(code)")
+        owner.reached(limit, "\(explanation); closed with \(code)")
         session.abort(code, debug: debug)
         owner.finish()
     }

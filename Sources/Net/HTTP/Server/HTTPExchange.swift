@@ -49,7 +49,7 @@ package final class HTTPExchange {
         self.connection = connection
         version = .http2
         charge = MemoryCharge(on: connection.account)
-        charge[.requests] = ownBytes
+        charge[.requests] = overheadBytes
     }
 
     /// An exchange without an HTTP/2 stream. Does not retain its carrier.
@@ -103,7 +103,7 @@ package final class HTTPExchange {
     // MARK: Memory
 
     /// The head, and the objects of a stream. Other exchanges are few.
-    private var ownBytes: Int { stream == nil ? 0 : 1024 + head.listBytes }
+    private var overheadBytes: Int { stream == nil ? 0 : 1024 + head.listBytes }
 
     /// Whether the response goes to a caller in this process, which needs each message whole.
     package var isLocal: Bool { stream == nil && version == .http2 }
@@ -116,7 +116,7 @@ package final class HTTPExchange {
 
     private func recount(_ use: MemoryUse) {
         let buffer = use == outputUse ? stream?.bufferBytes ?? 0 : 0
-        charge[use] = max(held[use], buffer) + (use == .requests ? ownBytes : 0)
+        charge[use] = max(held[use], buffer) + (use == .requests ? overheadBytes : 0)
     }
 
     /// Holds `bytes` and calls `begin`, now or when the memory is free, unless the exchange ends first. Returns false if

@@ -51,7 +51,7 @@ package final class HTTPServer {
     /// How many connections each host has. Clients on a Unix socket have no host.
     private var countsByHost: [String?: Int] = [:]
     private var whenEnded: (() -> Void)?
-    private let grace = Deadline()
+    private let graceTimer = Deadline()
 
     /// Without `memory`, the server has a budget of its own.
     package init(
@@ -114,14 +114,14 @@ package final class HTTPServer {
 
     /// Closes the newest connection of the host that has the most, if `host` has less than an equal share.
     private func makeRoom(for host: String?) -> Bool {
-        let own = countsByHost[host, default: 0]
-        guard own < limits.connections / (countsByHost.count + 1) else { return false }
+        let hostCount = countsByHost[host, default: 0]
+        guard hostCount < limits.connections / (countsByHost.count + 1) else { return false }
         let candidates = connections.values.lazy.map(\.account).filter { !$0.isClosed }
-        let most = countsByHost.values.max() ?? 0
-        let hosts = Set(countsByHost.filter { $0.value == most }.keys)
+        let highestCount = countsByHost.values.max() ?? 0
+        let hosts = Set(countsByHost.filter { $0.value == highestCount }.keys)
         guard let newest = candidates.filter({ hosts.contains($0.peer.host) }).max(by: { $0.number < $1.number })
         else { return false }
-        reached(.connections, newest.peer, "has \(most) of \(limits.connections) connections; closed one")
+        reached(.connections, newest.peer, "has \(highestCount) of \(limits.connections) connections; closed one")
         newest.closeConnection()
         return true
     }
@@ -150,8 +150,8 @@ package final class HTTPServer {
         whenEnded = ended
         guard !connections.isEmpty else { return reportEnd() }
         for connection in connections.values { connection.drain() }
-        grace.action = { [weak self] in self?.closeAll() }
-        loop.deadlines.arm(grace, after: nanoseconds)
+        graceTimer.action = { [weak self] in self?.closeAll() }
+        loop.deadlines.arm(graceTimer, after: nanoseconds)
     }
 
     private func stopListening() {
@@ -166,7 +166,7 @@ package final class HTTPServer {
     }
 
     private func reportEnd() {
-        loop.deadlines.cancel(grace)
+        loop.deadlines.cancel(graceTimer)
         let ended = whenEnded
         whenEnded = nil
         ended?()

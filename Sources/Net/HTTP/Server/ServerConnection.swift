@@ -68,7 +68,7 @@ final class ServerConnection {
     func finish() { transport.finish() }
     func close() { transport.close() }
     func countRequest() { server.counters.requests += 1 }
-    func counts(_ limit: HTTPLimit) { server.count(limit) }
+    func count(_ limit: HTTPLimit) { server.count(limit) }
 
     /// Counts a limit that this client has reached, and reports it to the operator.
     func reached(_ limit: HTTPLimit, _ explanation: String) {
@@ -107,7 +107,7 @@ final class ServerConnection {
 
     // MARK: The first bytes
 
-    private func decide(_ bytes: ByteView) {
+    private func detectProtocol(_ bytes: ByteView) {
         firstBytes += bytes.array
         let common = min(firstBytes.count, Self.preface.count)
         if firstBytes[..<common] == Self.preface[..<common] {
@@ -137,7 +137,7 @@ extension ServerConnection: TransportHandler {
     func transport(_ transport: Transport, received bytes: ByteView) {
         server.counters.receivedBytes &+= UInt64(bytes.count)
         account.transferRate.transferredBytes &+= bytes.count
-        if isUndecided { return decide(bytes) }
+        if isUndecided { return detectProtocol(bytes) }
         http2?.receive(bytes)
         http1?.receive(bytes)
     }

@@ -150,25 +150,25 @@ package struct WebSocketReader: ~Copyable {
         let isLast = bytes[0] & 0x80 != 0
         var length = UInt64(bytes[1] & 0x7F)
         if frame.isControl, !isLast || length > 125 { throw .violation("a control frame is too long or split") }
-        var start = 2
+        var keyStart = 2
         if length == 126 {
             guard bytes.count >= 4 else { return nil }
             length = UInt64(bytes.bigEndian(at: 2, as: UInt16.self))
-            start = 4
+            keyStart = 4
         } else if length == 127 {
             guard bytes.count >= 10 else { return nil }
             length = bytes.bigEndian(at: 2)
-            start = 10
+            keyStart = 10
         }
         // HTTP-W1. The length of a control frame was checked above.
         if !frame.isControl, length > UInt64(limit - message.count) {
             throw WebSocketCloseReason(code: 1009, reason: "the message exceeds \(limit) bytes")
         }
-        let end = start + 4 + Int(length)
+        let end = keyStart + 4 + Int(length)
         guard bytes.count >= end else { return nil }
         var payload = [UInt8](repeating: 0, count: Int(length))
         for position in payload.indices {
-            payload[position] = bytes[start + 4 + position] ^ bytes[start + (position & 3)]
+            payload[position] = bytes[keyStart + 4 + position] ^ bytes[keyStart + (position & 3)]
         }
         input.consume(end)
         return (frame, isLast, ByteSlice(payload))
