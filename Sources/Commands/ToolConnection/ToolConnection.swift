@@ -81,6 +81,10 @@ package struct Connection {
 }
 
 extension ClientSettings {
+    /// gRPC's default connect timeout and minimum keepalive interval, in nanoseconds.
+    private static let defaultDialTimeout: UInt64 = 20_000_000_000
+    private static let minimumKeepaliveTime: UInt64 = 10_000_000_000
+
     package init(_ invocation: Invocation) throws(CommandFailure) {
         self.init(endpoints: invocation.list("endpoints"))
         for name in ["cert", "key", "cacert"] where invocation.isGiven(name) && invocation[name].isEmpty {
@@ -97,12 +101,12 @@ extension ClientSettings {
 
         // As in etcd's etcdctl, 0 selects gRPC's default timeout.
         let dialTimeout = invocation.duration("dial-timeout")
-        connectTimeout = dialTimeout > 0 ? dialTimeout : 20_000_000_000
+        connectTimeout = dialTimeout > 0 ? dialTimeout : Self.defaultDialTimeout
 
         // Like gRPC, send keepalive pings at least 10 seconds apart. The server disconnects clients that ping too
         // often.
         keepalive = ClientKeepalive(
-            time: max(10_000_000_000, invocation.duration("keepalive-time")),
+            time: max(Self.minimumKeepaliveTime, invocation.duration("keepalive-time")),
             timeout: invocation.duration("keepalive-timeout"))
         try limitSizes(invocation)
         if !invocation["auth-jwt-token"].isEmpty {

@@ -45,6 +45,9 @@ extension GRPCClientHandler {
 }
 
 package final class GRPCClientCall {
+    /// The most request data that we keep for resending, in case the server refuses the stream.
+    private static let maxResendBytes = 64 * 1024
+
     /// Whether a server may have processed the call: it was sent on a connection, and the server did not refuse the
     /// stream.
     package private(set) var reachedServer = false
@@ -90,9 +93,11 @@ package final class GRPCClientCall {
         deadline = timeout.map { channel.loop.now &+ $0 }
         guard let timeout else { return }
         let deadlineTimer = Deadline { [unowned self] in
-            let reason = self.channel?.lastConnectionError
-            let text = stream == nil ? reason.map { "context deadline exceeded: latest connection error: \($0)" } : nil
-            end(GRPCStatus(.deadlineExceeded, text ?? "context deadline exceeded"), trailers: nil, reset: .cancel)
+            var message = "context deadline exceeded"
+            if stream == nil, let reason = self.channel?.lastConnectionError {
+                message += ": latest connection error: \(reason)"
+            }
+            end(GRPCStatus(.deadlineExceeded, message), trailers: nil, reset: .cancel)
         }
         self.deadlineTimer = deadlineTimer
         channel.loop.deadlines.arm(deadlineTimer, after: timeout)
@@ -177,9 +182,7 @@ package final class GRPCClientCall {
             return fail(GRPCStatus(.unavailable, error.reason))
         }
         if !unsent.isEmpty { stream?.send(unsent.view) }
-        // The server may still refuse the stream, and then the messages are sent again. Large ones are not kept for
-        // that.
-        if unsent.count > 64 * 1024 {
+        if unsent.count > Self.maxResendBytes {
             unsent = ByteBuffer()
             canSendAgain = false
         }
@@ -231,6 +234,7 @@ extension GRPCClientCall: HTTP2StreamHandler {
             handler?.call(self, received: message)
             return
         }
+
         var working = GRPCDeframer(limit: 0, encoding: .identity)
         swap(&working, &deframer)
         do throws(GRPCStatus) {

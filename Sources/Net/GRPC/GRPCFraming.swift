@@ -24,6 +24,9 @@ package import Bytes
 internal import HTTP2Session
 internal import Zlib
 
+/// The size of a message's prefix: the compression flag and the 32-bit length.
+private let prefixBytes = 5
+
 /// How messages are compressed.
 package enum GRPCEncoding: Sendable {
     /// Not compressed.
@@ -43,10 +46,14 @@ package enum GRPCEncoding: Sendable {
 
 /// Extracts the messages from a body that arrives in parts.
 package struct GRPCDeframer: ~Copyable {
+    /// How much we allocate up front for a split message. Beyond that, the buffer only grows as bytes arrive.
+    private static let maxPreallocatedBytes = 64 * 1024
+
     private let limit: Int
     private let encoding: GRPCEncoding
     private var partial = ByteBuffer()
-    private var needed = 5
+    /// The size that `partial` has to reach: first just the prefix, then the prefix and the message.
+    private var needed = prefixBytes
 
     /// `limit` is the maximum size of a message after decompression, in bytes.
     package init(limit: Int, encoding: GRPCEncoding) {
@@ -58,7 +65,7 @@ package struct GRPCDeframer: ~Copyable {
     package var heldBytes: Int { partial.count }
 
     /// The size that this message will have. Nil until its prefix is complete.
-    var expectedBytes: Int? { partial.count >= 5 ? needed - 5 : nil }
+    var expectedBytes: Int? { partial.count >= prefixBytes ? needed - prefixBytes : nil }
 
     /// Whether the received bytes end in the middle of a message.
     package var isMidMessage: Bool { !partial.isEmpty }
@@ -66,10 +73,10 @@ package struct GRPCDeframer: ~Copyable {
     /// If `bytes` consists of exactly one uncompressed message, returns that message. This is the case for nearly all
     /// requests.
     package func single(in bytes: ByteView) -> ByteView? {
-        guard bytes.count >= 5, bytes[0] == 0, partial.isEmpty, bytes.count - 5 <= limit,
-            Int(bytes.bigEndian(at: 1, as: UInt32.self)) == bytes.count - 5
+        guard bytes.count >= prefixBytes, bytes[0] == 0, partial.isEmpty, bytes.count - prefixBytes <= limit,
+            Int(bytes.bigEndian(at: 1, as: UInt32.self)) == bytes.count - prefixBytes
         else { return nil }
-        return bytes.dropFirst(5)
+        return bytes.dropFirst(prefixBytes)
     }
 
     /// Processes `bytes` and calls `body` for each complete message. The message is valid until `body` returns. If
@@ -79,31 +86,32 @@ package struct GRPCDeframer: ~Copyable {
         while true {
             if partial.isEmpty {
                 // The common case: the complete message is in `rest`.
-                guard rest.count >= 5 else { break }
+                guard rest.count >= prefixBytes else { break }
                 let length = try lengthOf(rest)
-                guard rest.count - 5 >= length else { break }
+                guard rest.count - prefixBytes >= length else { break }
                 let isCompressed = rest[0] == 1
-                let message = rest[5..<(5 + length)]
-                rest = rest.dropFirst(5 + length)
+                let message = rest[prefixBytes..<(prefixBytes + length)]
+                rest = rest.dropFirst(prefixBytes + length)
                 guard try deliver(message, isCompressed: isCompressed, body) else { return }
             } else {
                 let part = rest.prefix(min(rest.count, needed - partial.count))
                 partial.append(part)
                 rest = rest.dropFirst(part.count)
                 guard partial.count == needed else { return }
-                if needed == 5 {
-                    needed = 5 + (try lengthOf(partial.view))
-                    if needed > 5 { continue }
+                if needed == prefixBytes {
+                    needed = prefixBytes + (try lengthOf(partial.view))
+                    if needed > prefixBytes { continue }
                 }
                 let whole = partial.slice()
                 partial = ByteBuffer()
-                needed = 5
-                guard try deliver(whole.view.dropFirst(5), isCompressed: whole[0] == 1, body) else { return }
+                needed = prefixBytes
+                guard try deliver(whole.view.dropFirst(prefixBytes), isCompressed: whole[0] == 1, body) else { return }
             }
         }
+
         guard !rest.isEmpty else { return }
-        needed = rest.count >= 5 ? 5 + (try lengthOf(rest)) : 5
-        partial.reserve(min(needed, 64 * 1024))
+        needed = rest.count >= prefixBytes ? prefixBytes + (try lengthOf(rest)) : prefixBytes
+        partial.reserve(min(needed, Self.maxPreallocatedBytes))
         partial.append(rest)
     }
 

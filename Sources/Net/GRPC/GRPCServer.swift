@@ -59,7 +59,8 @@ package final class GRPCMethod {
     /// The number of calls that ended with the status OK.
     package internal(set) var succeeded: UInt64 = 0
     /// The number of messages received from clients, and sent to them.
-    package internal(set) var (received, sent): (UInt64, UInt64) = (0, 0)
+    package internal(set) var received: UInt64 = 0
+    package internal(set) var sent: UInt64 = 0
     /// The number of calls that ended with another status.
     package internal(set) var failed: [GRPCCode: UInt64] = [:]
 
@@ -98,6 +99,7 @@ package final class GRPCServer: HTTPService {
     /// that state none, and for all versions beyond the limit.
     package private(set) var clientVersions = ["unknown"]
     static let clientVersionLimit = 8
+    private static let maxClientVersionBytes = 16
     let options: Options
     /// The methods by path. Each key is a view of `GRPCMethod.path`, which exists as long as the method and never
     /// changes.
@@ -163,6 +165,7 @@ package final class GRPCServer: HTTPService {
         var timeout: ByteView?
         var encoding: ByteView?
         var version: ByteView?
+
         // A single pass over the fields finds everything that is needed.
         for field in exchange.head {
             switch field.name.count {
@@ -176,6 +179,7 @@ package final class GRPCServer: HTTPService {
             default: break
             }
         }
+
         guard isGRPC, exchange.version == .http2 else { return serveOther(exchange, isGRPC: isGRPC) }
         guard isPost else { return exchange.respond(405, [("allow", "POST")]) }
         guard let method = methods[path] else { return reject(exchange, unknownMethodStatus(path)) }
@@ -192,6 +196,7 @@ package final class GRPCServer: HTTPService {
                 exchange,
                 GRPCStatus(.unimplemented, "grpc: Decompressor is not installed for grpc-encoding \"\(name)\""))
         }
+
         let versionIndex = position(ofClientVersion: version)
         if exchange.head.isRepeated {
             exchange.head.reading = ParsedHead(
@@ -204,7 +209,9 @@ package final class GRPCServer: HTTPService {
     private func position(ofClientVersion version: ByteView?) -> Int {
         guard let text = version?.lossyText else { return 0 }
         if let position = clientVersions.firstIndex(of: text) { return position }
-        let isValid = text.utf8.count <= 16 && text.allSatisfy { $0.isLetter || $0.isNumber || $0 == "." || $0 == "-" }
+        let isValid =
+            text.utf8.count <= Self.maxClientVersionBytes
+            && text.allSatisfy { $0.isLetter || $0.isNumber || $0 == "." || $0 == "-" }
         guard isValid, clientVersions.count < Self.clientVersionLimit else { return 0 }
         clientVersions.append(text)
         return clientVersions.count - 1
@@ -220,8 +227,10 @@ package final class GRPCServer: HTTPService {
     }
 
     private static func isGRPC(_ type: ByteView) -> Bool {
-        guard type.count >= 16, type.prefix(16).equals("application/grpc") else { return false }
-        return type.count == 16 || type[16] == UInt8(ascii: "+") || type[16] == UInt8(ascii: ";")
+        let prefix: StaticString = "application/grpc"
+        let length = prefix.utf8CodeUnitCount
+        guard type.count >= length, type.prefix(length).equals(prefix) else { return false }
+        return type.count == length || type[length] == UInt8(ascii: "+") || type[length] == UInt8(ascii: ";")
     }
 
     private func serveOther(_ exchange: HTTPExchange, isGRPC: Bool) {

@@ -35,6 +35,8 @@ package final class GRPCServerCall {
         $0.append("grpc-status", literal: "0")
         $0.append("grpc-message", literal: "")
     }
+    /// Requests up to this size are covered by the fixed amount of memory that's charged for each stream.
+    private static let smallRequestBytes = 512
 
     /// The HTTP request and response of this call.
     package let exchange: HTTPExchange
@@ -135,7 +137,8 @@ package final class GRPCServerCall {
         // Compression is optional for each message, so a busy turn leaves it out.
         let encoding = encoding == .gzip && exchange.connection.loop.admitsWork ? encoding : .identity
         let limit = server.options.maxSendBytes
-        var (length, failure): (Int, GRPCStatus?) = (0, nil)
+        var length = 0
+        var failure: GRPCStatus?
         exchange.send {
             let start = $0.count
             do throws(GRPCStatus) {
@@ -288,6 +291,7 @@ extension GRPCServerCall: HTTPReceiver {
         guard !isEnded else { return }
         swap(&working, &deframer)
         if deframer.isMidMessage || !method.takesOneMessage { holdRequest(deframer.heldBytes) }
+
         // Only an incomplete message is certain not to have been executed.
         let mayRefuse = deframer.isMidMessage && (messageCount == 0 || !method.takesOneMessage)
         if mayRefuse, exchange.isRefusedMemory() { finish(.tooManyRequests) }
@@ -325,8 +329,8 @@ extension GRPCServerCall: HTTPReceiver {
         if method.takesOneMessage, messageCount > 1 {
             return finish(GRPCStatus(.internal, "a second message for a call that takes one"))
         }
-        // The handler keeps a copy until it responds. A short one is included in the cost of the stream.
-        if method.takesOneMessage, message.count > 512 { holdRequest(message.count) }
+        // The handler keeps a copy until it responds, which counts toward the client's memory budget.
+        if method.takesOneMessage, message.count > Self.smallRequestBytes { holdRequest(message.count) }
         method.shared?.call(self, received: message)
         handler?.call(self, received: message)
     }

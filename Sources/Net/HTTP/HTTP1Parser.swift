@@ -22,6 +22,12 @@
 package import Bytes
 package import HTTP2Session
 
+/// The ASCII characters that separate the parts of a message.
+private let tab: UInt8 = 9
+private let lineFeed: UInt8 = 10
+private let carriageReturn: UInt8 = 13
+private let space: UInt8 = 32
+
 /// Malformed input, and the status code with which a server responds to it.
 package struct HTTP1Error: Error, Hashable, Sendable {
     package let status: Int
@@ -65,14 +71,14 @@ package struct HTTP1HeadFinder {
     package mutating func end(in bytes: ByteView, limit: Int) throws(HTTP1Error) -> Int? {
         while scanned < bytes.count {
             let byte = bytes[scanned]
-            if byte == 10 {
-                guard scanned > 0, bytes[scanned - 1] == 13 else { throw .bad("a line ends without CR") }
-                if scanned >= 3, bytes[scanned - 2] == 10 {
+            if byte == lineFeed {
+                guard scanned > 0, bytes[scanned - 1] == carriageReturn else { throw .bad("a line ends without CR") }
+                if scanned >= 3, bytes[scanned - 2] == lineFeed {
                     let end = scanned + 1
                     scanned = 0
                     return end
                 }
-            } else if scanned > 0, bytes[scanned - 1] == 13 {
+            } else if scanned > 0, bytes[scanned - 1] == carriageReturn {
                 throw .bad("a CR without LF")
             }
             scanned += 1
@@ -83,21 +89,24 @@ package struct HTTP1HeadFinder {
 }
 
 package enum HTTP1Parser {
+    private static let maxMethodBytes = 32
+
     /// Parses a request's head, up to and including the empty line. Appends its fields to `fields`.
     package static func request(_ bytes: ByteView, into fields: HeaderList) throws(HTTP1Error) -> HTTP1Head {
         var lines = HTTP1Lines(rest: bytes)
-        guard let line = lines.next(), let first = line.firstIndex(of: 32) else { throw .bad("no request line") }
+        guard let line = lines.next(), let first = line.firstIndex(of: space) else { throw .bad("no request line") }
         let method = line.prefix(first)
         let afterMethod = line.dropFirst(first + 1)
-        guard let second = afterMethod.firstIndex(of: 32) else { throw .bad("no version in the request line") }
+        guard let second = afterMethod.firstIndex(of: space) else { throw .bad("no version in the request line") }
         let target = afterMethod.prefix(second)
         var head = HTTP1Head()
         head.version = try version(afterMethod.dropFirst(second + 1))
-        guard isToken(method), method.count <= 32 else { throw .bad("the method is not a token") }
+        guard isToken(method), method.count <= maxMethodBytes else { throw .bad("the method is not a token") }
         guard !target.isEmpty, isVisible(target) else { throw .bad("the target has forbidden characters") }
         fields.append(":method", method)
         let (path, authority) = try split(target, method)
         fields.append(":path", path)
+
         let regular = HeaderList()
         try Self.fields(&lines, into: regular)
         try interpret(regular, into: &head, isRequest: true)
@@ -111,11 +120,12 @@ package enum HTTP1Parser {
     /// Parses a response's head. Appends its fields to `fields`.
     package static func response(_ bytes: ByteView, into fields: HeaderList) throws(HTTP1Error) -> HTTP1Head {
         var lines = HTTP1Lines(rest: bytes)
-        guard let line = lines.next(), line.count >= 12, line[8] == 32 else { throw .bad("no status line") }
+        // In a status line such as "HTTP/1.1 200 OK", bytes 0 to 7 are the version and bytes 9 to 11 are the code.
+        guard let line = lines.next(), line.count >= 12, line[8] == space else { throw .bad("no status line") }
         var head = HTTP1Head()
         head.version = try version(line.prefix(8))
         let digits = line[9..<12]
-        guard let status = digits.decimal, status >= 100, line.count == 12 || line[12] == 32 else {
+        guard let status = digits.decimal, status >= 100, line.count == 12 || line[12] == space else {
             throw .bad("no status in the status line")
         }
         head.status = status
@@ -166,7 +176,8 @@ package enum HTTP1Parser {
             lower.removeAll()
             for index in 0..<name.count {
                 let byte = name[index]
-                lower.append(byte >= 65 && byte <= 90 ? byte | 0x20 : byte)
+                let isUppercase = byte >= UInt8(ascii: "A") && byte <= UInt8(ascii: "Z")
+                lower.append(isUppercase ? byte | 0x20 : byte)
             }
             list.append(name: lower.view, value: value)
         }
@@ -230,8 +241,8 @@ package enum HTTP1Parser {
     static func trimmed(_ view: ByteView) -> ByteView {
         var low = 0
         var high = view.count
-        while low < high, view[low] == 32 || view[low] == 9 { low += 1 }
-        while high > low, view[high - 1] == 32 || view[high - 1] == 9 { high -= 1 }
+        while low < high, view[low] == space || view[low] == tab { low += 1 }
+        while high > low, view[high - 1] == space || view[high - 1] == tab { high -= 1 }
         return view[low..<high]
     }
 
@@ -250,12 +261,16 @@ package enum HTTP1Parser {
     }
 
     private static func isVisible(_ view: ByteView) -> Bool {
-        for index in 0..<view.count where view[index] < 0x21 || view[index] > 0x7E { return false }
+        for index in 0..<view.count where view[index] <= space || view[index] > UInt8(ascii: "~") { return false }
         return true
     }
 
     private static func isFieldValue(_ view: ByteView) -> Bool {
-        for index in 0..<view.count where view[index] < 32 && view[index] != 9 || view[index] == 127 { return false }
+        let delete: UInt8 = 127
+        for index in 0..<view.count {
+            let byte = view[index]
+            if (byte < space && byte != tab) || byte == delete { return false }
+        }
         return true
     }
 }
@@ -265,7 +280,7 @@ private struct HTTP1Lines {
     var rest: ByteView
 
     mutating func next() -> ByteView? {
-        guard let end = rest.firstIndex(of: 13) else { return nil }
+        guard let end = rest.firstIndex(of: carriageReturn) else { return nil }
         let line = rest.prefix(end)
         rest = rest.dropFirst(min(end + 2, rest.count))
         return line
@@ -324,16 +339,18 @@ package struct ChunkDecoder {
         case .size: try stepSize(byte)
         case .sizeExtension:
             lineBytes += 1
-            guard lineBytes < Self.sizeLineLimit, byte != 10 else { throw .bad("a chunk's size line is too long") }
-            if byte == 13 { state = .sizeLF }
+            guard lineBytes < Self.sizeLineLimit, byte != lineFeed else {
+                throw .bad("a chunk's size line is too long")
+            }
+            if byte == carriageReturn { state = .sizeLF }
         case .sizeLF:
-            guard byte == 10 else { throw .bad("a chunk's size line ends without LF") }
+            guard byte == lineFeed else { throw .bad("a chunk's size line ends without LF") }
             state = remaining == 0 ? .trailers : .data
         case .dataCR:
-            guard byte == 13 else { throw .bad("a chunk is longer than its size") }
+            guard byte == carriageReturn else { throw .bad("a chunk is longer than its size") }
             state = .dataLF
         case .dataLF:
-            guard byte == 10 else { throw .bad("a chunk ends without LF") }
+            guard byte == lineFeed else { throw .bad("a chunk ends without LF") }
             state = .size
             remaining = 0
             digits = 0
@@ -349,7 +366,7 @@ package struct ChunkDecoder {
             // Twelve hexadecimal digits allow 256 TiB, which is more than enough and cannot overflow.
             guard digits <= 12 else { throw .bad("a chunk's size is too large") }
             remaining = remaining << 4 | digit
-        } else if digits > 0, byte == 13 {
+        } else if digits > 0, byte == carriageReturn {
             state = .sizeLF
         } else if digits > 0, byte == UInt8(ascii: ";") {
             state = .sizeExtension
@@ -363,11 +380,11 @@ package struct ChunkDecoder {
         guard trailerBytes.count <= Self.trailerLimit else {
             throw HTTP1Error(status: 431, reason: "the trailers exceed \(Self.trailerLimit) bytes")
         }
-        if byte == 10 {
-            guard trailerBytes.dropLast().last == 13 else { throw .bad("a trailer line ends without CR") }
+        if byte == lineFeed {
+            guard trailerBytes.dropLast().last == carriageReturn else { throw .bad("a trailer line ends without CR") }
             if trailerBytes.count == 2 {
                 state = .done
-            } else if trailerBytes.suffix(4).elementsEqual([13, 10, 13, 10]) {
+            } else if trailerBytes.suffix(4).elementsEqual("\r\n\r\n".utf8) {
                 let slice = ByteSlice(trailerBytes)
                 trailers = try HTTP1Parser.trailers(slice.view)
                 state = .done

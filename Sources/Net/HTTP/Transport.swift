@@ -53,6 +53,10 @@ package enum ConnectFailure: Sendable {
 
 /// Buffers for plaintext. All connections of a loop share them, because each uses them only during a call.
 package final class TransportScratch {
+    /// The capacity that each buffer may keep between uses.
+    fileprivate static let retainedIncomingBytes = 128 * 1024
+    fileprivate static let retainedOutgoingBytes = 512 * 1024
+
     fileprivate var incoming: ByteBuffer? = ByteBuffer(capacity: 32 * 1024)
     fileprivate var outgoing: ByteBuffer? = ByteBuffer(capacity: 32 * 1024)
 
@@ -280,9 +284,9 @@ package final class Transport {
     /// only for TLS, explains that in a plain HTTP response, because most clients would report a TLS alert only as a
     /// malformed response.
     private func isPlainHTTP(_ bytes: ByteView) -> Bool {
-        guard isServer, handshakeInput.isEmpty, !isStepping, control.isEmpty, bytes[0] >= UInt8(ascii: "A"),
-            bytes[0] <= UInt8(ascii: "Z"), session?.state == .handshaking
-        else { return false }
+        guard isServer, handshakeInput.isEmpty, !isStepping, control.isEmpty else { return false }
+        let startsWithLetter = bytes[0] >= UInt8(ascii: "A") && bytes[0] <= UInt8(ascii: "Z")
+        guard startsWithLetter, session?.state == .handshaking else { return false }
         if acceptsPlain {
             session = nil
             stage = .open
@@ -315,7 +319,7 @@ package final class Transport {
         }
         if !plaintext.isEmpty { handler?.transport(self, received: plaintext.view) }
         plaintext.removeAll()
-        plaintext.shrink(to: 128 * 1024)
+        plaintext.shrink(to: TransportScratch.retainedIncomingBytes)
         scratch.incoming = consume plaintext
         if control.count > before { wantsFlush() }
         if let failure {
@@ -344,7 +348,7 @@ package final class Transport {
             }
         }
         plaintext.removeAll()
-        plaintext.shrink(to: 512 * 1024)
+        plaintext.shrink(to: TransportScratch.retainedOutgoingBytes)
         scratch.outgoing = consume plaintext
         return more
     }

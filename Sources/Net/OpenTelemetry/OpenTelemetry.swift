@@ -65,6 +65,8 @@ package final class SpanExporter {
 
     private static let path = "/opentelemetry.proto.collector.trace.v1.TraceService/Export"
     private static let interval: UInt64 = 250_000_000
+    private static let exportTimeout: UInt64 = 10_000_000_000
+    private static let closeTimeout: UInt64 = 1_000_000_000
     private static let waitingLimit = 4096
 
     /// The name of a member, for its spans.
@@ -112,7 +114,7 @@ package final class SpanExporter {
     package func close(_ done: @escaping () -> Void) {
         closed = done
         let limit = Deadline { [unowned self] in closed.take()?() }
-        loop.deadlines.arm(limit, after: 1_000_000_000)
+        loop.deadlines.arm(limit, after: Self.closeTimeout)
         requests.finishAll()
         if !isExporting { export() }
     }
@@ -139,7 +141,7 @@ package final class SpanExporter {
         let count = waiting.count
         let lost = lost
         let export = SpanExport(waiting, from: options, wallDifference: SystemClock.wallNanoseconds &- Int64(now))
-        channel.unary(Self.path, timeout: 10_000_000_000) {
+        channel.unary(Self.path, timeout: Self.exportTimeout) {
             export.encode(into: &$0)
         } done: { [weak self] result, _ in
             self?.exported(count, result, hasLost: self?.lost != lost)

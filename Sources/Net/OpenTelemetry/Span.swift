@@ -46,46 +46,56 @@ extension TracedRequest {
         .unknown, .deadlineExceeded, .unimplemented, .internal, .unavailable, .dataLoss,
     ]
 
+    /// The span that covers the whole request.
+    private func rootSpan(until now: UInt64, memberName: String) -> Span {
+        let parts = method.split(separator: "/")
+        let attributes = [
+            SpanAttribute("rpc.system", "grpc"),
+            SpanAttribute("rpc.service", "\(parts.first ?? "")"),
+            SpanAttribute("rpc.method", "\(parts.last ?? "")"),
+            SpanAttribute("rpc.grpc.status_code", Int64(code)),
+            SpanAttribute("etcd.member", memberName),
+        ]
+        let isServerFailure = Self.failures.contains { $0.rawValue == code }
+        return Span(
+            trace: parent.trace, parent: parent.span, name: method, kind: .server, start: times[.received] ?? now,
+            end: times[.ended] ?? now, attributes: attributes, error: isServerFailure ? error : nil)
+    }
+
     /// The spans of this request. A step that is missing lasts until `now`.
     func spans(until now: UInt64, by name: (MemberID) -> String) -> [Span] {
-        let parts = method.split(separator: "/")
-        var spans = [
-            Span(
-                trace: parent.trace, parent: parent.span, name: method, kind: .server, start: times[.received] ?? now,
-                end: times[.ended] ?? now,
-                attributes: [
-                    .init("rpc.system", "grpc"), .init("rpc.service", "\(parts.first ?? "")"),
-                    .init("rpc.method", "\(parts.last ?? "")"), .init("rpc.grpc.status_code", Int64(code)),
-                    .init("etcd.member", name(member)),
-                ], error: Self.failures.contains { $0.rawValue == code } ? error : nil)
-        ]
+        var spans = [rootSpan(until: now, memberName: name(member))]
+
+        /// Adds the span between two steps and returns its ID, or returns `parent` if the first step never happened.
+        @discardableResult
         /// Adds the span between two steps if the first one has happened. Returns its ID.
         func add(
             _ title: String, _ first: Step, _ last: Step, in parent: UInt64, of member: MemberID, _ kind: Span.Kind
         ) -> UInt64 {
             guard let start = times[first] else { return parent }
             let end = times[last]
+            var attributes = [SpanAttribute("etcd.member", name(member))]
+            if index != .zero { attributes.append(SpanAttribute("raft.index", Int64(index.rawValue))) }
             let span = Span(
                 trace: self.parent.trace, parent: parent, name: title, kind: kind, start: start,
-                end: max(start, end ?? now),
-                attributes: [.init("etcd.member", name(member))]
-                    + (index == .zero ? [] : [.init("raft.index", Int64(index.rawValue))]),
+                end: max(start, end ?? now), attributes: attributes,
                 error: end == nil ? "not finished when the request was reported" : nil)
             spans.append(span)
             return span.id
         }
+
         let root = spans[0].id
-        _ = add("raft.read_index", .readQueued, .readIndexKnown, in: root, of: member, .internal)
+        add("raft.read_index", .readQueued, .readIndexKnown, in: root, of: member, .internal)
         // A leader appends the entry before it reports the proposal, and a follower after it.
         let isForwarded = (times[.appended] ?? .max) > (times[.proposed] ?? .max)
         let commit = add(
             "raft.commit", isForwarded ? .proposed : .appended, .committed, in: root, of: member, .internal)
-        if isForwarded { _ = add("raft.forward", .proposed, .appended, in: commit, of: member, .client) }
-        _ = add("wal.sync", .written, .synced, in: commit, of: member, .internal)
+        if isForwarded { add("raft.forward", .proposed, .appended, in: commit, of: member, .client) }
+        add("wal.sync", .written, .synced, in: commit, of: member, .internal)
         for follower in followers {
-            _ = add("raft.replicate", .sent(follower), .acknowledged(follower), in: commit, of: follower, .client)
+            add("raft.replicate", .sent(follower), .acknowledged(follower), in: commit, of: follower, .client)
         }
-        _ = add("apply", .committed, .applied, in: root, of: member, .internal)
+        add("apply", .committed, .applied, in: root, of: member, .internal)
         return spans
     }
 }
@@ -163,7 +173,9 @@ struct SpanExport: SpanMessage {
         let error: String?
 
         func fields<Target: WireTarget & ~Copyable>(_ target: inout Target) {
-            target.field(3, error == nil ? 1 : 2 as Int32)
+            let okCode: Int32 = 1
+            let errorCode: Int32 = 2
+            target.field(3, error == nil ? okCode : errorCode)
             target.field(2, error ?? "")
         }
     }

@@ -29,14 +29,25 @@ struct TraceContext: Hashable {
     }
 
     init?(traceparent field: ByteView) {
-        let isLast = field.count == 55
-        // Later versions may add fields.
-        guard isLast || field.count > 55 && field[55] == UInt8(ascii: "-"),
-            [2, 35, 52].allSatisfy({ field[$0] == UInt8(ascii: "-") }),
-            let version = Self.parseHex(field[0..<2]), version < 255, version > 0 || isLast,
-            let high = Self.parseHex(field[3..<19]), let low = Self.parseHex(field[19..<35]), high | low != 0,
-            let span = Self.parseHex(field[36..<52]), span != 0, let flags = Self.parseHex(field[53..<55])
+        let standardLength = 55
+        let dashOffsets = [2, 35, 52]
+        let dash = UInt8(ascii: "-")
+        guard field.count >= standardLength, dashOffsets.allSatisfy({ field[$0] == dash }) else { return nil }
+
+        // Version ff is forbidden. Versions after 00 may append more parts, which we ignore.
+        guard let version = Self.parseHex(field[0..<2]), version != 0xFF else { return nil }
+        if field.count > standardLength {
+            guard version > 0, field[standardLength] == dash else { return nil }
+        }
+
+        guard let high = Self.parseHex(field[3..<19]),
+            let low = Self.parseHex(field[19..<35]),
+            let span = Self.parseHex(field[36..<52]),
+            let flags = Self.parseHex(field[53..<55])
         else { return nil }
+
+        // An all-zero ID is invalid.
+        guard high != 0 || low != 0, span != 0 else { return nil }
         self.high = high
         self.low = low
         self.span = span
@@ -47,9 +58,10 @@ struct TraceContext: Hashable {
     private static func parseHex(_ digits: ByteView) -> UInt64? {
         var number: UInt64 = 0
         for position in 0..<digits.count {
-            switch digits[position] {
-            case UInt8(ascii: "0")...UInt8(ascii: "9"): number = number << 4 | UInt64(digits[position] & 15)
-            case UInt8(ascii: "a")...UInt8(ascii: "f"): number = number << 4 | UInt64(digits[position] - 87)
+            let digit = digits[position]
+            switch digit {
+            case UInt8(ascii: "0")...UInt8(ascii: "9"): number = number << 4 | UInt64(digit - UInt8(ascii: "0"))
+            case UInt8(ascii: "a")...UInt8(ascii: "f"): number = number << 4 | UInt64(digit - UInt8(ascii: "a") + 10)
             default: return nil
             }
         }

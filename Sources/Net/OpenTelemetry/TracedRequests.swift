@@ -70,7 +70,8 @@ struct TracedRequest {
 
     var isFinished: Bool {
         guard times[.ended] != nil else { return false }
-        return index == .zero || times[.synced] != nil && followers.allSatisfy { times[.acknowledged($0)] != nil }
+        if index == .zero { return true }
+        return times[.synced] != nil && followers.allSatisfy { times[.acknowledged($0)] != nil }
     }
 }
 
@@ -88,6 +89,8 @@ struct TracedRequests {
     private static let gracePeriod: UInt64 = 5_000_000_000
     /// No request takes longer, except those that have no last event.
     private static let maxRequestAge: UInt64 = 60_000_000_000
+    /// gRPC's status code for a canceled call.
+    private static let canceledCode: UInt64 = 1
 
     /// The request that the member receives next.
     private var expected: TracedRequest?
@@ -112,8 +115,13 @@ struct TracedRequests {
     mutating func takeFinished(at now: UInt64) -> [TracedRequest] {
         for position in requests.indices.reversed() {
             let times = requests[position].times
-            let isLate = times[.ended].map { now > $0 + Self.gracePeriod }
-            if isLate ?? (now > (times[.received] ?? 0) + Self.maxRequestAge) {
+            let deadline =
+                if let endedAt = times[.ended] {
+                    endedAt + Self.gracePeriod
+                } else {
+                    (times[.received] ?? 0) + Self.maxRequestAge
+                }
+            if now > deadline {
                 finished.append(requests.remove(at: position))
             }
         }
@@ -145,7 +153,7 @@ struct TracedRequests {
             }
         case .requestCompleted(let event): end(event.request, event.code, "", at: time)
         case .requestRejected(let event): end(event.request, event.code, event.why, at: time)
-        case .requestCancelled(let event): end(event.request, 1, "context canceled", at: time)
+        case .requestCancelled(let event): end(event.request, Self.canceledCode, "context canceled", at: time)
         case .readIndexKnown(let event):
             for position in requests.indices where requests[position].batch == event.batch {
                 requests[position].note(.readIndexKnown, at: time)

@@ -20,11 +20,11 @@ package struct CipherSuite: Hashable, Sendable {
 
     /// Nil if there is no suite with this name.
     package static func named(_ name: String) -> CipherSuite? {
-        guard let entry = knownSuites.first(where: { $0.0 == name }) else { return nil }
-        return CipherSuite(name: name, openSSLName: entry.1)
+        guard let entry = knownSuites.first(where: { $0.name == name }) else { return nil }
+        return CipherSuite(name: name, openSSLName: entry.openSSLName)
     }
 
-    private static let knownSuites: [(String, String?)] = [
+    private static let knownSuites: [(name: String, openSSLName: String?)] = [
         ("TLS_RSA_WITH_RC4_128_SHA", nil),
         ("TLS_RSA_WITH_3DES_EDE_CBC_SHA", nil),
         ("TLS_RSA_WITH_AES_128_CBC_SHA", "AES128-SHA"),

@@ -25,7 +25,8 @@ package enum SelfSigned {
         guard let pkey = unsafe tls_generate_p521(), let x509 = unsafe X509_new() else {
             throw TLSError(.badSetting, "OpenSSL could not create a key: \(OpenSSLErrors.drain().text)")
         }
-        let (key, certificate) = unsafe (PrivateKey(owning: pkey), Certificate(owning: x509))
+        let key = unsafe PrivateKey(owning: pkey)
+        let certificate = unsafe Certificate(owning: x509)
         unsafe fill(x509, key: key.pkey, hosts: hosts, now: now, years: validityYears)
         guard unsafe X509_sign(certificate.x509, key.pkey, EVP_sha512()) > 0 else {
             throw TLSError(.badSetting, "OpenSSL could not sign the certificate: \(OpenSSLErrors.drain().text)")
@@ -46,16 +47,19 @@ package enum SelfSigned {
         _ = unsafe withUnsafeMutableBytes(of: &serial) {
             unsafe RAND_bytes($0.bindMemory(to: UInt8.self).baseAddress, 8)
         }
-        _ = unsafe X509_set_version(x509, 2)
+        let x509Version3 = 2
+        _ = unsafe X509_set_version(x509, x509Version3)
         _ = unsafe ASN1_INTEGER_set_uint64(X509_get_serialNumber(x509), serial >> 1)
         _ = unsafe ASN1_TIME_set(X509_getm_notBefore(x509), time_t(now))
         _ = unsafe ASN1_TIME_set(X509_getm_notAfter(x509), time_t(now + years * 365 * 86_400))
         _ = unsafe X509_set_pubkey(x509, key)
+
         // SAFETY: the name belongs to the certificate, and the text is copied.
         let name = unsafe X509_get_subject_name(x509)
         let organization = Array("etcd".utf8)
         _ = unsafe X509_NAME_add_entry_by_txt(name, "O", MBSTRING_UTF8, organization, Int32(organization.count), -1, 0)
         _ = unsafe X509_set_issuer_name(x509, name)
+
         let alternatives = hosts.map { (isAddress($0) ? "IP:" : "DNS:") + $0 }.joined(separator: ",")
         var extensions: [(Int32, String)] = [
             (NID_key_usage, "critical,keyEncipherment,digitalSignature,keyCertSign"),

@@ -70,7 +70,9 @@ package struct Signer: Sendable {
         guard let pkey = unsafe pkey else {
             throw TLSError(.badSetting, "OpenSSL rejects the secret: \(OpenSSLErrors.drain().text)")
         }
-        (self.method, key, canSign) = unsafe (method, PrivateKey(owning: pkey), true)
+        self.method = method
+        key = unsafe PrivateKey(owning: pkey)
+        canSign = true
     }
 
     /// Signs and verifies with the private key in a PEM file.
@@ -92,7 +94,9 @@ package struct Signer: Sendable {
         guard let pkey = unsafe pkey else {
             throw TLSError(.malformedFile, "\(path) contains no public key and no certificate in the PEM format")
         }
-        (self.method, key, canSign) = unsafe (method, PrivateKey(owning: pkey), false)
+        self.method = method
+        key = unsafe PrivateKey(owning: pkey)
+        canSign = false
         try checkKind(path)
     }
 
@@ -126,7 +130,9 @@ package struct Signer: Sendable {
         if method.family == "HS" {
             guard let expected = sign(bytes), expected.count == signature.count else { return false }
             // Compare all bytes, so that the duration does not reveal where the first difference is.
-            return (0..<expected.count).reduce(UInt8(0)) { $0 | (expected[$1] ^ signature[$1]) } == 0
+            var difference: UInt8 = 0
+            for index in 0..<expected.count { difference |= expected[index] ^ signature[index] }
+            return difference == 0
         }
         guard let encoded = method.family == "ES" ? asn1Signature(signature) : signature.array else { return false }
         // SAFETY: OpenSSL only reads both byte ranges.

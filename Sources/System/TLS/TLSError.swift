@@ -77,8 +77,11 @@ struct OpenSSLErrors {
     /// The number of the alert that the peer has sent, if any. OpenSSL reports received alerts as reasons above 1000.
     var alert: Int32? {
         let base = SSL_AD_REASON_OFFSET
-        return codes.lazy.filter { tls_error_library($0) == ERR_LIB_SSL }
-            .map { tls_error_reason($0) }.first { $0 > base && $0 < base + 256 }.map { $0 - base }
+        for code in codes where tls_error_library(code) == ERR_LIB_SSL {
+            let reason = tls_error_reason(code)
+            if reason > base, reason <= base + Int32(UInt8.max) { return reason - base }
+        }
+        return nil
     }
 
     /// Translates the errors of a failed handshake or record. `operation` names the operation. `sentNoCertificate` is set if we have
@@ -86,7 +89,8 @@ struct OpenSSLErrors {
     /// `isServerOnly` if we are a client with a certificate that only servers may use.
     func explained(_ operation: String, sentNoCertificate: Bool, isServerOnly: Bool) -> TLSError {
         if has(SSL_R_HTTP_REQUEST) || has(SSL_R_HTTPS_PROXY_REQUEST) {
-            return TLSError(.plainHTTP, "\(operation): the client sent plain HTTP to a TLS port; use https:// in its URL")
+            return TLSError(
+                .plainHTTP, "\(operation): the client sent plain HTTP to a TLS port; use https:// in its URL")
         }
         if let alert { return Self.rejection(operation, alert, sentNoCertificate, isServerOnly) }
         if has(SSL_R_NO_SHARED_CIPHER) || has(SSL_R_UNSUPPORTED_PROTOCOL) || has(SSL_R_VERSION_TOO_LOW)

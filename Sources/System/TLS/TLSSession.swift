@@ -40,6 +40,9 @@ package final class TLSSession: @unchecked Sendable {
         case failed
     }
 
+    /// The most plaintext that one TLS record can carry.
+    private static let maxRecordBytes = 16_384
+
     package private(set) var state = State.handshaking
     private let ssl: OpaquePointer
     private let loaded: LoadedContext
@@ -94,8 +97,11 @@ package final class TLSSession: @unchecked Sendable {
         if unsafe X509_VERIFY_PARAM_set1_ip_asc(parameters, host) == 1 { return }
         OpenSSLErrors.clear()
         unsafe X509_VERIFY_PARAM_set_hostflags(parameters, UInt32(X509_CHECK_FLAG_NEVER_CHECK_SUBJECT))
-        let succeeded = unsafe tls_set_server_name(ssl, host) == 1 && X509_VERIFY_PARAM_set1_host(parameters, host, 0) == 1
-        guard succeeded else { throw TLSError(.badSetting, "\"\(host)\" is not a host name: \(OpenSSLErrors.drain().text)") }
+        let succeeded =
+            unsafe tls_set_server_name(ssl, host) == 1 && X509_VERIFY_PARAM_set1_host(parameters, host, 0) == 1
+        guard succeeded else {
+            throw TLSError(.badSetting, "\"\(host)\" is not a host name: \(OpenSSLErrors.drain().text)")
+        }
     }
 
     // MARK: Bytes in, bytes out
@@ -175,7 +181,7 @@ package final class TLSSession: @unchecked Sendable {
             var count = 0
             var result: Int32 = 0
             // SAFETY: OpenSSL writes at most `space.count` bytes.
-            unsafe plaintext.appendUnsafely(upTo: 16_384) { space in
+            unsafe plaintext.appendUnsafely(upTo: Self.maxRecordBytes) { space in
                 result = unsafe SSL_read_ex(ssl, space.baseAddress, space.count, &count)
                 return result == 1 ? count : 0
             }
@@ -217,8 +223,8 @@ package final class TLSSession: @unchecked Sendable {
     private func verificationError(_ operation: String, verdict: Int) -> TLSError {
         // SAFETY: the returned string is a constant of the library.
         let reason = unsafe String(cString: X509_verify_cert_error_string(verdict))
-        let subject =
-            side == .server ? "the client's certificate" : "the certificate of \(host.isEmpty ? "the server" : host)"
+        let server = host.isEmpty ? "the server" : host
+        let subject = side == .server ? "the client's certificate" : "the certificate of \(server)"
         let meaning =
             switch Int32(verdict) {
             case X509_V_ERR_CERT_HAS_EXPIRED: "it is expired, or this machine's clock is ahead"

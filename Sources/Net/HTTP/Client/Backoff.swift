@@ -9,6 +9,9 @@
 
 /// The pauses between attempts, in nanoseconds.
 package struct Backoff: Sendable {
+    /// Bounds the work in `next`, however many attempts have failed.
+    private static let maxExponent = 100
+
     /// The first pause.
     package var base: Double
     /// The factor by which each pause is longer than the one before.
@@ -32,7 +35,7 @@ package struct Backoff: Sendable {
     /// Call this after a failure. Returns the pause before the next attempt. `chance` is between 0 and 1.
     package mutating func next(chance: Double = .random(in: 0...1)) -> UInt64 {
         var pause = base
-        for _ in 0..<min(failures, 100) where pause < limit { pause *= factor }
+        for _ in 0..<min(failures, Self.maxExponent) where pause < limit { pause *= factor }
         failures += 1
         return UInt64(min(pause, limit) * (1 + jitter * (2 * chance - 1)))
     }

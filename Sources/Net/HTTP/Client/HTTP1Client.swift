@@ -49,6 +49,7 @@ package enum HTTP1Body: Sendable {
 package final class HTTP1ClientConnection {
     /// When the silence limit is reached, the connection is checked once more after this time (`watchForSilence`).
     private static let recheckDelay: UInt64 = 20_000_000
+    private static let maxHeadBytes = 64 * 1024
 
     private var transport: Transport!
     private var handler: (any HTTP1ResponseHandler)?
@@ -190,7 +191,7 @@ package final class HTTP1ClientConnection {
     private func processInput() throws(HTTP1Error) {
         while let handler, isOpen {
             if !inBody {
-                guard let end = try finder.end(in: input.view, limit: 64 * 1024) else { return }
+                guard let end = try finder.end(in: input.view, limit: Self.maxHeadBytes) else { return }
                 let fields = HeaderList()
                 head = try HTTP1Parser.response(input.view.prefix(end), into: fields)
                 input.consume(end)

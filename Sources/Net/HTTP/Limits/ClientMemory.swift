@@ -36,6 +36,10 @@ package final class ClientMemory {
 
     /// Up to this size, a response is short and a connection holds little.
     package static let smallUsageBytes = 128 << 10
+    /// How heavily a connection's unread responses count against its next reservation (M1).
+    private static let unreadWeight = 32
+    /// The minimum time between two reports of the same action, in nanoseconds.
+    private static let reportInterval: UInt64 = 10_000_000_000
 
     package let limit: Int
     /// The sum of all accounts, and `sharedBytes`.
@@ -83,13 +87,16 @@ package final class ClientMemory {
     /// What is used, and will not be free soon.
     var retainedBytes: Int { used - closingBytes }
 
+    /// The usage above which we start measuring transfer rates.
+    private var monitoringThreshold: Int { limit / 16 }
+
     /// M1. The events of one connection may take half of the space.
     func admits(_ bytes: Int, as use: MemoryUse, for account: MemoryAccount) -> Bool {
         let unread = account.unreadBytes
         let events = use == .events ? account.held[.events] : 0
         if unread + bytes <= Self.smallUsageBytes { return true }
         let promised = pressure.first === account ? 0 : pressure.promisedBytes
-        return used + promised + bytes + 32 * unread + events <= reservable
+        return used + promised + bytes + Self.unreadWeight * unread + events <= reservable
     }
 
     /// M2.
@@ -110,7 +117,7 @@ package final class ClientMemory {
         let promised = pressure.promisedBytes
         relievePressure()
         if pressure.promisedBytes != promised { wakeSoon() }
-        if used > limit / 16 || eventsLackMemory || pressure.first != nil { checkSoon() }
+        if used > monitoringThreshold || eventsLackMemory || pressure.first != nil { checkSoon() }
     }
 
     private func checkSoon() {
@@ -147,7 +154,7 @@ package final class ClientMemory {
 
     private func add(_ bytes: Int) {
         used += bytes
-        if used > limit / 16 { checkSoon() }
+        if used > monitoringThreshold { checkSoon() }
         if retainedBytes > limit { closeLargest() }
         if bytes < 0, !waiting.isEmpty { wakeSoon() }
     }

@@ -110,7 +110,8 @@ package struct HTTPLimits: Sendable {
     /// Lets a client send a request of this size without stopping, since each wait for the window costs it a round
     /// trip. A window is only permission to send: memory is charged as the bytes arrive (ClientMemory.swift).
     package mutating func widenWindow(forRequestsOf bytes: Int) {
-        streamWindowBytes = max(streamWindowBytes, Int32(min(bytes, 16 << 20)))
+        let maxWindowBytes = 16 << 20
+        streamWindowBytes = max(streamWindowBytes, Int32(min(bytes, maxWindowBytes)))
     }
 }
 

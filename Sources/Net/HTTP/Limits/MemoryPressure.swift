@@ -23,17 +23,21 @@ internal import EventLoop
 
 /// Measures whether a connection is slow.
 struct TransferRate {
+    /// Two seconds' worth of checks.
+    private static let checksUntilSlow = 8
+
     /// What the connection held when this measurement began, and the bytes in both directions since then.
     private var heldBytes = 0
     var transferredBytes = 0
     private var checks = 0
 
-    var isSlow: Bool { checks >= 8 }
+    var isSlow: Bool { checks >= Self.checksUntilSlow }
 
     /// Counts checks and not seconds, because it is not the client's fault if the server stalls.
     mutating func check(holding bytes: Int) {
         checks += 1
-        if transferredBytes >= bytes / 8 || bytes > 2 * heldBytes {
+        let hasMadeProgress = transferredBytes >= bytes / 8
+        if hasMadeProgress || bytes > 2 * heldBytes {
             heldBytes = bytes
             transferredBytes = 0
             checks = 0
@@ -44,6 +48,8 @@ struct TransferRate {
 struct MemoryPressure {
     /// In nanoseconds.
     static let checkInterval: UInt64 = 250_000_000
+    /// Five seconds' worth of checks, after which even a fast connection can be closed.
+    fileprivate static let checksUntilForcedClose = 20
 
     /// The account whose work has waited longest for memory that others hold, and what is promised to it.
     private(set) weak var first: MemoryAccount?
@@ -67,21 +73,24 @@ extension ClientMemory {
         let usage = openAccounts.map { (account: $0, bytes: $0.bytesAwaitingClient) }
         for (account, bytes) in usage { account.transferRate.check(holding: bytes) }
 
-        let first = usage.lazy.map(\.account).filter(isStarved).min { $0.queuePosition < $1.queuePosition }
-        let wanted = first?.wantedBytes ?? 0
-        // Work that needs most of the budget must not stop all other work.
-        pressure.promise(min(wanted, limit / 8), to: first)
-        guard first != nil || eventsLackMemory || retainedBytes > limit - limit / 16 else {
-            return pressure = MemoryPressure()
+        // Step 1. We promise at most an eighth of the budget, so that one huge request can't block all the others.
+        let longestWaiting = usage.lazy.map(\.account).filter(isStarved).min { $0.queuePosition < $1.queuePosition }
+        let wanted = longestWaiting?.wantedBytes ?? 0
+        pressure.promise(min(wanted, limit / 8), to: longestWaiting)
+
+        let isNearlyFull = retainedBytes > limit - limit / 16
+        guard longestWaiting != nil || eventsLackMemory || isNearlyFull else {
+            pressure = MemoryPressure()
+            return
         }
         pressure.checks += 1
 
         let holders = usage.sorted { ($0.bytes, $0.account.number) > ($1.bytes, $1.account.number) }
         if closeSlow(holders.filter(\.account.transferRate.isSlow)) { return serveNewestFirst() }
-        guard pressure.checks >= 20, let largest = holders.first, largest.bytes > max(wanted, Self.smallUsageBytes)
-        else {
-            return
-        }
+
+        // Step 3. As a last resort, close the largest connection.
+        guard pressure.checks >= MemoryPressure.checksUntilForcedClose, let largest = holders.first else { return }
+        guard largest.bytes > max(wanted, Self.smallUsageBytes) else { return }
         close(underPressure: largest.account)
         serveNewestFirst()
     }

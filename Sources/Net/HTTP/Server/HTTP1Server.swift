@@ -120,13 +120,16 @@ final class HTTP1ServerConnection: ExchangeCarrier {
 
     private func beginRequest() throws(HTTP1Error) -> Bool {
         // Some old clients send an empty line before a request (RFC 9112, 2.2).
-        if input.count >= 2, input.view[0] == 13, input.view[1] == 10 { input.consume(2) }
+        if input.count >= 2, input.view[0] == UInt8(ascii: "\r"), input.view[1] == UInt8(ascii: "\n") {
+            input.consume(2)
+        }
         guard let end = try finder.end(in: input.view, limit: limits.headerListBytes) else { return false }
         let fields = HeaderList()
         head = try HTTP1Parser.request(input.view.prefix(end), into: fields)
         fields.append(":scheme", info.isTLS ? "https" : "http")
         input.consume(end)
         owner.countRequest()
+
         sendsChunks = false
         suppressesBody = false
         replyLeft = nil
@@ -141,6 +144,7 @@ final class HTTP1ServerConnection: ExchangeCarrier {
         case .chunked: chunks = ChunkDecoder()
         case .none, .untilClose: break
         }
+
         let exchange = HTTPExchange(carrier: self, head: fields, version: head.version, connection: info)
         self.exchange = exchange
         if exchange.isRefusedMemory() { owner.service.refuse(exchange) } else { owner.service.serve(exchange) }
@@ -152,7 +156,10 @@ final class HTTP1ServerConnection: ExchangeCarrier {
         return true
     }
 
-    private var bodyIsRead: Bool { abandonsBody || !isSwitched && bodyLeft == 0 && (chunks?.isDone ?? true) }
+    private var bodyIsRead: Bool {
+        if abandonsBody { return true }
+        return !isSwitched && bodyLeft == 0 && (chunks?.isDone ?? true)
+    }
 
     private func readBody() throws(HTTP1Error) -> Bool {
         guard let exchange, !bodyIsRead, !input.isEmpty, heldBytes < Self.pipelineBytes else { return false }
@@ -225,9 +232,11 @@ final class HTTP1ServerConnection: ExchangeCarrier {
         let length = headers["content-length"]?.decimal
         isSwitched = status == 101
         suppressesBody = exchange.method.equals("HEAD") || status == 204 || status == 304
+
         if !bodyIsRead, chunks != nil || bodyLeft > Self.pipelineBytes { closesAfter = true }
         // A client that has closed its sending side still receives the responses to its pipelined requests.
         if clientEnded, input.isEmpty { closesAfter = true }
+
         output.append(literal: "HTTP/1.1 ")
         output.append(decimal: status)
         output.append(UInt8(ascii: " "))
@@ -243,6 +252,14 @@ final class HTTP1ServerConnection: ExchangeCarrier {
             return owner.wantsFlush()
         }
         if headers["date"] == nil { append(name: ByteView(literal: "date"), text: EventLoop.httpDate()) }
+        appendFramingHeaders(contentLength: length, isEnd: isEnd)
+        output.append(literal: "\r\n")
+        owner.wantsFlush()
+        if isEnd { completeReply() }
+    }
+
+    /// Decides how the response body ends and whether the connection stays open, and tells the client.
+    private func appendFramingHeaders(contentLength length: Int?, isEnd: Bool) {
         if let length {
             replyLeft = length
         } else if isEnd, !suppressesBody {
@@ -260,9 +277,6 @@ final class HTTP1ServerConnection: ExchangeCarrier {
         } else if head.version == .http10 {
             append(name: ByteView(literal: "connection"), text: "keep-alive")
         }
-        output.append(literal: "\r\n")
-        owner.wantsFlush()
-        if isEnd { completeReply() }
     }
 
     /// Writes a field with a capitalized name, such as Content-Type or X-Etcd-Index.
@@ -270,7 +284,8 @@ final class HTTP1ServerConnection: ExchangeCarrier {
         var startsWord = true
         for index in 0..<name.count {
             let byte = name[index]
-            output.append(startsWord && byte >= 97 && byte <= 122 ? byte & 0xDF : byte)
+            let needsCapital = startsWord && byte >= UInt8(ascii: "a") && byte <= UInt8(ascii: "z")
+            output.append(needsCapital ? byte & ~0x20 : byte)
             startsWord = byte == UInt8(ascii: "-")
         }
         output.append(literal: ": ")

@@ -62,6 +62,19 @@ final class HTTP2ServerConnection {
     /// The payload with which gRPC's Go client measures a connection.
     private static let measuringPing: UInt64 = 0x0204_1010_090E_0707
 
+    /// Half of the Go client's initial flow-control window (`answerPing`).
+    private static let heldPingBytes: UInt64 = 32 * 1024
+    /// How long a shutdown waits for the reply to its PING, in nanoseconds.
+    private static let drainPingTimeout: UInt64 = 1_000_000_000
+    /// gRPC's ping policy (`countPing`). The interval is two hours in nanoseconds.
+    private static let idlePingInterval: UInt64 = 7_200_000_000_000
+    private static let maxPingStrikes = 2
+    /// The write timeout only applies once this many response bytes are waiting.
+    private static let toleratedUnreadBytes = 1 << 20
+    /// Once `adjustedStreams` exceeds this, another SETTINGS frame counts as a flood.
+    private static let maxAdjustedStreams = 20_000
+    private static let streamsClosedPerBatch = 256
+
     init(owner: ServerConnection, of server: HTTPServer, info: ConnectionInfo) {
         self.owner = owner
         limits = server.limits
@@ -118,7 +131,7 @@ final class HTTP2ServerConnection {
     func closeStreams(then done: @escaping () -> Void) {
         guard session.openStreams > 0 else { return done() }
         loop.admit(for: self) { [self] in
-            let count = min(session.openStreams, 256)
+            let count = min(session.openStreams, Self.streamsClosedPerBatch)
             loop.count(work: Cost.frame * count)
             session.closeAllStreams(.cancel, limit: count)
             closeStreams(then: done)
@@ -131,8 +144,8 @@ final class HTTP2ServerConnection {
         isDraining = true
         session.announceShutdown()
         session.ping(Self.drainPing)
-        // A client that does not run its event loop at the moment does not respond.
-        loop.deadlines.arm(Deadline { [weak self] in self?.sendFinalGoAway() }, after: 1_000_000_000)
+        // A client whose event loop isn't running won't answer the PING, so we don't wait for long.
+        loop.deadlines.arm(Deadline { [weak self] in self?.sendFinalGoAway() }, after: Self.drainPingTimeout)
     }
 
     private func sendFinalGoAway() {
@@ -150,7 +163,7 @@ final class HTTP2ServerConnection {
             return end(.headTime, "did not finish a header block in time", "slow_headers")
         }
         // A client may leave a few streams unread, as long as others do not need the memory (MemoryPressure.swift).
-        if session.sentBodyBytes != bodyProgress.bytes || session.outgoingBytes < 1 << 20 {
+        if session.sentBodyBytes != bodyProgress.bytes || session.outgoingBytes < Self.toleratedUnreadBytes {
             bodyProgress = (session.sentBodyBytes, now)
         } else if now - bodyProgress.at > limits.writeTime {
             return end(.writeTime, "read none of \(session.outgoingBytes) waiting bytes", "slow_reader")
@@ -266,7 +279,7 @@ extension HTTP2ServerConnection: HTTP2SessionDelegate {
     /// nghttp2 visits every stream when the initial window changes. Clients change it at most once per round trip, so
     /// several such frames arrive together only from an attacker.
     private func countSettings(at now: UInt64) {
-        if adjustedStreams > 20_000 || !limits.settingsFrames.take(at: now) {
+        if adjustedStreams > Self.maxAdjustedStreams || !limits.settingsFrames.take(at: now) {
             end(.settingsFlood, "sent too many SETTINGS frames", "too_many_settings")
         }
         adjustedStreams += session.openStreams
@@ -290,10 +303,10 @@ extension HTTP2ServerConnection: HTTP2SessionDelegate {
         }
         guard let policy = limits.pings else { return }
         let isIdle = session.openStreams == 0 && !policy.permitsWithoutStream
-        let minimum = isIdle ? 7_200_000_000_000 : policy.minimumInterval
+        let minimum = isIdle ? Self.idlePingInterval : policy.minimumInterval
         if let lastPing, now - lastPing < minimum { pingStrikes += 1 }
         lastPing = now
-        if pingStrikes > 2 {
+        if pingStrikes > Self.maxPingStrikes {
             let interval = policy.minimumInterval / 1_000_000
             end(.tooManyPings, "sends a PING more often than every \(interval) ms, or without a call", "too_many_pings")
         }
@@ -313,7 +326,7 @@ extension HTTP2ServerConnection: HTTP2SessionDelegate {
     /// has been sent, or until the next `check`.
     private func answerPing(_ payload: UInt64) {
         guard payload == Self.measuringPing, heldPingDue == nil else { return session.ping(payload, isReply: true) }
-        heldPingDue = session.sentBodyBytes + 32 * 1024
+        heldPingDue = session.sentBodyBytes + Self.heldPingBytes
     }
 
     private func answerHeldPing() {

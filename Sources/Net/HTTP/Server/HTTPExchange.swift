@@ -18,6 +18,9 @@ package import HTTP2Session
 
 /// A request, and the means to respond to it.
 package final class HTTPExchange {
+    /// A flat estimate of the memory used by an HTTP/2 stream's objects.
+    private static let streamOverheadBytes = 1024
+
     /// The request's header fields. They include `:method`, `:path`, `:authority` and `:scheme` for HTTP/1.1 as well.
     package let head: HeaderList
     package let connection: ConnectionInfo
@@ -102,8 +105,8 @@ package final class HTTPExchange {
 
     // MARK: Memory
 
-    /// The head, and the objects of a stream. Other exchanges are few.
-    private var overheadBytes: Int { stream == nil ? 0 : 1024 + head.listBytes }
+    /// The memory charged for an HTTP/2 stream and its headers. Other exchanges are too few to count.
+    private var overheadBytes: Int { stream == nil ? 0 : Self.streamOverheadBytes + head.listBytes }
 
     /// Whether the response goes to a caller in this process, which needs each message whole.
     package var isLocal: Bool { stream == nil && version == .http2 }

@@ -129,7 +129,8 @@ package final class HTTPServer {
     func forget(_ connection: ServerConnection) {
         connections[ObjectIdentifier(connection)] = nil
         let host = connection.account.peer.host
-        countsByHost[host] = countsByHost[host].flatMap { $0 > 1 ? $0 - 1 : nil }
+        let remaining = countsByHost[host, default: 0] - 1
+        countsByHost[host] = remaining > 0 ? remaining : nil
         counters.open = connections.count
         if connections.isEmpty { reportEnd() }
     }

@@ -19,6 +19,7 @@ internal import TLS
 
 final class ServerConnection {
     private static let preface = Array("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n".utf8)
+    private static let tlsHandshakeByte: UInt8 = 0x16
 
     let service: any HTTPService
     private let server: HTTPServer
@@ -60,7 +61,7 @@ final class ServerConnection {
 
     private var isUndecided: Bool { http1 == nil && http2 == nil }
 
-    private var hasOutput: Bool { transport.socket.queuedBytes > 0 || http2?.outgoingBytes ?? 0 > 0 }
+    private var hasOutput: Bool { transport.socket.queuedBytes > 0 || (http2?.outgoingBytes ?? 0) > 0 }
 
     // MARK: Called by the protocols
 
@@ -113,7 +114,7 @@ final class ServerConnection {
         if firstBytes[..<common] == Self.preface[..<common] {
             guard common == Self.preface.count else { return }
             http2 = HTTP2ServerConnection(owner: self, of: server, info: info)
-        } else if !transport.isTLS, firstBytes[0] == 0x16 {
+        } else if !transport.isTLS, firstBytes[0] == Self.tlsHandshakeByte {
             reached(
                 .tlsOnPlainPort,
                 "sent a TLS handshake to a port without TLS: use http:// or start the server with certificates; closed")

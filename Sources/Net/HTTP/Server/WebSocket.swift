@@ -25,8 +25,24 @@
 
 package import Bytes
 
+/// The fields of a frame header, as drawn above.
+private enum FrameLayout {
+    static let endBit: UInt8 = 0x80
+    static let reservedBits: UInt8 = 0x70
+    static let kindBits: UInt8 = 0x0F
+    static let maskedBit: UInt8 = 0x80
+    static let lengthBits: UInt8 = 0x7F
+    static let maxInlineLength: UInt8 = 125
+    static let lengthIn2Bytes: UInt8 = 126
+    static let lengthIn8Bytes: UInt8 = 127
+    static let keyBytes = 4
+}
+
 /// Why a WebSocket is closed. A client's browser shows the code to the script (RFC 6455, 7.4.1).
 package struct WebSocketCloseReason: Error, Hashable, Sendable {
+    fileprivate static let invalidPayloadCode: UInt16 = 1007
+    fileprivate static let tooLargeCode: UInt16 = 1009
+
     package let code: UInt16
     package let reason: String
 
@@ -62,14 +78,14 @@ package enum WebSocketFrame: UInt8, Sendable {
 
     /// Appends a frame of a server, with a complete message.
     package func write(_ payload: ByteView, into output: inout ByteBuffer) {
-        output.append(0x80 | rawValue)
-        if payload.count < 126 {
+        output.append(FrameLayout.endBit | rawValue)
+        if payload.count <= FrameLayout.maxInlineLength {
             output.append(UInt8(payload.count))
         } else if let length = UInt16(exactly: payload.count) {
-            output.append(126)
+            output.append(FrameLayout.lengthIn2Bytes)
             output.append(bigEndian: length)
         } else {
-            output.append(127)
+            output.append(FrameLayout.lengthIn8Bytes)
             output.append(bigEndian: UInt64(payload.count))
         }
         output.append(payload)
@@ -118,7 +134,7 @@ package struct WebSocketReader: ~Copyable {
 
     private mutating func complete(_ bytes: ByteSlice) throws(WebSocketCloseReason) -> WebSocketEvent {
         if kind == .text, bytes.utf8Text == nil {
-            throw WebSocketCloseReason(code: 1007, reason: "the text is not UTF-8")
+            throw WebSocketCloseReason(code: WebSocketCloseReason.invalidPayloadCode, reason: "the text is not UTF-8")
         }
         kind = nil
         message = ByteBuffer()
@@ -132,7 +148,7 @@ package struct WebSocketReader: ~Copyable {
             throw .violation("a close frame without a valid code")
         }
         guard payload.dropFirst(2).utf8Text != nil else {
-            throw WebSocketCloseReason(code: 1007, reason: "the reason is not UTF-8")
+            throw WebSocketCloseReason(code: WebSocketCloseReason.invalidPayloadCode, reason: "the reason is not UTF-8")
         }
         return payload
     }
@@ -143,32 +159,40 @@ package struct WebSocketReader: ~Copyable {
     ) throws(WebSocketCloseReason) -> (WebSocketFrame, isLast: Bool, payload: ByteSlice)? {
         let bytes = input.view
         guard bytes.count >= 2 else { return nil }
-        guard bytes[0] & 0x70 == 0, let frame = WebSocketFrame(rawValue: bytes[0] & 0x0F) else {
+        guard bytes[0] & FrameLayout.reservedBits == 0,
+            let frame = WebSocketFrame(rawValue: bytes[0] & FrameLayout.kindBits)
+        else {
             throw .violation("an unknown kind of frame")
         }
-        guard bytes[1] & 0x80 != 0 else { throw .violation("a frame of a client without a mask") }
-        let isLast = bytes[0] & 0x80 != 0
-        var length = UInt64(bytes[1] & 0x7F)
-        if frame.isControl, !isLast || length > 125 { throw .violation("a control frame is too long or split") }
+        guard bytes[1] & FrameLayout.maskedBit != 0 else { throw .violation("a frame of a client without a mask") }
+        let isLast = bytes[0] & FrameLayout.endBit != 0
+        var length = UInt64(bytes[1] & FrameLayout.lengthBits)
+        if frame.isControl, !isLast || length > FrameLayout.maxInlineLength {
+            throw .violation("a control frame is too long or split")
+        }
+
         var keyStart = 2
-        if length == 126 {
+        if length == FrameLayout.lengthIn2Bytes {
             guard bytes.count >= 4 else { return nil }
             length = UInt64(bytes.bigEndian(at: 2, as: UInt16.self))
             keyStart = 4
-        } else if length == 127 {
+        } else if length == FrameLayout.lengthIn8Bytes {
             guard bytes.count >= 10 else { return nil }
             length = bytes.bigEndian(at: 2)
             keyStart = 10
         }
         // HTTP-W1. The length of a control frame was checked above.
         if !frame.isControl, length > UInt64(limit - message.count) {
-            throw WebSocketCloseReason(code: 1009, reason: "the message exceeds \(limit) bytes")
+            throw WebSocketCloseReason(
+                code: WebSocketCloseReason.tooLargeCode, reason: "the message exceeds \(limit) bytes")
         }
-        let end = keyStart + 4 + Int(length)
+
+        let payloadStart = keyStart + FrameLayout.keyBytes
+        let end = payloadStart + Int(length)
         guard bytes.count >= end else { return nil }
         var payload = [UInt8](repeating: 0, count: Int(length))
         for position in payload.indices {
-            payload[position] = bytes[keyStart + 4 + position] ^ bytes[keyStart + (position & 3)]
+            payload[position] = bytes[payloadStart + position] ^ bytes[keyStart + position % FrameLayout.keyBytes]
         }
         input.consume(end)
         return (frame, isLast, ByteSlice(payload))
