@@ -57,7 +57,7 @@ package struct Connection {
         try self.init(invocation, to: try ClientSettings(invocation), loginFailure: loginFailure)
     }
 
-    /// Connects to another cluster, or to some of the endpoints.
+    /// Connects with explicit settings, such as another cluster's. Shares the event loop of `other`, if given.
     package init(
         _ invocation: Invocation, to settings: ClientSettings, besides other: EtcdCaller? = nil,
         loginFailure: CommandFailure.Cause? = .connection
@@ -69,6 +69,7 @@ package struct Connection {
         do throws(GRPCStatus) { try client.logIn() } catch { throw CommandFailure(error, loginFailure) }
     }
 
+    /// Makes a call and waits for its response. If it fails, `explain` can reword the error message.
     @discardableResult
     package func call<Request: UnaryRequest>(
         _ request: Request, timeout: UInt64? = nil, failingAs cause: CommandFailure.Cause = .general,

@@ -10,12 +10,12 @@
 // Calls are distributed over the ready endpoints in turn. If no endpoint is ready, a call waits for one. When all
 // endpoints have failed to connect, the call fails with the latest error, unless `waitsForReady` is set.
 //
-// A FULL CONNECTION. A server limits the streams of a connection, and further calls wait until one ends. A watch may
-// never end, so a channel that carries the calls of many clients opens another connection instead (`addsConnections`).
+// A server limits the number of concurrent streams per connection, and further calls wait until one ends. A watch may
+// never end, so a channel that carries many clients' calls opens another connection instead (`addsConnections`).
 //
-// RETRIES. A call can be repeated safely if no server has processed it: there was no connection, or the server rejected
-// the stream (REFUSED_STREAM). `GRPCClientCall.reachedServer` helps to decide. If a server may have processed the call,
-// only the application knows whether it is safe to repeat it.
+// A call is safe to retry if no server has processed it: there was no connection, or the server refused the stream
+// (REFUSED_STREAM). `GRPCClientCall.reachedServer` tracks this. If a server may have processed the call, only the
+// application knows whether a retry is safe.
 //
 // SHOWN BY  GRPCClientTests
 // READ NEXT  GRPCClientCall.swift
@@ -26,8 +26,8 @@ package import HTTP2Session
 package import TLS
 
 package struct GRPCChannelOptions: Sendable {
-    /// The maximum duration of connecting, in nanoseconds. The TLS handshake and the server's first frame may then take
-    /// as long again.
+    /// The connect timeout in nanoseconds, including the TLS handshake. We then wait as long again for the server's
+    /// first frame.
     package var connectTimeout: UInt64 = 20_000_000_000
     /// When to check that the server is still reachable. Nil for never.
     package var keepalive: ClientKeepalive?
@@ -47,7 +47,7 @@ package struct GRPCChannelOptions: Sendable {
     /// Whether to open another connection if a call finds no free stream.
     package var addsConnections = false
 
-    /// The defaults are those of gRPC.
+    /// Uses gRPC's defaults.
     package init() {}
 }
 
@@ -70,7 +70,7 @@ package final class GRPCChannel {
     private(set) var isClosed = false
     /// The error of the last failed attempt to connect, in the wording of Go clients.
     package private(set) var lastConnectionError: String?
-    /// Must not use the channel.
+    /// Called when a connection opens, fails or closes. It must not call back into the channel.
     package var observer: ((Endpoint, ConnectionChange) -> Void)?
 
     /// Uses TLS if `tls` is given. The channel connects when it is first used.
@@ -111,7 +111,7 @@ package final class GRPCChannel {
     /// Connects to all endpoints now, without waiting for the first call.
     package func connect() { for endpoint in endpoints { endpoint.connectIfIdle() } }
 
-    /// Sends the next call to another endpoint than this call, which got no reply, if another one is ready.
+    /// Steers the next call away from the endpoint that left `call` unanswered, if another one is ready.
     package func failOver(from call: GRPCClientCall) {
         connect()
         guard let index = endpoints.firstIndex(where: { $0.endpoint == call.endpoint }) else { return }
@@ -170,6 +170,7 @@ package final class GRPCChannel {
         for call in failed { call.fail(GRPCStatus(.unavailable, reason)) }
     }
 
+    /// Picks the next endpoint that has a free stream, in round-robin order.
     private func pickConnection() -> (ChannelEndpoint, HTTP2ClientConnection)? {
         for step in 0..<endpoints.count {
             let index = (nextEndpoint + step) % endpoints.count
@@ -215,7 +216,7 @@ final class ChannelEndpoint: HTTP2ClientDelegate {
     private var connection: HTTP2ClientConnection?
     /// Connections that were full, or that the server is closing. Each one stays until its streams have ended.
     private var olderConnections: [HTTP2ClientConnection] = []
-    /// The addresses of the host to which this attempt has not tried to connect yet.
+    /// The host's addresses that the current attempt hasn't tried yet.
     private var untried: [SocketAddress] = []
     private var backoff: Backoff
     /// Ends the pause after a failed attempt.
@@ -249,8 +250,8 @@ final class ChannelEndpoint: HTTP2ClientDelegate {
     func connectIfIdle() {
         guard stage == .idle else { return }
         stage = .connecting
-        // Only a name is looked up on another thread, so that a command line tool with a numeric address needs no
-        // threads.
+        // DNS lookups run on another thread. Skipping them for a numeric address saves a command-line tool from
+        // starting any threads.
         if let address = endpoint.numericAddress {
             untried = [address]
             return connectNext()
@@ -283,7 +284,8 @@ final class ChannelEndpoint: HTTP2ClientDelegate {
         channel.failed(self, "transport: Error while dialing: \(reason)")
     }
 
-    /// If a server allows no stream at all, another connection would not help.
+    /// Sets a full connection aside so that a new one is opened. That wouldn't help if the server allows no streams at
+    /// all, so the connection must have at least one.
     func setAsideIfFull() {
         if stage == .ready, let connection, !connection.hasCapacity, connection.openStreams > 0 { setAside(connection) }
     }

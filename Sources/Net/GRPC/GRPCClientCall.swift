@@ -1,9 +1,9 @@
-// GRPCClientCall.swift: one call on the client.
+// GRPCClientCall.swift: the client's side of one gRPC call.
 //
 //     call --> send ... finishSending            messages wait until a connection is ready
 //       metadata <-- messages ... <-- callEnded(status)
 //
-// THE STATUS of a call is in the trailers of the response. If there are no trailers, it is determined as follows:
+// The call's status normally arrives in the response trailers. Without trailers, the client derives it:
 //
 //     the stream was reset         by the error code: CANCEL is cancelled, REFUSED_STREAM is unavailable, ...
 //     the connection was lost      unavailable
@@ -235,6 +235,7 @@ extension GRPCClientCall: HTTP2StreamHandler {
             return
         }
 
+        // Move the deframer to a local variable while it runs, because the handler can call back into this object.
         var working = GRPCDeframer(limit: 0, encoding: .identity)
         swap(&working, &deframer)
         do throws(GRPCStatus) {

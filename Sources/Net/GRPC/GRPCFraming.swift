@@ -11,9 +11,8 @@
 // Usually, a DATA frame contains exactly one message. The handler then reads it directly from the receive buffer,
 // without a copy. Only messages that are split across frames are collected in a buffer.
 //
-// SIZE LIMIT. A message that is too large is rejected when its length arrives, before any of it is stored. For a
-// compressed message, the limit also applies to its size after decompression, because a kilobyte of gzip can become a
-// megabyte.
+// An oversized message is rejected as soon as its length arrives, before any of it is stored. For a compressed message,
+// the limit also applies after decompression, because a kilobyte of gzip can expand to a megabyte.
 //
 // Errors have the same text as in the official gRPC libraries, because etcd's clients compare them.
 //
@@ -51,6 +50,7 @@ package struct GRPCDeframer: ~Copyable {
 
     private let limit: Int
     private let encoding: GRPCEncoding
+    /// The incomplete message received so far, including its prefix.
     private var partial = ByteBuffer()
     /// The size that `partial` has to reach: first just the prefix, then the prefix and the message.
     private var needed = prefixBytes
@@ -94,6 +94,7 @@ package struct GRPCDeframer: ~Copyable {
                 rest = rest.dropFirst(prefixBytes + length)
                 guard try deliver(message, isCompressed: isCompressed, body) else { return }
             } else {
+                // Continue a split message. Once its prefix is complete, we know how much more to wait for.
                 let part = rest.prefix(min(rest.count, needed - partial.count))
                 partial.append(part)
                 rest = rest.dropFirst(part.count)
@@ -109,6 +110,7 @@ package struct GRPCDeframer: ~Copyable {
             }
         }
 
+        // Keep the start of an incomplete message for the next call.
         guard !rest.isEmpty else { return }
         needed = rest.count >= prefixBytes ? prefixBytes + (try lengthOf(rest)) : prefixBytes
         partial.reserve(min(needed, Self.maxPreallocatedBytes))

@@ -1,13 +1,13 @@
-// GRPCMetadata.swift: the deadline of a call.
+// GRPCMetadata.swift: parses and formats the header that carries a call's deadline.
 //
-// The metadata of a call are header fields. Applications define most of them. gRPC itself defines a few, and their
-// names begin with "grpc-". This file parses the deadline:
+// gRPC calls a request's header fields its metadata. Applications define most of them, but gRPC reserves the names that
+// start with "grpc-". One of those tells the server when to give up:
 //
 //     grpc-timeout: 4999m      how long the caller will wait: up to eight digits and a unit
 //
-// It is a duration and not a time, because the clocks of two machines can differ but measure the same duration.
+// It's a duration rather than a timestamp, so it works even if the two machines' clocks disagree.
 //
-// Fields that end in `-bin` contain bytes in base64. No client of etcd sends any, so we do not decode them.
+// Fields that end in `-bin` contain base64-encoded bytes. etcd's clients don't send any, so we don't decode them.
 //
 // SHOWN BY  GRPCMetadataTests
 // READ NEXT  GRPCStatus.swift

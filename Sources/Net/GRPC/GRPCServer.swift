@@ -8,8 +8,8 @@
 //
 //     GET /version, POST /v3/kv/range ...    --> the fallback service
 //
-// ERRORS have the same messages as in the official gRPC servers, because clients may compare them. This file rejects
-// unknown methods and services, malformed timeouts and unsupported encodings.
+// The server rejects unknown methods and services, malformed timeouts and unsupported encodings. Its error messages
+// match the official gRPC servers', because clients may compare them.
 //
 // SHOWN BY  GRPCCallTests, Tests/Processes/Net/test_grpc_calls.py
 // READ NEXT  GRPCServerCall.swift
@@ -95,8 +95,8 @@ package final class GRPCServer: HTTPService {
     package var reportSlow: ((GRPCServerCall, _ nanoseconds: UInt64) -> Void)?
     /// In nanoseconds. The event loop reads its clock once per turn, so shorter calls may count as 0.
     package var slowCallThreshold = UInt64.max
-    /// The API versions that clients state in the field `client-api-version`. The first one also stands for clients
-    /// that state none, and for all versions beyond the limit.
+    /// The API versions that clients have sent in `client-api-version`. The first entry covers clients that send none
+    /// or an invalid one, and any versions beyond the limit.
     package private(set) var clientVersions = ["unknown"]
     static let clientVersionLimit = 8
     private static let maxClientVersionBytes = 16
@@ -157,7 +157,7 @@ package final class GRPCServer: HTTPService {
         if isGRPC { reject(exchange, .tooManyRequests) } else { exchange.refuse() }
     }
 
-    /// Parses the head of a request.
+    /// Parses a request's headers, then starts the call, rejects it or passes it to the fallback service.
     private func parseAndServe(_ exchange: HTTPExchange) {
         var path = ByteView()
         var isPost = false
@@ -166,7 +166,7 @@ package final class GRPCServer: HTTPService {
         var encoding: ByteView?
         var version: ByteView?
 
-        // A single pass over the fields finds everything that is needed.
+        // Collect the fields in a single pass. Switching on the name's length avoids most string comparisons.
         for field in exchange.head {
             switch field.name.count {
             case 5 where field.name.equals(":path"): path = field.value
@@ -226,6 +226,7 @@ package final class GRPCServer: HTTPService {
         call.begin(timeout: timeout)
     }
 
+    /// Whether a content type is gRPC's, optionally followed by a subtype such as "+proto" or by parameters.
     private static func isGRPC(_ type: ByteView) -> Bool {
         let prefix: StaticString = "application/grpc"
         let length = prefix.utf8CodeUnitCount

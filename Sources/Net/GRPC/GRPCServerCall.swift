@@ -1,4 +1,4 @@
-// GRPCServerCall.swift: one call on the server.
+// GRPCServerCall.swift: the server's side of one gRPC call.
 //
 //     head --> messages ... --> end of messages          received
 //                  |
@@ -8,9 +8,8 @@
 // The head of the response is sent with the first message. If a call fails before that, its status is sent in the head,
 // and there are no trailers ("trailers-only").
 //
-// THE END. A call can be ended by its handler (`finish`), by the client (it resets the stream or disconnects), by its
-// deadline, or by an error in the received messages. The first of them determines the status. Later ones have no
-// effect.
+// A call can be ended by its handler (`finish`), by the client (which resets the stream or disconnects), by its
+// deadline, or by a malformed message. Whichever comes first determines the status.
 //
 // RULES    GRPC-G1  The handler's `callEnded` is called exactly once, as its last call.
 //          GRPC-G2  If a method takes one message, the client must send exactly one. Otherwise the call fails.
@@ -55,7 +54,7 @@ package final class GRPCServerCall {
     /// The size of the latest message of the response.
     package private(set) var responseBytes = 0
 
-    /// How much of the message that is sent in parts is still to come.
+    /// The bytes left to send of the message started with `beginMessage`.
     package private(set) var missingBytes = 0
 
     private let server: GRPCServer
@@ -66,7 +65,7 @@ package final class GRPCServerCall {
     private var messageCount = 0
     /// The memory that is held for the request, or for the incomplete message of a stream.
     private var requestBytes = 0
-    /// On the clock of the event loop, `EventLoop.now`.
+    /// When the call started, on the event loop's clock (`EventLoop.now`).
     package let startedAt: UInt64
     private var deadlineTimer: Deadline?
     /// Bytes received while `holdsMessages` was set. `releaseMessages` lets the client send as many again.
@@ -134,7 +133,7 @@ package final class GRPCServerCall {
         guard !isEnded else { return }
         startIfNeeded()
         method.sent += 1
-        // Compression is optional for each message, so a busy turn leaves it out.
+        // Compression is optional for each message, so we skip it when the event loop is busy.
         let encoding = encoding == .gzip && exchange.connection.loop.admitsWork ? encoding : .identity
         let limit = server.options.maxSendBytes
         var length = 0
@@ -212,8 +211,9 @@ package final class GRPCServerCall {
         exchange.start(headers)
     }
 
-    /// Ends the call with `status`, so that the client may repeat it. In the middle of a message, this closes the
-    /// connection: gRPC's Go client would ignore the status and report a malformed response, which is never repeated.
+    /// Ends the call with `status` in a way that lets the client retry. In the middle of a message, that means closing
+    /// the connection: gRPC's Go client would ignore the status and report a malformed response, which is never
+    /// retried.
     package func abort(_ status: GRPCStatus) {
         guard missingBytes > 0, !isEnded, !exchange.isLocal else { return finish(status) }
         end(status)
@@ -292,7 +292,8 @@ extension GRPCServerCall: HTTPReceiver {
         swap(&working, &deframer)
         if deframer.isMidMessage || !method.takesOneMessage { holdRequest(deframer.heldBytes) }
 
-        // Only an incomplete message is certain not to have been executed.
+        // If the client is over its memory budget, reject the call. That's only safe while a message is incomplete,
+        // because then we know it hasn't been executed.
         let mayRefuse = deframer.isMidMessage && (messageCount == 0 || !method.takesOneMessage)
         if mayRefuse, exchange.isRefusedMemory() { finish(.tooManyRequests) }
     }
@@ -302,7 +303,8 @@ extension GRPCServerCall: HTTPReceiver {
         exchange.hold(bytes + queuedBytes, for: .requests)
     }
 
-    /// A few bytes can complete a large message, or decompress to several, so the loop counts their whole size.
+    /// Passes each complete message to the handler. A few bytes can complete a large message or decompress to several,
+    /// so we charge the event loop's work budget for their full size.
     private func receiveMessages(in bytes: ByteView, with deframer: inout GRPCDeframer) {
         let loop = exchange.connection.loop
         let limit = server.options.maxReceiveBytes

@@ -43,7 +43,7 @@ package enum GRPCCode: Int, Sendable, CaseIterable {
     case `internal` = 13
     /// The server cannot process the call now. The client may try again.
     case unavailable = 14
-    /// Data was lost or is damaged.
+    /// Data was lost or is corrupt.
     case dataLoss = 15
     /// The client did not authenticate itself, or its credentials are invalid.
     case unauthenticated = 16
@@ -71,7 +71,7 @@ package struct GRPCStatus: Error, Hashable, Sendable, CustomStringConvertible {
 
     package static let ok = GRPCStatus(.ok)
 
-    /// The format of Go clients.
+    /// The status as Go clients print it.
     package var description: String { "rpc error: code = \(code.name) desc = \(message)" }
 
     /// The status for a response that is not gRPC, for example from a proxy.

@@ -1,7 +1,7 @@
 // LocalCall.swift: a gRPC call that this process makes to its own server.
 //
-// The JSON gateway and pages such as /health need the same data as gRPC clients, so they make the same calls. The
-// services do not notice a difference:
+// The JSON gateway and HTTP endpoints such as /health need the same data as gRPC clients, so they make the same calls.
+// The services can't tell the difference:
 //
 //     gRPC client            --- HTTP/2 stream ------+
 //     JSON gateway, pages    --- LocalCall ----------+--> HTTPExchange --> GRPCServerCall --> handler
@@ -21,7 +21,7 @@ package final class LocalCall {
     private var deframer = GRPCDeframer(limit: Int(UInt32.max), encoding: .identity)
     private let received: (ByteView) -> Void
     private let ended: (GRPCStatus) -> Void
-    /// The request of the external client for which this call is made.
+    /// The external client's request that this call is serving.
     private let request: HTTPExchange
     private var retainedSelf: LocalCall?
 

@@ -1,8 +1,7 @@
 // CertificateAddress.swift: compares the address of a client with its certificate.
 //
-// The members of a cluster identify each other by their certificates. To keep a thief who has one, and its key, from
-// joining from any machine, a certificate must also be valid for the address from which its owner connects. The rule is
-// etcd's:
+// Cluster members identify each other by their certificates. To keep a stolen certificate and key from working on any
+// machine, the certificate must also be valid for the address that the connection comes from. We use etcd's rule:
 //
 //     SAN of the certificate            a client at 10.0.0.3 is accepted if
 //     IP:10.0.0.3                       the address is the same

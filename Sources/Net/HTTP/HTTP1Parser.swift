@@ -61,7 +61,7 @@ package struct HTTP1Head {
     init() {}
 }
 
-/// Finds the end of a head in bytes that arrive in parts. Examines each byte only once.
+/// Finds the end of a head (the start line and headers) as it arrives, examining each byte only once.
 package struct HTTP1HeadFinder {
     private var scanned = 0
 
@@ -107,6 +107,7 @@ package enum HTTP1Parser {
         let (path, authority) = try split(target, method)
         fields.append(":path", path)
 
+        // As in HTTP/2, the pseudo-headers come first. One of them depends on Host, so we parse into a separate list.
         let regular = HeaderList()
         try Self.fields(&lines, into: regular)
         try interpret(regular, into: &head, isRequest: true)

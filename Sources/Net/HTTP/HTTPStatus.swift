@@ -1,4 +1,4 @@
-// HTTPStatus.swift: the names of status codes.
+// HTTPStatus.swift: the reason phrases for HTTP status codes, such as "Not Found" for 404.
 //
 // READ NEXT  WebSocket.swift
 

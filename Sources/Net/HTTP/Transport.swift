@@ -6,9 +6,9 @@
 //     connecting --> TLS handshake --> open --> closed
 //      (clients)       (TLS only)
 //
-// HANDSHAKES need a signature, which takes up to a millisecond. To keep the other clients from waiting, each step of a
-// handshake runs on another thread, and the transport stops reading until the step is complete. A time limit covers the
-// whole handshake. Afterwards the loop itself encrypts and decrypts, which takes microseconds per record.
+// A TLS handshake needs a signature, which takes up to a millisecond. To keep other clients from waiting, each
+// handshake step runs on another thread, and the transport stops reading until the step is complete. One timeout covers
+// the whole handshake. After that, the event loop encrypts and decrypts by itself, which takes microseconds per record.
 //
 //     loop:      bytes --> step ............................ --> output --> flush
 //     thread:               \--> OpenSSL signs, verifies --> /
@@ -94,10 +94,10 @@ package final class Transport {
     /// Set by `finish`. With TLS, a close_notify message follows the remaining output.
     private var isEnding = false
     private var hasSentCloseNotify = false
-    /// Whether the peer has sent anything. Load balancers connect and close again to see whether the port is open, and
-    /// that is no failed handshake.
+    /// Whether the peer has sent anything. Load balancers connect and disconnect just to see whether the port is open,
+    /// which shouldn't count as a failed handshake.
     private var hasReceived = false
-    /// Whether the peer has closed its direction.
+    /// Whether the peer has closed its sending side.
     private var peerEnded = false
     /// Received ciphertext for the next handshake step.
     private var handshakeInput = ByteBuffer()
@@ -131,7 +131,8 @@ package final class Transport {
         stage = .connecting
     }
 
-    /// Connects to whichever address answers first. The handler's `transportReady` or `transportClosed` is called later.
+    /// Connects to whichever address answers first. The handler's `transportReady` or `transportClosed` is called
+    /// later.
     package static func connect(
         to addresses: [SocketAddress], from source: SocketAddress? = nil, session: TLSSession?,
         within nanoseconds: UInt64,

@@ -57,13 +57,14 @@ package final class SpanExporter {
         package init(collector: Endpoint) { self.collector = collector }
     }
 
-    /// What the operator should know.
+    /// A change in the exporter's health, for the server's logs.
     package enum Report {
         case failing(String)
         case working(lost: Int)
     }
 
     private static let path = "/opentelemetry.proto.collector.trace.v1.TraceService/Export"
+    /// How often we export, how long an export may take, and how long `close` waits, in nanoseconds.
     private static let interval: UInt64 = 250_000_000
     private static let exportTimeout: UInt64 = 10_000_000_000
     private static let closeTimeout: UInt64 = 1_000_000_000
@@ -148,7 +149,7 @@ package final class SpanExporter {
         }
     }
 
-    /// `hasLost` says whether spans were lost during this export.
+    /// Handles the result of exporting the first `count` spans. `hasLost` is set if others were dropped meanwhile.
     private func exported(_ count: Int, _ result: Result<ByteSlice, GRPCStatus>, hasLost: Bool) {
         isExporting = false
         switch result {

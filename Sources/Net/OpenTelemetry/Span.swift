@@ -5,13 +5,13 @@
 // leader. A follower adds `raft.forward`, the time until it receives its own request back from the leader as a log
 // entry, and a linearizable read has the span `raft.read_index`.
 //
-// THE FORMAT is the OpenTelemetry protocol (OTLP). It consists of messages in Protocol Buffers:
+// Spans are exported in the OpenTelemetry protocol (OTLP), as nested Protobuf messages:
 //
 //     ExportTraceServiceRequest > ResourceSpans > Resource      which process this is: `service.name`
 //                                               > ScopeSpans    > Scope, Span, Span, ...
 //
-// Since these messages are only sent and never read, they need no generated code. Each has one list of its fields, from
-// the last to the first.
+// We only ever send these messages, so they need no generated code. Each lists its fields with their OTLP field
+// numbers, in reverse order because our encoder writes back to front.
 //
 // READ NEXT  TraceContext.swift
 
@@ -40,8 +40,8 @@ struct Span {
 }
 
 extension TracedRequest {
-    /// The codes of a server that has failed. By the conventions of OpenTelemetry, a span with any other code is no
-    /// error: the client has sent a wrong request.
+    /// The status codes that indicate a server failure. By OpenTelemetry's conventions, other codes blame the client
+    /// and don't mark the server's span as an error.
     private static let failures: [GRPCCode] = [
         .unknown, .deadlineExceeded, .unimplemented, .internal, .unavailable, .dataLoss,
     ]
@@ -62,13 +62,12 @@ extension TracedRequest {
             end: times[.ended] ?? now, attributes: attributes, error: isServerFailure ? error : nil)
     }
 
-    /// The spans of this request. A step that is missing lasts until `now`.
+    /// Returns this request's spans. Any that haven't finished end at `now`.
     func spans(until now: UInt64, by name: (MemberID) -> String) -> [Span] {
         var spans = [rootSpan(until: now, memberName: name(member))]
 
         /// Adds the span between two steps and returns its ID, or returns `parent` if the first step never happened.
         @discardableResult
-        /// Adds the span between two steps if the first one has happened. Returns its ID.
         func add(
             _ title: String, _ first: Step, _ last: Step, in parent: UInt64, of member: MemberID, _ kind: Span.Kind
         ) -> UInt64 {
@@ -113,7 +112,7 @@ extension SpanMessage {
     func write(to writer: inout WireWriter) { fields(&writer) }
 }
 
-/// A name with a text or a number.
+/// A key with a string or integer value.
 struct SpanAttribute: SpanMessage {
     private struct Value: SpanMessage {
         var text: String?
@@ -145,7 +144,7 @@ struct SpanAttribute: SpanMessage {
 
 /// The message that a collector receives.
 struct SpanExport: SpanMessage {
-    /// ResourceSpans
+    /// The spans from one process.
     private struct ResourceSpans: SpanMessage {
         let resource: Resource
         let scope: ScopeSpans
@@ -162,7 +161,7 @@ struct SpanExport: SpanMessage {
         func fields<Target: WireTarget & ~Copyable>(_ target: inout Target) { target.repeated(1, attributes) }
     }
 
-    /// ScopeSpans. We do not name the part of this program that recorded the spans.
+    /// A list of spans. We omit the optional scope, which would name the library that recorded them.
     private struct ScopeSpans: SpanMessage {
         let spans: [TimedSpan]
 

@@ -1,4 +1,4 @@
-// TraceContext.swift: the field with which a client tells the server about its span.
+// TraceContext.swift: parses the header that links a request to the client's distributed trace.
 //
 //     traceparent: 00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01
 //                  |  the ID of the trace              the client's     flags: 1 means that this trace is recorded
@@ -28,6 +28,7 @@ struct TraceContext: Hashable {
         isSampled = true
     }
 
+    /// Parses the header, whose parts are at fixed offsets. Returns nil if it's invalid.
     init?(traceparent field: ByteView) {
         let standardLength = 55
         let dashOffsets = [2, 35, 52]

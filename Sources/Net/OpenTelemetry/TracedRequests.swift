@@ -1,7 +1,7 @@
-// TracedRequests.swift: finds the events of a request among all events of a member.
+// TracedRequests.swift: picks out the events that belong to each traced request.
 //
-// The events of a request do not contain the number of its trace. They are linked by other numbers, each of which is
-// known only after the previous one:
+// To build a request's spans, we need to know when it reached each step. The member emits events for those steps, but
+// they don't carry a trace ID. Instead, we follow a chain of other identifiers, each of which leads to the next:
 //
 //     begin              call 7                     the call that the client wants to have traced
 //     request-received   call 7      seq 100        `seq` is the number of the event itself
@@ -9,12 +9,12 @@
 //     entry-applied      id 55       index 42
 //     log-synced         index 43                   the log is on disk up to an index, so this includes entry 42
 //
-// Several steps concern the log up to an index, such as a sync or an acknowledgement. Because they can happen before
-// the index of the request is known, the latest of them are kept, and checked again as soon as it is.
+// Some steps, such as an fsync or a follower's acknowledgment, cover the whole log up to an index. They can happen
+// before we know the request's index, so we keep the most recent ones and replay them once we do.
 //
-// A REQUEST IS FINISHED when its response is ready, and its entry is on the disk of this member and of all
-// followers that it was sent to. The slowest follower is often why an operator looks at a trace, so we wait for it, but
-// not longer than `gracePeriod`.
+// A request is finished when its response is ready and its entry is on disk, both on this member and on every follower
+// it was sent to. The slowest follower is often why an operator looks at a trace, so we wait up to `gracePeriod` for
+// it.
 //
 // RULES    OpenTelemetry-T2  the memory is limited, whatever clients and other members do: at most `requestLimit`
 //                            requests, and `historyLimit` steps.
@@ -39,7 +39,7 @@ struct TracedRequest {
     let parent: TraceContext
     /// The server's number for the call.
     let call: UInt64
-    /// The event `request-received`.
+    /// The sequence number of its `request-received` event, which later events refer to.
     var event = EventSequence.none
     /// The ID of the log entry; 0 until the request is proposed.
     var entry: UInt64 = 0
@@ -76,7 +76,7 @@ struct TracedRequest {
 }
 
 struct TracedRequests {
-    /// A step of the log, which concerns all entries up to an index.
+    /// A step that applies to all log entries up to `last`.
     private struct LogStep {
         let step: Step
         let last: LogIndex
@@ -87,7 +87,7 @@ struct TracedRequests {
     private static let historyLimit = 1000
     /// How long to wait for the rest of a request that has ended, in nanoseconds.
     private static let gracePeriod: UInt64 = 5_000_000_000
-    /// No request takes longer, except those that have no last event.
+    /// How long to track a request whose final event never comes, in nanoseconds.
     private static let maxRequestAge: UInt64 = 60_000_000_000
     /// gRPC's status code for a canceled call.
     private static let canceledCode: UInt64 = 1
@@ -193,7 +193,7 @@ struct TracedRequests {
         if step.last >= request.index { request.note(step.step, at: step.time) }
     }
 
-    /// Call this when the index of a request's entry is known.
+    /// Records the request's log index, and replays the log steps that happened before we knew it.
     private static func setIndex(_ index: LogIndex, of request: inout TracedRequest, from history: [LogStep]) {
         guard index != .zero, request.index == .zero, let start = request.times[.received] else { return }
         request.index = index

@@ -7,8 +7,8 @@
 //     SAN         DNS:n1.example, IP:10.0.0.1   the host names and addresses of the server; clients check only these
 //     validity    notBefore ... notAfter        if a clock is wrong, a valid certificate may seem to have expired
 //
-// A MISSING SAN deserves a warning, because clients written in Go, including etcdctl, no longer accept the common name
-// as a host name. With a certificate that lacks a SAN for the advertised host, the server starts, but no client can
+// A missing subject alternative name (SAN) deserves a warning, because Go clients, including etcdctl, no longer accept
+// the common name (CN) as a host name. Without a SAN for the advertised host, the server starts but no client can
 // connect.
 //
 // READ NEXT  SelfSigned.swift
@@ -45,8 +45,8 @@ package final class Certificate: @unchecked Sendable {
         return certificates
     }
 
-    /// The common name (CN) of the subject, which may be empty. If there are several, the last one counts, as in etcd:
-    /// in `/DC=com/CN=Users/CN=alice`, the others are directories of a directory.
+    /// The subject's common name (CN), which may be empty. If there are several, we use the last, as etcd does. In an
+    /// LDAP-style name like `/DC=com/CN=Users/CN=alice`, the earlier ones only name containers.
     package var commonName: ByteSlice {
         // SAFETY: the subject, its entries and their texts belong to the certificate.
         let subject = unsafe X509_get_subject_name(x509)
@@ -90,6 +90,7 @@ package final class Certificate: @unchecked Sendable {
         }
     }
 
+    /// Formats a 4-byte IPv4 address or a 16-byte IPv6 address.
     private static func addressText(_ bytes: [UInt8]) -> String? {
         if bytes.count == 4 { return bytes.map(String.init).joined(separator: ".") }
         guard bytes.count == 16 else { return nil }

@@ -1,7 +1,6 @@
 // Digests.swift: cryptographic hashes and random bytes.
 //
-// The checksums in Bytes/Checksum.swift detect accidental damage. The hashes in this file also detect deliberate
-// changes:
+// The checksums in Bytes/Checksum.swift detect accidental corruption. Cryptographic hashes also detect tampering:
 //
 //     SHA-1               IDs of members and clusters, as in etcd; not used for security
 //     SHA-256             the checksum at the end of a saved snapshot, and signatures

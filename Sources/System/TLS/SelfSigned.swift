@@ -40,6 +40,7 @@ package enum SelfSigned {
         try unsafe write(to: certificatePath) { bio in unsafe PEM_write_bio_X509(bio, certificate.x509) }
     }
 
+    /// Sets all of the certificate's fields except the signature.
     private static func fill(_ x509: OpaquePointer, key: OpaquePointer, hosts: [String], now: Int, years: Int) {
         // SAFETY: OpenSSL writes eight bytes to `serial`. All other values are stored in the caller's certificate, and
         // OpenSSL copies them.

@@ -38,6 +38,7 @@ package enum SignatureMethod: String, Hashable, Sendable, CaseIterable {
         }
     }
 
+    /// The algorithm without the hash size: HS, RS, PS or ES.
     var family: Substring { rawValue.prefix(2) }
 
     /// The length in bytes of each of the two numbers of an ES signature.

@@ -1,4 +1,4 @@
-// TLSContext.swift: the certificates and rules that many connections share.
+// TLSContext.swift: the certificates and TLS policy that many connections share.
 //
 // OpenSSL keeps certificates and rules in an object called SSL_CTX, and creates connections from it. Certificates are
 // renewed every few weeks, and a database should not have to restart for that. Servers and clients call `refresh`
@@ -12,7 +12,7 @@
 //                                         v
 //                                  create a new SSL_CTX; existing connections keep theirs
 //
-// A PEER IS ACCEPTED if it passes these checks, each with its own error:
+// A peer is accepted if it passes these checks, each of which has its own error:
 //     chain          its certificate is signed by a CA in --trusted-ca-file (checked by OpenSSL)
 //     revocation     its serial number is not in the revocation list (from any CA, as in etcd)
 //     name           its common name, or a host name in its SAN, is among the allowed ones

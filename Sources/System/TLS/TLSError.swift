@@ -65,7 +65,7 @@ struct OpenSSLErrors {
             guard let reason = unsafe ERR_reason_error_string(code) else { return nil }
             return unsafe String(cString: reason)
         }
-        // The library has no words for errors of the operating system, but adds one of its own that explains them.
+        // OpenSSL has no messages for operating system errors, but it queues an error of its own that explains them.
         return (reasons.isEmpty ? codes.map { "error \($0)" } : reasons).joined(separator: "; ")
     }
 
@@ -84,9 +84,9 @@ struct OpenSSLErrors {
         return nil
     }
 
-    /// Translates the errors of a failed handshake or record. `operation` names the operation. `sentNoCertificate` is set if we have
-    /// received a certificate and have none of our own.
-    /// `isServerOnly` if we are a client with a certificate that only servers may use.
+    /// Translates the errors from a failed handshake or record. `sentNoCertificate` means that we received a
+    /// certificate but have none to send. `isServerOnly` means that we're a client whose certificate only servers may
+    /// use.
     func explained(_ operation: String, sentNoCertificate: Bool, isServerOnly: Bool) -> TLSError {
         if has(SSL_R_HTTP_REQUEST) || has(SSL_R_HTTPS_PROXY_REQUEST) {
             return TLSError(
@@ -115,6 +115,7 @@ struct OpenSSLErrors {
         return TLSError(.protocolViolation, "\(operation): \(text.isEmpty ? "the connection ended" : text)")
     }
 
+    /// Explains the alert with which the peer rejected the connection.
     private static func rejection(
         _ operation: String, _ alert: Int32, _ sentNoCertificate: Bool, _ isServerOnly: Bool
     ) -> TLSError {

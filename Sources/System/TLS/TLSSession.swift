@@ -11,7 +11,7 @@
 //     handshaking --(keys are agreed and the peer is accepted)--> open --(close_notify received or sent)--> closed
 //          \------------------- any error; an alert may be in the output -----------------> failed
 //
-// An ALERT is a message that tells the peer why the connection ends.
+// An alert is a TLS message that tells the peer why the connection is ending.
 //
 // A session is not bound to a thread, so the slow handshake (up to a millisecond for a signature) can run on another.
 //
@@ -197,6 +197,7 @@ package final class TLSSession: @unchecked Sendable {
         }
     }
 
+    /// Marks the session as failed and returns the most specific explanation we have.
     private func fail(_ operation: String) -> TLSError {
         state = .failed
         if let rejection {
@@ -287,7 +288,7 @@ package final class TLSSession: @unchecked Sendable {
         return 0
     }
 
-    /// etcd's words for a certificate whose name is not allowed, also if it is that of a server.
+    /// etcd's message for a certificate whose name isn't allowed. It says "client" even for a server's certificate.
     private static let rejected = "client certificate authentication failed: "
 
     /// Checks our own rules after OpenSSL has accepted the chain. The peer's own certificate is the first.

@@ -1,11 +1,11 @@
 // Backoff.swift: how long to wait before connecting again.
 //
-// If a server is unreachable, clients should not try to connect all the time. When it is back, a thousand clients
-// should not all connect at the same moment. A pause that grows with every failure and is randomized prevents both:
+// Clients shouldn't hammer an unreachable server, and when it comes back, a thousand of them shouldn't reconnect at the
+// same moment. Exponential backoff with jitter prevents both. The pause grows with each failure and is randomized:
 //
 //     after failure 1   1.0 s      2   1.6 s      3   2.56 s  ...  at most 120 s        each +- 20 %
 //
-// These are the defaults of gRPC.
+// These are gRPC's defaults.
 
 /// The pauses between attempts, in nanoseconds.
 package struct Backoff: Sendable {

@@ -9,8 +9,8 @@
 //
 // There is one request at a time. After a complete response, the connection can be used again.
 //
-// SILENCE. A server that loses power cannot close its connections. If a protocol guarantees that the server sends
-// something regularly, set `inactivityTimeout`: the connection is closed when nothing has arrived for that time.
+// A server that loses power can't close its connections. If the protocol guarantees that the server sends something
+// regularly, set `inactivityTimeout` to close the connection when nothing has arrived for that long.
 //
 // SHOWN BY  HTTP1ClientTests
 // READ NEXT  HTTP2Client.swift
@@ -47,7 +47,7 @@ package enum HTTP1Body: Sendable {
 }
 
 package final class HTTP1ClientConnection {
-    /// When the silence limit is reached, the connection is checked once more after this time (`watchForSilence`).
+    /// How long after the inactivity timeout `watchForSilence` checks once more, in nanoseconds.
     private static let recheckDelay: UInt64 = 20_000_000
     private static let maxHeadBytes = 64 * 1024
 
@@ -58,6 +58,7 @@ package final class HTTP1ClientConnection {
     private var finder = HTTP1HeadFinder()
     private var head = HTTP1Head()
     private var chunks: ChunkDecoder?
+    /// The bytes left in a body that isn't chunked, or `Int.max` if it lasts until the connection closes.
     private var bodyLeft = 0
     private var inBody = false
     private var sendsChunks = false
@@ -70,7 +71,7 @@ package final class HTTP1ClientConnection {
     private var receivedAt: UInt64
     private let watchdog = Deadline()
     private var isOverdue = false
-    /// How long the server may send nothing, in nanoseconds, from now on. Nil for any time.
+    /// How long the server may send nothing, in nanoseconds, or nil for no limit. Setting it restarts the timer.
     package var inactivityTimeout: UInt64? {
         didSet {
             receivedAt = transport.loop.now
@@ -195,6 +196,7 @@ package final class HTTP1ClientConnection {
                 let fields = HeaderList()
                 head = try HTTP1Parser.response(input.view.prefix(end), into: fields)
                 input.consume(end)
+                // Skip interim responses, such as "100 Continue".
                 if head.status < 200 { continue }
                 beginBody()
                 handler.response(self, head: fields)
@@ -213,6 +215,7 @@ package final class HTTP1ClientConnection {
         keepsAlive = head.keepsAlive
         chunks = nil
         bodyLeft = 0
+        // These responses never have a body, whatever their headers say.
         guard !isHeadRequest, head.status != 204, head.status != 304 else { return }
         switch head.framing {
         case .chunked: chunks = ChunkDecoder()

@@ -6,13 +6,12 @@
 // This class opens streams and checks that the server is reachable. The owner, a gRPC channel, decides when to connect
 // and what to do after the connection has ended.
 //
-// READY. The kernel accepts connections for a server, even if its process hangs, so a connection is ready only when the
-// server's first frame, SETTINGS, has arrived. Calls then go to servers that respond.
+// The kernel accepts connections even if the server process is hung, so a connection only counts as ready once the
+// server's first frame, SETTINGS, has arrived. That way, calls go to servers that respond.
 //
-// KEEPALIVE. A server that loses power cannot close its connections. To detect this, the client sends a PING when
-// streams are open and nothing has arrived for some time. Without a response in time, it closes the connection, and all
-// its calls fail. gRPC servers close connections that ping too often, so the interval should not be shorter than the
-// server's minimum.
+// A server that loses power can't close its connections. To detect this, the client sends a keepalive PING when streams
+// are open and nothing has arrived for a while. If that times out, it closes the connection and all its calls fail.
+// gRPC servers disconnect clients that ping too often, so the interval shouldn't be below the server's minimum.
 //
 // SHOWN BY  GRPCClientTests
 // READ NEXT  Backoff.swift
@@ -220,7 +219,7 @@ extension HTTP2ClientConnection: HTTP2SessionDelegate {
         stream.reset(.enhanceYourCalm)
     }
 
-    /// Nothing to do: all received bytes show that the server is reachable.
+    /// Answers the server's pings. Replies to ours need no handling, since any received byte counts as a sign of life.
     package func session(_ session: HTTP2Session, receivedPing payload: UInt64, isReply: Bool) {
         if !isReply { session.ping(payload, isReply: true) }
     }

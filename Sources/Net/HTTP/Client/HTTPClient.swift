@@ -52,7 +52,7 @@ package final class HTTPClient {
     private var isClosed = false
     /// In nanoseconds, including the TLS handshake.
     package var connectTimeout: UInt64 = 5_000_000_000
-    /// The address from which it connects. Nil lets the system choose.
+    /// The local address to connect from. Nil lets the system choose.
     package var source: SocketAddress?
     /// `fetch` fails if the body of a response is larger.
     package var maxBodyBytes = 64 * 1024 * 1024
@@ -175,7 +175,7 @@ package final class HTTPClient {
             if fresh { mayRepeat = false }
             client.connection(fresh: fresh) { [self] result in
                 guard done != nil else {
-                    // The time limit was reached during the lookup, so nothing will use the connection.
+                    // The request timed out during the DNS lookup, so nothing will use the connection.
                     if case .success(let connection) = result { connection.close() }
                     return
                 }
@@ -206,8 +206,7 @@ package final class HTTPClient {
         }
 
         func responseFailed(_ connection: HTTP1ClientConnection, reason: String) {
-            // Repeat only if the connection is from the pool: then the server has probably closed it because it was
-            // idle.
+            // Only retry on a pooled connection, which the server has probably closed for being idle.
             if head == nil, mayRepeat, connection.hasServed, done != nil { return begin(fresh: true) }
             finish(.failed(reason, whileConnecting: connection.connectFailure))
         }

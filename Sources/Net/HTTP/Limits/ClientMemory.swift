@@ -1,8 +1,8 @@
 // ClientMemory.swift: one budget for all the memory that a process holds for its clients.
 //
-// A limit for each request or connection does not protect a server, because a client can open more of them. Here, each
-// connection has an ACCOUNT with everything that is held for it, and the sum of all accounts has a limit. What a
-// connection may add depends on how much is still free, so the largest consumer is always stopped first:
+// A limit per request or connection doesn't protect a server, because a client can simply open more of them. Instead,
+// each connection has an account of all the memory held for it, and we limit the sum of the accounts. What a connection
+// may add depends on how much is still free, so the largest consumer is always stopped first:
 //
 //     0                                       3/4 of the limit            the limit
 //     |------------------ used ------------------|--------------------------|
@@ -12,7 +12,7 @@
 //     M1  WAIT     Work that can begin later reserves its memory first. The unread responses of its connection count 32
 //                  times, so one client that does not read gets 1/33 of the space, and 32 of them get half.
 //     M2  REFUSE   A connection that holds more than is free gets `too many requests`.
-//     M3  CLOSE    Some bytes can neither wait nor be refused, such as the response to a write that was executed. If they
+//     M3  CLOSE    Some bytes can neither wait nor be refused, such as the response to an executed write. If they
 //                  exceed the limit, the largest connections are closed.
 //     M4  EVICT    If work waits for memory that slow connections hold, the largest are closed (MemoryPressure.swift).
 //
@@ -34,7 +34,7 @@ package final class ClientMemory {
         case waited, refused, closed
     }
 
-    /// Up to this size, a response is short and a connection holds little.
+    /// Responses and accounts up to this size count as small, which exempts them from M1 and M2.
     package static let smallUsageBytes = 128 << 10
     /// How heavily a connection's unread responses count against its next reservation (M1).
     private static let unreadWeight = 32
@@ -46,14 +46,14 @@ package final class ClientMemory {
     package private(set) var used = 0
     /// What all accounts hold for each use.
     package private(set) var held = HeldBytes()
-    /// How often each measure was taken.
+    /// How often each action was taken.
     package private(set) var counts: [PressureAction: Int] = [:]
-    /// Receives a measure and its connection, at most once in ten seconds for each kind of measure.
+    /// Called with an action and the affected connection, at most once every ten seconds for each kind of action.
     package var report: ((PressureAction, MemoryAccount) -> Void)?
     /// Memory for clients that belongs to no account. Its owner must keep it far below the limit.
     package var sharedBytes = 0 { didSet { if sharedBytes != oldValue { add(sharedBytes - oldValue) } } }
 
-    /// Whether events wait because other clients have not read theirs. The owner of the events keeps that queue.
+    /// Whether watch events are held up because other clients haven't read theirs. Their producer queues them itself.
     package var eventsLackMemory = false { didSet { if eventsLackMemory { checkSoon() } } }
     var pressure = MemoryPressure()
 
@@ -84,13 +84,14 @@ package final class ClientMemory {
     /// The most that can be reserved.
     package var reservable: Int { limit - limit / 4 }
 
-    /// What is used, and will not be free soon.
+    /// The memory in use, not counting closed connections that are about to release theirs.
     var retainedBytes: Int { used - closingBytes }
 
     /// The usage above which we start measuring transfer rates.
     private var monitoringThreshold: Int { limit / 16 }
 
-    /// M1. The events of one connection may take half of the space.
+    /// Whether `account` may reserve `bytes` now (M1). When it asks for more events, those it already holds count
+    /// twice, which limits one connection's events to half of the space.
     func admits(_ bytes: Int, as use: MemoryUse, for account: MemoryAccount) -> Bool {
         let unread = account.unreadBytes
         let events = use == .events ? account.held[.events] : 0
@@ -99,10 +100,10 @@ package final class ClientMemory {
         return used + promised + bytes + Self.unreadWeight * unread + events <= reservable
     }
 
-    /// M2.
+    /// Whether the connection holds more memory than is still free (M2).
     func isOverdrawn(_ account: MemoryAccount) -> Bool { account.total > max(Self.smallUsageBytes, limit - used) }
 
-    /// M3. It frees an eighth of the limit, so that the accounts need not be sorted again for the next byte.
+    /// Closes the largest connections (M3). Frees an eighth of the budget, so the next byte won't trigger another sort.
     private func closeLargest() {
         for account in largest(above: 0) where retainedBytes > limit - limit / 8 { close(underPressure: account) }
     }
@@ -112,7 +113,7 @@ package final class ClientMemory {
         account.closeConnection()
     }
 
-    /// M4. The checks begin long before memory runs low, so that the slow connections are known by then.
+    /// The periodic check for M4. It starts long before memory runs low, so we know the slow connections by then.
     private func check() {
         let promised = pressure.promisedBytes
         relievePressure()
@@ -179,8 +180,8 @@ package final class ClientMemory {
         account.queuePosition = lastQueuePosition
     }
 
-    /// Call this after slow connections were closed. Thousands more of their kind may be waiting, and a client that has
-    /// just arrived would otherwise wait until each of them has had its two seconds.
+    /// Reorders the queue after slow connections were closed. Thousands more like them may be waiting, and each takes
+    /// two seconds to be recognized as slow, so a new client would otherwise be stuck behind them all.
     func serveNewestFirst() {
         var queued: [MemoryAccount] = []
         while let account = waiting.popFirst() { queued.append(account) }
@@ -190,7 +191,7 @@ package final class ClientMemory {
     /// Memory is released in the middle of other work, so the waiting work begins in a later turn.
     func wakeSoon() { if !wakeTimer.isArmed { loop.deadlines?.arm(wakeTimer, after: 0) } }
 
-    /// Lets the connections take turns, until none of them can begin anything or the turn has done enough.
+    /// Starts waiting work in round-robin order, until nothing more fits or the event loop's work budget is used up.
     private func serveWaiting() {
         var passedOver = 0
         while passedOver < waiting.count, let account = waiting.popFirst() {

@@ -17,8 +17,8 @@
 //     the token buckets      floods of frames (see HTTP2Server.swift)    GOAWAY with ENHANCE_YOUR_CALM
 //     pings                  gRPC clients that ping too often            GOAWAY with "too_many_pings"
 //
-// A TOKEN BUCKET allows a burst, and then refills at the rate that is acceptable in the long run. Bursts are normal: a
-// client that exits cancels all its streams at once.
+// Frames are rate-limited with token buckets, which allow a burst and then refill at the rate that's acceptable in the
+// long run. Bursts are normal: a client that exits cancels all its streams at once.
 //
 // SHOWN BY  HTTP2LimitTests, HTTP1ServerTests, Tests/Processes/Net/test_attacks.py
 // READ NEXT  ClientMemory.swift, which limits the memory of all clients together.
@@ -40,6 +40,7 @@ package struct TokenBucket: Sendable {
 
     /// Takes one token, or part of one. Returns false if the bucket doesn't have that much.
     package mutating func take(_ tokens: Double = 1, at now: UInt64) -> Bool {
+        // Refill lazily: only when tokens run short, or the last refill was over a second ago.
         if level < tokens || now &- filledAt > 1_000_000_000 {
             level = min(burst, level + Double(now &- filledAt) / 1e9 * perSecond)
             filledAt = now
@@ -52,7 +53,7 @@ package struct TokenBucket: Sendable {
 
 /// How often a gRPC client may send PING frames. The rules are those of the official gRPC servers.
 package struct PingPolicy: Sendable {
-    /// PING frames that come sooner after each other are strikes. The third strike ends the connection.
+    /// A PING that follows the previous one sooner than this is a strike. The third strike ends the connection.
     package var minimumInterval: UInt64 = 5_000_000_000
     /// While no stream is open, the minimum interval is two hours, unless this is set.
     package var permitsWithoutStream = false
@@ -61,7 +62,7 @@ package struct PingPolicy: Sendable {
     /// The connection is closed if the response to that PING takes longer.
     package var serverTimeout: UInt64 = 20_000_000_000
 
-    /// The defaults of etcd.
+    /// Uses etcd's defaults.
     package init() {}
 }
 
@@ -78,7 +79,7 @@ package struct HTTPLimits: Sendable {
     package var writeTime: UInt64 = 60_000_000_000
     /// The longest pause between two parts of an HTTP/1.1 body.
     package var bodyTime: UInt64 = 60_000_000_000
-    /// For the whole TLS handshake.
+    /// How long the whole TLS handshake may take.
     package var handshakeTime: UInt64 = 10_000_000_000
     /// The size of a header list, as defined by `HeaderList.listBytes`.
     package var headerListBytes = 64 * 1024

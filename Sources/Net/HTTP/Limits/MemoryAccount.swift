@@ -1,8 +1,9 @@
-// MemoryAccount.swift: what one connection holds, and what waits for more.
+// MemoryAccount.swift: tracks the memory held for one connection, and its requests that are waiting for more.
 //
-// Code that keeps bytes for a client does not add and subtract them itself, because one forgotten subtraction would
-// shrink the budget forever. It has a `MemoryCharge`, and says how much it holds now. The charge passes the difference to
-// the account, and takes everything back when it is freed together with its owner:
+// All clients share one memory budget (ClientMemory.swift, which defines the rules M1 to M4). Code that keeps bytes for
+// a client doesn't add and subtract them itself, because one forgotten subtraction would shrink the budget forever.
+// Instead, it owns a `MemoryCharge` and sets it to the amount it currently holds. The charge passes the difference on
+// to the account, and releases everything when it's freed along with its owner:
 //
 //     HTTPExchange, the buffers of a connection --> MemoryCharge --> MemoryAccount --> ClientMemory
 //
@@ -18,7 +19,8 @@ package enum MemoryUse: Int, CaseIterable, Sendable {
     case requests
     /// Responses and pages that the client has not read, and the space reserved for their next parts.
     case responses
-    /// The same for streams that last as long as the client wants. One that is not read does not delay responses.
+    /// Unread output on long-lived streams, such as watches. It's counted separately so that an unread stream doesn't
+    /// delay the connection's other responses.
     case events
     /// Whole responses that are converted to JSON.
     case conversions
@@ -39,14 +41,14 @@ package final class MemoryAccount {
     package private(set) var held = HeldBytes()
     /// The sum of `held`.
     package private(set) var total = 0
-    /// No other connection has had this number.
+    /// A unique serial number. Newer connections have higher ones.
     package let number: Int
-    /// The events that count as unread for their owner, who learns only when a whole stream is drained.
+    /// The event bytes that their producer still counts as unread. It's only notified when a stream drains completely.
     package var undrainedEventBytes = 0 { didSet { if undrainedEventBytes < oldValue { memory.pressure.noteDrain() } } }
     /// Whether bytes wait for the client to read them.
     var hasOutput: () -> Bool = { false }
     var transferRate = TransferRate()
-    /// Greater if its next work began to wait later.
+    /// Orders the accounts that are waiting for memory. The lowest has waited longest.
     var queuePosition = 0
     let memory: ClientMemory
     /// Nil when the connection is closed.
@@ -54,7 +56,7 @@ package final class MemoryAccount {
     /// The exchanges that wait for memory: the first one, and the others.
     private var next: HTTPExchange?
     private var later = Queue<HTTPExchange>()
-    /// Whether `memory` knows that something waits here.
+    /// Whether this account is in the wait queue of `memory`.
     private var isQueued = false
 
     init(number: Int, _ socket: Socket, in memory: ClientMemory) {
@@ -83,10 +85,11 @@ package final class MemoryAccount {
     package var hasFewRequests: Bool { held[.requests] <= Self.fewRequestBytes }
     private static let fewRequestBytes = threshold(32 << 10, atLeast: 0)
 
-    /// The responses that delay further ones (M1).
+    /// The size of the unread responses, which counts against further reservations (M1).
     var unreadBytes: Int { held[.responses] + held[.conversions] }
 
-    /// What the client is responsible for (M4). It cannot read a response that the server is still preparing.
+    /// The memory that we blame the client for (M4). Responses only count while there's output to read, since the
+    /// client can't read one that the server is still preparing.
     var bytesAwaitingClient: Int {
         let outstanding = max(total, undrainedEventBytes)
         return outstanding > held[.requests] && hasOutput() ? outstanding : held[.requests]
@@ -103,10 +106,10 @@ package final class MemoryAccount {
 
     // MARK: Waiting
 
-    /// Whether so many bytes can be reserved now. The work of one connection begins in its order.
+    /// Whether `bytes` can be reserved now. A reservation never overtakes an earlier one on the same connection.
     func admits(_ bytes: Int, as use: MemoryUse) -> Bool { next == nil && memory.admits(bytes, as: use, for: self) }
 
-    /// What the first waiting work needs. Nil if nothing waits.
+    /// The size of the first waiting reservation, or nil if there's none.
     var wantedBytes: Int? { next?.wanted?.bytes }
 
     func wait(_ exchange: HTTPExchange) {
@@ -117,7 +120,7 @@ package final class MemoryAccount {
         isQueued = true
     }
 
-    /// Begins the first waiting work if it fits, and returns whether it has.
+    /// Grants the first waiting reservation if it fits, skipping exchanges that have ended. Returns whether it did.
     func beginNext() -> Bool {
         while let exchange = next {
             if let (bytes, use) = exchange.wanted, !memory.admits(bytes, as: use, for: self) { return false }
@@ -127,6 +130,7 @@ package final class MemoryAccount {
         return false
     }
 
+    /// Called after the account was taken off the wait queue. If it returns true, the caller must put it back.
     func staysQueued() -> Bool {
         isQueued = next != nil
         return isQueued

@@ -1,20 +1,21 @@
 // MemoryPressure.swift: takes memory back from slow clients when others need it.
 //
-// Waiting for memory helps only if its holders release it. But a client can read one byte a second, or send half of a
-// request, and no idle timeout notices that. The question is therefore not whether a connection moves, but
-// how fast compared with what it holds. It is SLOW if in two seconds it has transferred less than an eighth of that.
+// All clients share one memory budget (ClientMemory.swift), and waiting for memory only helps if its holders release
+// it. But a client can read one byte a second or send half a request without triggering an idle timeout. So we compare
+// each connection's transfer rate with the memory it holds, and call it slow if it has transferred less than an eighth
+// of that in two seconds.
 //
-// A slow connection does no harm while memory is plentiful. There is MEMORY PRESSURE if work waits although its own
-// client has read everything, if events wait for other clients, or if so little is free that large requests are
-// refused. Four times a second:
+// A slow connection is harmless while memory is plentiful, so we only act under memory pressure: when a request or
+// watch events are waiting for memory that other clients hold, or so little is free that large requests are rejected.
+// Then, four times a second:
 //
-//     1  The work that has waited longest gets a PROMISE: others cannot reserve the memory that it needs.
+//     1  The work that has waited longest is promised the memory it needs, so others can't reserve it.
 //     2  Slow connections are closed, the largest first, until they hold a sixteenth of the budget together.
 //     3  If the same work still waits after five seconds, the largest connection is closed however fast it is, provided
 //        that it holds more than the work needs.
 //
-// Step 2 spares the small ones, such as clients with a few idle watches, and among equal ones the oldest. Even if all
-// clients are on a slow network, some of them therefore finish.
+// Step 2 spares small connections, such as clients with a few idle watches, and keeps the oldest in a tie. That way
+// some clients finish even if all of them are on a slow network.
 //
 // SHOWN BY   ClientMemoryTests, Tests/Processes/Limits/test_client_memory.py and test_slow_clients.py
 // READ NEXT  CertificateWarnings.swift
@@ -33,7 +34,8 @@ struct TransferRate {
 
     var isSlow: Bool { checks >= Self.checksUntilSlow }
 
-    /// Counts checks and not seconds, because it is not the client's fault if the server stalls.
+    /// Restarts the measurement if the connection has made progress or its memory has more than doubled. We count
+    /// checks rather than seconds, because it's not the client's fault if the server stalls.
     mutating func check(holding bytes: Int) {
         checks += 1
         let hasMadeProgress = transferredBytes >= bytes / 8
@@ -45,6 +47,7 @@ struct TransferRate {
     }
 }
 
+/// The state of the current period of memory pressure.
 struct MemoryPressure {
     /// In nanoseconds.
     static let checkInterval: UInt64 = 250_000_000
@@ -68,7 +71,7 @@ struct MemoryPressure {
 }
 
 extension ClientMemory {
-    /// The three steps above.
+    /// Updates the transfer rates and, under memory pressure, takes the three steps in the file header.
     func relievePressure() {
         let usage = openAccounts.map { (account: $0, bytes: $0.bytesAwaitingClient) }
         for (account, bytes) in usage { account.transferRate.check(holding: bytes) }
@@ -85,6 +88,7 @@ extension ClientMemory {
         }
         pressure.checks += 1
 
+        // Step 2. Close slow connections, starting with the largest and, in a tie, the newest.
         let holders = usage.sorted { ($0.bytes, $0.account.number) > ($1.bytes, $1.account.number) }
         if closeSlow(holders.filter(\.account.transferRate.isSlow)) { return serveNewestFirst() }
 
@@ -95,17 +99,18 @@ extension ClientMemory {
         serveNewestFirst()
     }
 
-    /// Whether its next work waits for other clients, and not for its own.
+    /// Whether the account is waiting because of other clients, rather than its own unread responses.
     private func isStarved(_ account: MemoryAccount) -> Bool {
         guard let bytes = account.wantedBytes else { return false }
         return account.unreadBytes <= Self.smallUsageBytes && retainedBytes + bytes > reservable
     }
 
-    /// Returns whether it has closed any.
+    /// Closes slow connections until the rest hold at most a sixteenth of the budget. Returns whether that freed any
+    /// memory.
     private func closeSlow(_ slow: [(account: MemoryAccount, bytes: Int)]) -> Bool {
         let before = slow.reduce(0) { $0 + $1.bytes }
         var held = before
-        // A client with thousands of idle watches holds much, too. Those that do not read come before it.
+        // A client with thousands of idle watches also looks large and slow, so start with those that aren't reading.
         let notReading = slow.filter { $0.bytes > $0.account.held[.requests] + Self.smallUsageBytes }
         for (account, bytes) in notReading + slow where held > limit / 16 && !account.isClosed {
             held -= bytes

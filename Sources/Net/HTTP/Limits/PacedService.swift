@@ -1,8 +1,8 @@
-// PacedService.swift: begins only as many requests in a turn as the event loop admits.
+// PacedService.swift: spreads a burst of requests over several iterations of the event loop.
 //
-// A single read can contain thousands of requests, one after the other with HTTP/1.1 or side by side with HTTP/2, and
-// thousands of connections can have one each. A service that responds to all of them at once delays the loop's timers
-// for a second. This one receives its requests first, and lets them wait when the turn has done enough work
+// A single read can contain thousands of requests, pipelined with HTTP/1.1 or multiplexed with HTTP/2, and thousands of
+// connections can have one each. Responding to them all at once would delay the loop's timers for a second. This
+// wrapper sits in front of a service and queues requests once the current iteration has used up its work budget
 // (EventLoop/LongTurns.swift):
 //
 //     admitted     head, body, end ------------------------------> service
@@ -10,8 +10,8 @@
 //
 // A request also waits while its client leaves many responses unread (ClientMemory.swift).
 //
-// To the connection, a waiting request is one whose response takes a little longer. Its time limits, and the order of
-// pipelined responses, therefore need no special case.
+// To the connection, a queued request just looks like a slow response, so timeouts and the order of pipelined responses
+// need no special handling.
 //
 // SHOWN BY  PacedServiceTests
 // READ NEXT  HTTPServer.swift
@@ -24,7 +24,7 @@ internal import Work
 package final class PacedService: HTTPService {
     private let service: any HTTPService
 
-    /// `service` reports requests that are expensive with `EventLoop.count`.
+    /// Wraps `service`, which should report expensive requests with `EventLoop.count`.
     package init(_ service: any HTTPService) { self.service = service }
 
     package func serve(_ exchange: HTTPExchange) {
@@ -37,19 +37,20 @@ package final class PacedService: HTTPService {
         exchange.receiver = request
         exchange.holdsBody = true
         loop.admit(for: exchange.connection) { [self] in
-            // The size of a page is not known in advance, so it waits only for the earlier ones to be read.
+            // We don't know the response's size yet. Reserving zero bytes just waits for earlier responses to be read.
             exchange.reserve(0, for: .responses) { [self] in request.pass(exchange, to: service) }
         }
     }
 }
 
-/// Keeps what arrives for a request until its service begins.
+/// Buffers whatever arrives for a request while it's queued.
 private final class WaitingRequest: HTTPReceiver {
-    /// Limited, because the exchange holds its body.
+    /// Bounded by backpressure, since `holdsBody` is set on the exchange.
     private var body = ByteBuffer()
     private var trailers: HeaderList?
     private var hasClientClosed = false
 
+    /// Hands the request to the service, then replays everything that arrived in the meantime.
     func pass(_ exchange: HTTPExchange, to service: any HTTPService) {
         exchange.connection.loop.count(work: Cost.parsing(bytes: body.count))
         let isComplete = exchange.hasReceivedEnd

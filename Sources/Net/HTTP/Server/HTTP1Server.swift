@@ -6,13 +6,12 @@
 //            |                                  |                    |
 //     idleTime, headTime, wholeHeadTime      bodyTime              close, if either side wants it
 //
-// PIPELINING. A client may send more requests without waiting for responses. Their bytes wait in `input` until the
-// responses before them are complete, because responses must be sent in order. If many bytes wait, the connection stops
-// reading.
+// A client may send more requests without waiting for responses (pipelining). Responses must be sent in order, so those
+// requests wait in `input` until the earlier responses are complete. If too many bytes pile up, we stop reading.
 //
-// ANOTHER PROTOCOL. After a response with status 101, the connection carries the bytes of another protocol in both
-// directions, such as frames of a WebSocket. The service receives them as the body of the request, and sends its own as
-// the body of the response. There is no time limit for them, because either side may have nothing to say for days.
+// After a response with status 101, the connection switches to another protocol, such as WebSocket. The service
+// receives that protocol's bytes as the request body and sends its own as the response body. The body timeout doesn't
+// apply, because either side may be silent for days.
 //
 // RULES    HTTP-N1  The next request is parsed only after the response is complete and the body of its request was read
 //              to the end. Otherwise, the rest of the body would be parsed as a request. If too much of the body is
@@ -40,7 +39,7 @@ final class HTTP1ServerConnection: ExchangeCarrier {
     private var output = ByteBuffer()
     /// The data of the next chunk. It follows everything in `output`.
     private var chunk = ByteBuffer()
-    /// For these three buffers.
+    /// Charges the three buffers above to the client's memory budget.
     private var charge: MemoryCharge
     private var finder = HTTP1HeadFinder()
     private var head = HTTP1Head()
@@ -65,8 +64,8 @@ final class HTTP1ServerConnection: ExchangeCarrier {
     private var isProcessing = false
     /// Bytes of the body that the service has received but not processed yet (`holdsBody`).
     private var heldBytes = 0
-    /// The beginning of the current time limit: when the client last sent something, when the last response was
-    /// complete, or when the service last accepted more of the body.
+    /// When the current timeout started: when the client last sent something, when the last response was complete, or
+    /// when the service last accepted more of the body.
     private var progressAt: UInt64
     /// When the first byte of the current head arrived, or the response before it was complete.
     private var headBeganAt: UInt64
@@ -130,6 +129,7 @@ final class HTTP1ServerConnection: ExchangeCarrier {
         input.consume(end)
         owner.countRequest()
 
+        // Reset the state left by the previous request.
         sendsChunks = false
         suppressesBody = false
         replyLeft = nil
@@ -233,6 +233,7 @@ final class HTTP1ServerConnection: ExchangeCarrier {
         isSwitched = status == 101
         suppressesBody = exchange.method.equals("HEAD") || status == 204 || status == 304
 
+        // If much of the request body may still be coming, we'll close the connection instead of reading it (HTTP-N1).
         if !bodyIsRead, chunks != nil || bodyLeft > Self.pipelineBytes { closesAfter = true }
         // A client that has closed its sending side still receives the responses to its pipelined requests.
         if clientEnded, input.isEmpty { closesAfter = true }
@@ -388,8 +389,8 @@ final class HTTP1ServerConnection: ExchangeCarrier {
         writeChunk(into: &buffer, limit: limit - part.count)
         guard chunk.isEmpty else { return true }
         chunk.shrink(to: Self.keptBytes)
-        // Also before this response begins. If requests are pipelined, the service may have waited until the response
-        // to an earlier one was sent.
+        // Notify the service even if its response hasn't started. With pipelining, it may be waiting for an earlier
+        // response to be sent.
         if let exchange, !replyDone { exchange.deliverDrained() }
         return !output.isEmpty || !chunk.isEmpty
     }
@@ -421,6 +422,7 @@ final class HTTP1ServerConnection: ExchangeCarrier {
         if exchange == nil { end() }
     }
 
+    /// Enforces the timeouts. The owner calls this regularly.
     func check(at now: UInt64) {
         guard !isEnded else { return }
         if exchange == nil {

@@ -14,8 +14,8 @@
 //     WINDOW_UPDATE    opens the window by one byte each            windowUpdates
 //     CONTINUATION     header blocks that never end                 nghttp2 (at most 8), headerListBytes
 //
-// SHUTDOWN (RFC 9113, 6.8). A GOAWAY names the last stream that the server will process. Since the client may just have
-// opened another one, the server sends two of them:
+// A graceful shutdown uses a GOAWAY frame, which names the last stream that the server will process. Since the client
+// may have just opened another one, the server sends two of them (RFC 9113, 6.8):
 //
 //     1. GOAWAY with the highest possible stream number: the client should open no more streams.
 //     2. PING. When its response arrives, so has everything that the client had sent before it saw the GOAWAY.
@@ -54,6 +54,7 @@ final class HTTP2ServerConnection {
     private var heldPingDue: UInt64?
     private var isDraining = false
     private var sentFinalGoAway = false
+    /// The response bytes sent so far, and when the client last showed that it's keeping up with them.
     private var bodyProgress: (bytes: UInt64, at: UInt64)
 
     // The payloads of our PING frames, to distinguish the responses: "drain" and "alive" in ASCII, and a number.
@@ -229,7 +230,7 @@ extension HTTP2ServerConnection: HTTP2SessionDelegate {
     }
 
     func session(_ session: HTTP2Session, beganFrame frame: HTTP2FrameHead) {
-        // Even the smallest frame can be half of a request.
+        // Charge every frame to the event loop's work budget, since two tiny frames can make a whole request.
         loop.count(input: Cost.frame)
         if !loop.admitsInput { session.isPausing = true }
         if case .data = frame.kind, frame.length > 0 { return }

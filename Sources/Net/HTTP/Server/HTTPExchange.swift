@@ -8,8 +8,8 @@
 //          HTTP-X2  After `finish`, after `reset` and after the end of the exchange, sending has no effect.
 //          HTTP-X3  The receiver's `exchangeEnded` is called exactly once, as its last call.
 //
-// MEMORY. An exchange counts its head and its send buffer on the account of its connection (ClientMemory.swift). A
-// service reports what else it keeps with `hold`, or asks first with `reserve`. All of it is released with the exchange.
+// An exchange charges its headers and send buffer to its connection's memory account (ClientMemory.swift). A service
+// reports anything else it keeps with `hold`, or asks first with `reserve`. It's all released with the exchange.
 //
 // READ NEXT  BodyCollector.swift
 
@@ -39,7 +39,7 @@ package final class HTTPExchange {
     private weak var carrier: (any ExchangeCarrier)?
     /// The value of `holdsBody` if there is no stream.
     private var isHoldingBody = false
-    /// The use that the send buffer counts for.
+    /// The category that the send buffer is charged to.
     package var outputUse = MemoryUse.responses
     private var charge: MemoryCharge
     /// What the service has reported with `hold`.
@@ -111,7 +111,7 @@ package final class HTTPExchange {
     /// Whether the response goes to a caller in this process, which needs each message whole.
     package var isLocal: Bool { stream == nil && version == .http2 }
 
-    /// Reports how many bytes the service keeps for this use now. What it holds for the output includes the send buffer.
+    /// Sets how many bytes the service is keeping for `use`. For `outputUse`, the number includes the send buffer.
     package func hold(_ bytes: Int, for use: MemoryUse) {
         held[use] = bytes
         recount(use)
@@ -122,8 +122,8 @@ package final class HTTPExchange {
         charge[use] = max(held[use], buffer) + (use == .requests ? overheadBytes : 0)
     }
 
-    /// Holds `bytes` and calls `begin`, now or when the memory is free, unless the exchange ends first. Returns false if
-    /// so much is never free. Only one reservation of an exchange may wait.
+    /// Reserves `bytes` and calls `begin` as soon as the memory is available, unless the exchange ends first. Returns
+    /// false if that much could never be reserved. An exchange may only have one reservation waiting.
     @discardableResult
     package func reserve(_ bytes: Int, for use: MemoryUse, then begin: @escaping () -> Void) -> Bool {
         let account = connection.account
@@ -140,8 +140,8 @@ package final class HTTPExchange {
     /// Whether `reserve` would begin a response at once.
     package func mayReserve(_ bytes: Int) -> Bool { connection.account.admits(bytes, as: .responses) }
 
-    /// Call this between two parts of a long response. It calls `resume` at once, unless other clients wait for memory.
-    /// They then get the reservation of this exchange, which waits for a new one.
+    /// Call this between two chunks of a large response. It normally calls `resume` at once. If another client is
+    /// waiting for memory, though, this exchange gives up its reservation and queues for a new one.
     package func yieldReservation(then resume: @escaping () -> Void) {
         let account = connection.account
         let bytes = held[.responses]
@@ -157,10 +157,10 @@ package final class HTTPExchange {
     /// Whether the connection holds so much that its client must get `too many requests`.
     package func isRefusedMemory() -> Bool { connection.account.refuses() }
 
-    /// Nil if nothing waits for memory.
+    /// The reservation that's waiting for memory, if any.
     var wanted: (bytes: Int, use: MemoryUse)? { waitingWork.map { ($0.bytes, $0.use) } }
 
-    /// Returns false if the exchange has ended while it waited.
+    /// Grants the waiting reservation and starts its work. Returns false if the exchange has ended in the meantime.
     func beginWaitingWork() -> Bool {
         guard let work = waitingWork.take() else { return false }
         hold(work.bytes, for: work.use)
@@ -261,7 +261,7 @@ package final class HTTPExchange {
     package func end(because code: HTTP2ErrorCode) {
         guard !isEnded else { return }
         isEnded = true
-        // The next work of the connection may fit.
+        // Dropping our reservation may unblock the one that's queued behind it.
         if waitingWork.take() != nil { connection.account.memory.wakeSoon() }
         let receiver = self.receiver
         self.receiver = nil

@@ -6,8 +6,8 @@
 //         |         \--- HTTP/1.1 or HTTP/2 --- exchanges --> service
 //         +-- ServerConnection ...
 //
-// SHUTDOWN. `shutdown` closes the listeners. Idle connections end immediately, the others after their current requests.
-// When the grace period is over, all remaining connections are closed.
+// For a graceful stop, `shutdown` closes the listeners. Idle connections end immediately, and the others after their
+// current requests. Any that remain after the grace period are closed.
 //
 // SHOWN BY  HTTP1ServerTests, HTTP2LimitTests
 // READ NEXT  ServerConnection.swift
@@ -112,7 +112,8 @@ package final class HTTPServer {
         connection.open(acceptsPlain: acceptsPlain)
     }
 
-    /// Closes the newest connection of the host that has the most, if `host` has less than an equal share.
+    /// At the connection limit, keeps one host from locking out the rest. If `host` has less than its fair share,
+    /// closes the newest connection of the host that has the most. Returns whether it made room.
     private func makeRoom(for host: String?) -> Bool {
         let hostCount = countsByHost[host, default: 0]
         guard hostCount < limits.connections / (countsByHost.count + 1) else { return false }

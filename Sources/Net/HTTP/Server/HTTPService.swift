@@ -10,14 +10,12 @@
 //
 // A service works the same for HTTP/1.1 and HTTP/2, with and without TLS, over TCP and Unix sockets.
 //
-// CALLBACKS are used instead of async, because at 60,000 requests per second a Task for each request would cost more
-// than everything else together. They must not block.
+// We use callbacks instead of async, because at 60,000 requests per second a Task for each request would cost more than
+// everything else together. Callbacks must not block.
 //
-// BACKPRESSURE WHEN SENDING. `outgoingBytes` is the number of bytes that the client has not read yet. A service that
-// produces a long response stops at a limit of its own, and continues when `exchangeDrained` is called.
-//
-// BACKPRESSURE WHEN RECEIVING. A receiver that cannot process more of the body for now sets `holdsBody`. It calls
-// `consume` when it can continue.
+// There's backpressure in both directions. A service that produces a large response watches `outgoingBytes`, stops at a
+// limit of its choice, and continues when `exchangeDrained` is called. A receiver that can't keep up with a request
+// body sets `holdsBody`, and calls `consume` when it's ready for more.
 //
 // READ NEXT  HTTPExchange.swift
 

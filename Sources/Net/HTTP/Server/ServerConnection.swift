@@ -31,7 +31,7 @@ final class ServerConnection {
     private var http2: HTTP2ServerConnection?
     private var info: ConnectionInfo!
     let account: MemoryAccount
-    /// For the bytes that the kernel has not accepted yet.
+    /// Charges the client's memory budget for output that the kernel hasn't accepted yet.
     private var charge: MemoryCharge
     private let acceptedAt: UInt64
     private let watchdog = Deadline()
@@ -76,7 +76,7 @@ final class ServerConnection {
         server.reached(limit, transport.socket.peer, explanation)
     }
 
-    // MARK: Time limits
+    // MARK: Timeouts
 
     private func check() {
         guard !isClosed else { return }

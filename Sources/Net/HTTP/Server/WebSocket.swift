@@ -10,11 +10,11 @@
 //
 // A length of 126 or 127 means that the real one follows in 2 or 8 bytes.
 //
-// A MESSAGE can be split into several frames, of which only the last has the bit `end`. Control frames (ping, pong and
+// A message can be split into several frames, and only the last has the `end` bit set. Control frames (ping, pong and
 // close) may come between them.
 //
-// MASKING. Each byte of a client's payload is combined with one of the key by XOR. Otherwise, a web page could choose
-// the exact bytes on the connection, and make a proxy mistake them for an HTTP request. Servers do not mask.
+// A client masks its payload by XORing it with the key. Otherwise, a web page could choose the exact bytes on the
+// connection and make a proxy mistake them for an HTTP request. Servers don't mask.
 //
 // RULES    HTTP-W1  A frame is stored only after its length was checked, so a connection needs at most `limit` bytes
 //              for the frame that is arriving, and as many for earlier frames of the same message.
@@ -76,7 +76,7 @@ package enum WebSocketFrame: UInt8, Sendable {
 
     var isControl: Bool { rawValue >= 8 }
 
-    /// Appends a frame of a server, with a complete message.
+    /// Appends a complete message as a single unmasked frame, as a server sends it.
     package func write(_ payload: ByteView, into output: inout ByteBuffer) {
         output.append(FrameLayout.endBit | rawValue)
         if payload.count <= FrameLayout.maxInlineLength {
@@ -171,6 +171,7 @@ package struct WebSocketReader: ~Copyable {
             throw .violation("a control frame is too long or split")
         }
 
+        // Read the extended length, if there is one. The masking key follows it.
         var keyStart = 2
         if length == FrameLayout.lengthIn2Bytes {
             guard bytes.count >= 4 else { return nil }
