@@ -196,7 +196,7 @@ extension CommandFailure {
 }
 
 extension GRPCStatus {
-    /// The error of the latest attempt to connect.
+    /// The latest connection error, for display. It follows a prefix defined by Go's gRPC, even if a proxy relays it.
     private var dialError: String? {
         message.firstRange(of: "Error while dialing: ").map { message[$0.upperBound...].filter { $0 != "\"" } }
     }
@@ -214,20 +214,22 @@ extension GRPCStatus {
             return "The cluster has probably lost quorum: too few members are running, or their disks are stalled. To "
                 + "check: etcdctl endpoint status --cluster -w table"
         }
-        guard let dialError else { return nil }
-        let ideas = [
-            ("connection refused", "Use --endpoints or ETCDCTL_ENDPOINTS to choose another endpoint."),
-            ("wrong version number", "The server does not use TLS. Use http:// in --endpoints."),
-            ("packet length too long", "The server does not use TLS. Use http:// in --endpoints."),
-            ("during the TLS handshake", "If the server does not use TLS, use http:// in --endpoints."),
-            ("in the trusted CA file", "Set --cacert to the CA that signed the server's certificate."),
-            ("we sent none", "Use --cert and --key for a client certificate."),
-            ("lacks clientAuth", "Use another --cert, or reissue this one with clientAuth."),
-            // The error already says which check has failed, and what to do.
-            ("certificate", ""),
-            ("closed", "If the server uses TLS, use https:// in --endpoints and --cacert."),
-        ]
-        let idea = ideas.first { dialError.contains($0.0) }?.1 ?? ""
-        return idea.isEmpty ? nil : idea
+        return dialCause?.remedy
+    }
+}
+
+extension CloseCause {
+    /// The flags to try next. Nil if the error message already says what to do.
+    fileprivate var remedy: String? {
+        switch self {
+        case .refused: "Use --endpoints or ETCDCTL_ENDPOINTS to choose another endpoint."
+        case .tls(.notTLS): "The server does not use TLS. Use http:// in --endpoints."
+        case .closedDuringHandshake: "If the server does not use TLS, use http:// in --endpoints."
+        case .tls(.untrustedIssuer): "Set --cacert to the CA that signed the server's certificate."
+        case .tls(.certificateRequired): "Use --cert and --key for a client certificate."
+        case .tls(.serverOnlyCertificate): "Use another --cert, or reissue this one with clientAuth."
+        case .tls(.refusedPeer), .tls(.refusedByPeer): nil
+        case .closed, .timedOut, .tls: "If the server uses TLS, use https:// in --endpoints and --cacert."
+        }
     }
 }

@@ -70,6 +70,7 @@ package final class GRPCChannel {
     private(set) var isClosed = false
     /// The error of the last failed attempt to connect, in the wording of Go clients.
     package private(set) var lastConnectionError: String?
+    private(set) var lastDialCause: CloseCause?
     /// Called when a connection opens, fails or closes. It must not call back into the channel.
     package var observer: ((Endpoint, ConnectionChange) -> Void)?
 
@@ -167,7 +168,7 @@ package final class GRPCChannel {
         let failed = waiting.filter { !$0.waitsForReady }
         waiting.removeAll { !$0.waitsForReady }
         let reason = "connection error: desc = \"\(lastConnectionError ?? "no connection")\""
-        for call in failed { call.fail(GRPCStatus(.unavailable, reason)) }
+        for call in failed { call.fail(GRPCStatus(.unavailable, reason, dialCause: lastDialCause)) }
     }
 
     /// Picks the next endpoint that has a free stream, in round-robin order.
@@ -182,8 +183,9 @@ package final class GRPCChannel {
         return nil
     }
 
-    func failed(_ endpoint: ChannelEndpoint, _ reason: String) {
+    func failed(_ endpoint: ChannelEndpoint, _ reason: String, cause: CloseCause?) {
         lastConnectionError = reason
+        lastDialCause = cause
         dispatch()
     }
 
@@ -276,12 +278,12 @@ final class ChannelEndpoint: HTTP2ClientDelegate {
         }
     }
 
-    private func fail(_ reason: String) {
+    private func fail(_ reason: String, cause: CloseCause? = nil) {
         stage = .waiting
         hasFailed = true
         channel.loop.deadlines.arm(backoffTimer, after: backoff.next())
         channel.observer?(endpoint, .failed(reason: reason))
-        channel.failed(self, "transport: Error while dialing: \(reason)")
+        channel.failed(self, "transport: Error while dialing: \(reason)", cause: cause)
     }
 
     /// Sets a full connection aside so that a new one is opened. That wouldn't help if the server allows no streams at
@@ -328,7 +330,7 @@ final class ChannelEndpoint: HTTP2ClientDelegate {
         guard client === connection else { return }
         connection = nil
         switch stage {
-        case .connecting: if untried.isEmpty { fail(reason) } else { connectNext() }
+        case .connecting: if untried.isEmpty { fail(reason, cause: client.closeCause) } else { connectNext() }
         case .ready:
             // After losing a connection that worked, connect again without a pause, as soon as a call is waiting. Only
             // failed attempts cause a pause.

@@ -93,11 +93,12 @@ package final class GRPCClientCall {
         deadline = timeout.map { channel.loop.now &+ $0 }
         guard let timeout else { return }
         let deadlineTimer = Deadline { [unowned self] in
-            var message = "context deadline exceeded"
+            var status = GRPCStatus(.deadlineExceeded, "context deadline exceeded")
             if stream == nil, let reason = self.channel?.lastConnectionError {
-                message += ": latest connection error: \(reason)"
+                status.message += ": latest connection error: \(reason)"
+                status.dialCause = self.channel?.lastDialCause
             }
-            end(GRPCStatus(.deadlineExceeded, message), trailers: nil, reset: .cancel)
+            end(status, trailers: nil, reset: .cancel)
         }
         self.deadlineTimer = deadlineTimer
         channel.loop.deadlines.arm(deadlineTimer, after: timeout)

@@ -13,6 +13,7 @@
 // READ NEXT  LocalCall.swift
 
 package import Bytes
+package import HTTP
 
 /// The status codes of gRPC, with their numbers in the protocol.
 package enum GRPCCode: Int, Sendable, CaseIterable {
@@ -61,12 +62,15 @@ package enum GRPCCode: Int, Sendable, CaseIterable {
 /// The result of a call, also used as an error.
 package struct GRPCStatus: Error, Hashable, Sendable, CustomStringConvertible {
     package var code: GRPCCode
+    /// If the call failed for lack of a connection, why the latest attempt to connect failed. Never sent on the wire.
+    package var dialCause: CloseCause?
     /// etcd's clients compare some of these messages, so they must not be changed.
     package var message: String
 
-    package init(_ code: GRPCCode, _ message: String = "") {
+    package init(_ code: GRPCCode, _ message: String = "", dialCause: CloseCause? = nil) {
         self.code = code
         self.message = message
+        self.dialCause = dialCause
     }
 
     package static let ok = GRPCStatus(.ok)

@@ -51,6 +51,20 @@ package enum ConnectFailure: Sendable {
     case timedOut
 }
 
+/// Why a connection ended, for tools that suggest a fix. Unlike a `ConnectFailure`, this can happen after a request was
+/// sent: with TLS 1.3, a client only learns that its certificate was rejected after it has finished the handshake.
+package enum CloseCause: Hashable, Sendable {
+    /// Nothing is listening at the address.
+    case refused
+    /// Connecting and the TLS handshake took too long.
+    case timedOut
+    case tls(TLSError.Kind)
+    /// The peer disconnected during the TLS handshake, without an alert.
+    case closedDuringHandshake
+    /// The connection was closed without a socket or TLS error.
+    case closed
+}
+
 /// Buffers for plaintext. All connections of a loop share them, because each uses them only during a call.
 package final class TransportScratch {
     /// The capacity that each buffer may keep between uses.
@@ -106,6 +120,8 @@ package final class Transport {
     /// The time limit for connecting and for the handshake.
     private var handshakeTimer: Deadline?
     private var closeReason: String?
+    /// Nil if the transport hasn't failed, or if none of the causes fits.
+    private(set) var closeCause: CloseCause?
     /// Nil unless the transport is connecting.
     private var dialer: Dialer?
     /// Set if a client's certificate must match its address, which can require DNS lookups after the handshake.
@@ -197,6 +213,7 @@ package final class Transport {
                 default: "the TLS handshake"
                 }
             if !isServer { connectFailure = .timedOut }
+            closeCause = .timedOut
             reached(.handshakeTime, "\(operation) took more than \(nanoseconds / 1_000_000) ms; closed")
             close()
         }
@@ -245,6 +262,7 @@ package final class Transport {
         if session.state == .open || session.state == .closed {
             checkNames(before: step.plaintext)
         } else if peerEnded {
+            closeCause = .closedDuringHandshake
             reached(.handshakeFailed, "closed the connection during the TLS handshake")
             close()
         } else {
@@ -277,6 +295,7 @@ package final class Transport {
 
     private func failHandshake(_ error: TLSError) {
         stopHandshakeTimer()
+        closeCause = .tls(error.kind)
         reached(error.kind == .plainHTTP ? .plainOnTLSPort : .handshakeFailed, "\(error); closed")
         finish()
     }
@@ -324,6 +343,7 @@ package final class Transport {
         scratch.incoming = consume plaintext
         if control.count > before { wantsFlush() }
         if let failure {
+            closeCause = .tls(failure.kind)
             reached(.malformed, "\(failure); closed")
             finish()
         } else if session.state == .closed {
@@ -340,6 +360,7 @@ package final class Transport {
             do throws(TLSError) {
                 try session.send(plaintext.view, output: &output)
             } catch {
+                closeCause = .tls(error.kind)
                 reached(.malformed, "\(error); closed")
                 close()
             }
@@ -392,6 +413,7 @@ extension Transport: SocketHandler {
         case .open: handler?.transportReachedEnd(self)
         case .handshaking where !isStepping:
             if hasReceived || !isServer {
+                closeCause = .closedDuringHandshake
                 reached(.handshakeFailed, "closed the connection during the TLS handshake")
             }
             close()
@@ -413,6 +435,7 @@ extension Transport: SocketHandler {
         if error != nil, let other = dialer?.attempt(replacing: socket) { return self.socket = other }
         dialer.take()?.stop(keeping: socket)
         if stage == .connecting, let error { connectFailure = .system(error) }
+        if error?.isConnectionRefused == true { closeCause = .refused }
         stage = .closed
         stopHandshakeTimer()
         let handler = self.handler

@@ -24,11 +24,17 @@ package struct TLSError: Error, Hashable, Sendable, CustomStringConvertible {
         case notTLS
         /// There is no TLS version or cipher suite that both sides support.
         case nothingInCommon
-        /// We rejected the certificate of the peer.
+        /// No CA that we trust has signed the peer's certificate.
+        case untrustedIssuer
+        /// We rejected the peer's certificate for another reason.
         case refusedPeer
-        /// The peer rejected our certificate and sent an alert.
+        /// The server requires a client certificate, and we have none.
+        case certificateRequired
+        /// The server rejected our certificate, which isn't valid for client authentication.
+        case serverOnlyCertificate
+        /// The peer rejected our certificate for another reason.
         case refusedByPeer
-        /// The peer violated the protocol, or the connection ended during the handshake.
+        /// The peer violated the protocol, sent an unexpected alert, or disconnected during the handshake.
         case protocolViolation
     }
 
@@ -121,28 +127,38 @@ struct OpenSSLErrors {
     ) -> TLSError {
         // Only TLS 1.3 has an alert for a missing certificate. For older versions, servers send one of these.
         let isMissing = sentNoCertificate && [SSL_AD_BAD_CERTIFICATE, SSL_AD_HANDSHAKE_FAILURE].contains(alert)
-        let meaning =
-            switch isMissing ? SSL_AD_CERTIFICATE_REQUIRED : alert {
-            case SSL_AD_UNKNOWN_CA:
-                "it does not trust the CA that signed our certificate; add that CA to its trusted CA file"
-            case SSL_AD_DECRYPT_ERROR:
+        var kind = TLSError.Kind.refusedByPeer
+        let meaning: String
+        switch isMissing ? SSL_AD_CERTIFICATE_REQUIRED : alert {
+        case SSL_AD_UNKNOWN_CA:
+            meaning = "it does not trust the CA that signed our certificate; add that CA to its trusted CA file"
+        case SSL_AD_DECRYPT_ERROR:
+            meaning =
                 "it trusts a CA with the same name as the one that signed our certificate, but a different key; add "
-                    + "our CA to its trusted CA file"
-            case SSL_AD_BAD_CERTIFICATE where isServerOnly,
-                SSL_AD_UNSUPPORTED_CERTIFICATE where isServerOnly:
-                "our certificate is only for servers: its extended key usage lacks clientAuth"
-            case SSL_AD_BAD_CERTIFICATE, SSL_AD_UNSUPPORTED_CERTIFICATE, SSL_AD_CERTIFICATE_UNKNOWN:
-                "it rejects our certificate: wrong name (SAN), a common name or use that it does not allow, or not signed by "
-                    + "a CA that it trusts"
-            case SSL_AD_CERTIFICATE_EXPIRED: "our certificate has expired, or the other side's clock is wrong"
-            case SSL_AD_CERTIFICATE_REVOKED: "our certificate is revoked"
-            case SSL_AD_CERTIFICATE_REQUIRED: "it requires a client certificate, and we sent none"
-            case SSL_AD_PROTOCOL_VERSION, SSL_AD_HANDSHAKE_FAILURE: "no TLS version or cipher suite in common"
-            default: "alert \(alert)"
-            }
+                + "our CA to its trusted CA file"
+        case SSL_AD_BAD_CERTIFICATE where isServerOnly,
+            SSL_AD_UNSUPPORTED_CERTIFICATE where isServerOnly:
+            kind = .serverOnlyCertificate
+            meaning = "our certificate is only for servers: its extended key usage lacks clientAuth"
+        case SSL_AD_BAD_CERTIFICATE, SSL_AD_UNSUPPORTED_CERTIFICATE, SSL_AD_CERTIFICATE_UNKNOWN:
+            meaning =
+                "it rejects our certificate: wrong name (SAN), a common name or use that it does not allow, or "
+                + "not signed by a CA that it trusts"
+        case SSL_AD_CERTIFICATE_EXPIRED: meaning = "our certificate has expired, or the other side's clock is wrong"
+        case SSL_AD_CERTIFICATE_REVOKED: meaning = "our certificate is revoked"
+        case SSL_AD_CERTIFICATE_REQUIRED:
+            kind = .certificateRequired
+            meaning = "it requires a client certificate, and we sent none"
+        case SSL_AD_PROTOCOL_VERSION, SSL_AD_HANDSHAKE_FAILURE:
+            kind = .nothingInCommon
+            meaning = "no TLS version or cipher suite in common"
+        default:
+            kind = .protocolViolation
+            meaning = "alert \(alert)"
+        }
         let alertName = goAlertNames[alert] ?? "alert(\(alert))"
         return TLSError(
-            .refusedByPeer,
+            kind,
             "\(operation): the other side rejected the connection: \(meaning) (remote error: tls: \(alertName))")
     }
 

@@ -226,22 +226,24 @@ package final class TLSSession: @unchecked Sendable {
         let reason = unsafe String(cString: X509_verify_cert_error_string(verdict))
         let server = host.isEmpty ? "the server" : host
         let subject = side == .server ? "the client's certificate" : "the certificate of \(server)"
-        let meaning =
-            switch Int32(verdict) {
-            case X509_V_ERR_CERT_HAS_EXPIRED: "it is expired, or this machine's clock is ahead"
-            case X509_V_ERR_CERT_NOT_YET_VALID: "it is not valid yet, or this machine's clock is behind"
-            case X509_V_ERR_HOSTNAME_MISMATCH, X509_V_ERR_IP_ADDRESS_MISMATCH:
-                nameMismatchAdvice
-            case X509_V_ERR_DEPTH_ZERO_SELF_SIGNED_CERT, X509_V_ERR_SELF_SIGNED_CERT_IN_CHAIN,
-                X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT_LOCALLY, X509_V_ERR_UNABLE_TO_VERIFY_LEAF_SIGNATURE:
-                "no CA in the trusted CA file signed it"
-            case X509_V_ERR_CERT_SIGNATURE_FAILURE:
-                "no CA in the trusted CA file signed it, although one has the right name: its key is different"
-            case X509_V_ERR_INVALID_PURPOSE:
-                "its extended key usage does not allow this use (servers need serverAuth, clients clientAuth)"
-            default: "it does not pass OpenSSL's checks"
-            }
-        return TLSError(.refusedPeer, "\(operation): \(subject) is rejected: \(meaning) (\(reason))")
+        var kind = TLSError.Kind.refusedPeer
+        let meaning: String
+        switch Int32(verdict) {
+        case X509_V_ERR_CERT_HAS_EXPIRED: meaning = "it is expired, or this machine's clock is ahead"
+        case X509_V_ERR_CERT_NOT_YET_VALID: meaning = "it is not valid yet, or this machine's clock is behind"
+        case X509_V_ERR_HOSTNAME_MISMATCH, X509_V_ERR_IP_ADDRESS_MISMATCH: meaning = nameMismatchAdvice
+        case X509_V_ERR_DEPTH_ZERO_SELF_SIGNED_CERT, X509_V_ERR_SELF_SIGNED_CERT_IN_CHAIN,
+            X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT_LOCALLY, X509_V_ERR_UNABLE_TO_VERIFY_LEAF_SIGNATURE:
+            kind = .untrustedIssuer
+            meaning = "no CA in the trusted CA file signed it"
+        case X509_V_ERR_CERT_SIGNATURE_FAILURE:
+            kind = .untrustedIssuer
+            meaning = "no CA in the trusted CA file signed it, although one has the right name: its key is different"
+        case X509_V_ERR_INVALID_PURPOSE:
+            meaning = "its extended key usage does not allow this use (servers need serverAuth, clients clientAuth)"
+        default: meaning = "it does not pass OpenSSL's checks"
+        }
+        return TLSError(kind, "\(operation): \(subject) is rejected: \(meaning) (\(reason))")
     }
 
     private var nameMismatchAdvice: String {

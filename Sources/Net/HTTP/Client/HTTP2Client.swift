@@ -68,7 +68,8 @@ package final class HTTP2ClientConnection {
     private let watchdog = Deadline()
     private var receivedAt: UInt64
     private var pingedAt: UInt64?
-    private var reason: String?
+    /// Why the connection is closing: a message for the log, and its cause if one fits.
+    private var closing: (reason: String, cause: CloseCause?)?
 
     /// Starts to connect. With `tls`, the server must select `h2` with ALPN. `windowBytes` is each stream's
     /// flow-control window.
@@ -93,6 +94,8 @@ package final class HTTP2ClientConnection {
     package var hasCapacity: Bool { stage == .ready && session.openStreams < session.peerMaxConcurrentStreams }
 
     package var openStreams: Int { session.openStreams }
+
+    package var closeCause: CloseCause? { closing?.cause }
 
     package func request(
         _ headers: HeaderList, hasBody: Bool, handler: any HTTP2StreamHandler
@@ -127,7 +130,7 @@ package final class HTTP2ClientConnection {
         let now = transport.loop.now
         if let pingedAt {
             if now - pingedAt >= keepalive.timeout {
-                reason = "keepalive ping not acked within timeout \(keepalive.timeout / 1_000_000_000)s"
+                closing = ("keepalive ping not acked within timeout \(keepalive.timeout / 1_000_000_000)s", cause: nil)
                 return transport.close()
             }
         } else if now - receivedAt >= keepalive.time, session.openStreams > 0 || keepalive.permitsWithoutStream {
@@ -141,14 +144,14 @@ package final class HTTP2ClientConnection {
 extension HTTP2ClientConnection: TransportHandler {
     package func transportReady(_ transport: Transport) {
         if transport.isTLS, transport.applicationProtocol != "h2" {
-            reason =
-                "the server at \(address) does not support HTTP/2 (ALPN: \(transport.applicationProtocol ?? "none"))"
+            let negotiated = transport.applicationProtocol ?? "none"
+            closing = ("the server at \(address) does not support HTTP/2 (ALPN: \(negotiated))", cause: nil)
             return transport.close()
         }
         guard stage == .connecting else { return transport.close() }
         transport.wantsFlush()
         watchdog.action = { [unowned self] in
-            reason = "the server at \(address) accepts connections but does not respond"
+            closing = ("the server at \(address) accepts connections but does not respond", cause: nil)
             self.transport.close()
         }
         transport.loop.deadlines.arm(watchdog, after: connectTimeout)
@@ -168,14 +171,14 @@ extension HTTP2ClientConnection: TransportHandler {
         do throws(HTTP2Failure) {
             try session.receive(bytes)
         } catch {
-            reason = "\(error)"
+            closing = ("\(error)", cause: nil)
             session.goAway(error.code)
             transport.finish()
         }
     }
 
     package func transportReachedEnd(_ transport: Transport) {
-        reason = reason ?? "the server closed the connection"
+        if closing == nil { closing = ("the server closed the connection", cause: .closed) }
         transport.close()
     }
 
@@ -184,14 +187,17 @@ extension HTTP2ClientConnection: TransportHandler {
     }
 
     package func transport(_ transport: Transport, reached limit: HTTPLimit, _ explanation: String) {
-        reason = reason ?? explanation
+        if closing == nil { closing = (explanation, cause: transport.closeCause) }
     }
 
     package func transportClosed(_ transport: Transport, error: String?) {
         stage = .closed
         transport.loop.deadlines?.cancel(watchdog)
         session.closeAllStreams(.connectionLost)
-        delegate?.clientClosed(self, reason: reason ?? error ?? "the connection was closed")
+        if closing == nil, let error { closing = (error, cause: transport.closeCause) }
+        let closing = closing ?? (reason: "the connection was closed", cause: .closed)
+        self.closing = closing
+        delegate?.clientClosed(self, reason: closing.reason)
     }
 }
 
@@ -233,7 +239,9 @@ extension HTTP2ClientConnection: HTTP2SessionDelegate {
     package func session(
         _ session: HTTP2Session, receivedGoAway code: HTTP2ErrorCode, lastStream: Int32, debug: ByteView
     ) {
-        if code != .noError { reason = "the server closed the connection: \(code) \(debug.lossyText)" }
+        if code != .noError {
+            closing = ("the server closed the connection: \(code) \(debug.lossyText)", cause: .closed)
+        }
         guard stage == .ready else { return }
         stage = .draining
         delegate?.clientDraining(self)

@@ -131,7 +131,7 @@ struct HandshakeTests {
         connection = try Connection(clientContext(old), serverContext(new))
         connection.run()
         #expect(connection.serverError?.kind == .nothingInCommon)
-        #expect(connection.clientError?.kind == .refusedByPeer)
+        #expect(connection.clientError?.kind == .nothingInCommon)
     }
 
     @Test("invalid settings are rejected with etcd's messages")
