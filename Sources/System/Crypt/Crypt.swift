@@ -34,12 +34,12 @@ package enum Bcrypt {
         guard (minimumCost...maximumCost).contains(cost), salt.count == 16 else { return nil }
         var setting = [CChar](repeating: 0, count: 64)
         // SAFETY: libxcrypt reads 16 bytes of salt, and writes a C string of at most 64 bytes.
-        let isMade = unsafe salt.withUnsafeBytes { salt in
+        let succeeded = unsafe salt.withUnsafeBytes { salt in
             unsafe crypt_gensalt_rn(
                 "$2a$", UInt(cost), salt.bindMemory(to: CChar.self).baseAddress, Int32(salt.count), &setting, 64) != nil
         }
         let text = String(decoding: setting.prefix { $0 != 0 }.map { UInt8(bitPattern: $0) }, as: UTF8.self)
-        return isMade ? crypt(password, setting: text) : nil
+        return succeeded ? crypt(password, setting: text) : nil
     }
 
     /// Whether `stored` is the hash of `password`.

@@ -98,12 +98,12 @@ package final class EventLoop {
         precondition(status == 0, "libuv could not create an event loop: \(SystemError.text(status))")
         // SAFETY: callbacks run only during `run` and `close`, whose caller holds a reference to this object, so the
         // handles need not retain it.
-        let myself = unsafe Unmanaged.passUnretained(self).toOpaque()
+        let context = unsafe Unmanaged.passUnretained(self).toOpaque()
         unsafe uv_prepare_init(uv, prepare)
         unsafe uv_check_init(uv, check)
         unsafe uv_idle_init(uv, idle)
-        unsafe prepare.pointee.data = myself
-        unsafe check.pointee.data = myself
+        unsafe prepare.pointee.data = context
+        unsafe check.pointee.data = context
         unsafe uv_prepare_start(prepare) { handle in
             unsafe Unmanaged<EventLoop>.fromOpaque(handle!.pointee.data).takeUnretainedValue().finishTimers()
         }
@@ -275,11 +275,11 @@ package final class EventLoop {
     private func processCollectedWork() {
         guard !participants.isEmpty else { return }
         count(work: Cost.request)
-        var working = participants
+        var batch = participants
         participants.removeAll()
-        for participant in working { participant.finishTurn() }
-        working.removeAll(keepingCapacity: true)
-        if participants.isEmpty { swap(&participants, &working) }
+        for participant in batch { participant.finishTurn() }
+        batch.removeAll(keepingCapacity: true)
+        if participants.isEmpty { swap(&participants, &batch) }
     }
 
     /// If output is left, the next wait must return immediately. libuv does not wait while an idle handle is active.

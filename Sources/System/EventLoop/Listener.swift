@@ -33,7 +33,7 @@ package final class Listener: HandleOwner {
     private var accepted: (Socket) -> Void
     private var isClosed = false
     /// Whether a connection has arrived that is not accepted yet.
-    private var hasWaiting = false
+    private var hasPendingConnection = false
     /// While true, new connections wait in the kernel.
     package var isAcceptPaused = false {
         didSet { resume() }
@@ -61,7 +61,7 @@ package final class Listener: HandleOwner {
             status = unsafe uv_pipe_bind(handle.assumingMemoryBound(to: uv_pipe_t.self), path)
         } else {
             let local = Self.addressToBind(for: address)
-            status = unsafe sharesPort ? Self.share(handle.assumingMemoryBound(to: uv_tcp_t.self), local) : 0
+            status = unsafe sharesPort ? Self.enablePortSharing(handle.assumingMemoryBound(to: uv_tcp_t.self), local) : 0
             if status == 0 {
                 status = unsafe local.withSockaddr {
                     unsafe uv_tcp_bind(handle.assumingMemoryBound(to: uv_tcp_t.self), $0, 0)
@@ -74,7 +74,7 @@ package final class Listener: HandleOwner {
                 stream, status in
                 let listener = unsafe Unmanaged<Listener>.fromOpaque(stream!.pointee.data).takeUnretainedValue()
                 guard status == 0 else { return }
-                listener.hasWaiting = true
+                listener.hasPendingConnection = true
                 let loop = listener.loop
                 if loop.admitsInput { listener.resume() } else { loop.deferredWork.listeners.append(listener) }
             }
@@ -110,7 +110,7 @@ package final class Listener: HandleOwner {
     ///
     /// SAFETY: the handle is initialized and has no socket yet. From here on, it owns this one.
     @unsafe
-    private static func share(_ handle: UnsafeMutablePointer<uv_tcp_t>, _ address: SocketAddress) -> Int32 {
+    private static func enablePortSharing(_ handle: UnsafeMutablePointer<uv_tcp_t>, _ address: SocketAddress) -> Int32 {
         let family = unsafe address.withSockaddr { unsafe Int32($0.pointee.sa_family) }
         let descriptor = socket(family, Int32(SOCK_STREAM.rawValue | SOCK_CLOEXEC.rawValue), 0)
         var isOn: Int32 = 1
@@ -123,8 +123,8 @@ package final class Listener: HandleOwner {
     /// Accepts the waiting connection, unless this listener is holding. libuv waits for that before it reports the next
     /// one.
     func resume() {
-        guard !isAcceptPaused, hasWaiting, !isClosed else { return }
-        hasWaiting = false
+        guard !isAcceptPaused, hasPendingConnection, !isClosed else { return }
+        hasPendingConnection = false
         loop.count(input: Cost.newConnection)
         acceptOne()
     }

@@ -36,28 +36,28 @@ internal import Synchronization
 ///
 /// When the last reference is released, on any thread, the loop closes the mailbox (EventLoop-M4).
 package final class Mailbox<Message: Sendable>: Sendable {
-    private let box: Box<Message>
+    private let state: MailboxState<Message>
 
     /// `receive` is called on the loop with all messages that have arrived since its last call.
     package init(on loop: EventLoop, receive: @escaping ([Message]) -> Void) {
-        box = Box(on: loop, receive: receive)
+        state = MailboxState(on: loop, receive: receive)
     }
 
-    deinit { box.abandon() }
+    deinit { state.abandon() }
 
     /// Sends a message. May be called on any thread.
-    package func post(_ message: Message) { box.post(message) }
+    package func post(_ message: Message) { state.post(message) }
 
     /// Sends several messages. May be called on any thread.
-    package func post(contentsOf batch: [Message]) { box.post(contentsOf: batch) }
+    package func post(contentsOf batch: [Message]) { state.post(contentsOf: batch) }
 
     /// Ignores further messages and frees the resources. Call it on the loop's thread.
-    package func close() { box.closeHandle() }
+    package func close() { state.closeHandle() }
 }
 
 /// The part of a mailbox that does not depend on the type of its messages. libuv's callbacks cannot be generic, so they
 /// use this class.
-private class MailboxWake: HandleOwner {
+private class WakeupReceiver: HandleOwner {
     /// Called on the loop's thread after one or more wakeups.
     func deliver() {}
     func closeHandle() {}
@@ -73,7 +73,7 @@ private class MailboxWake: HandleOwner {
 /// as long as this object exists, so a late sender never writes to another file (EventLoop-M3). `handle` and `receive`
 /// are used only on the loop's thread.
 @safe
-private final class Box<Message: Sendable>: MailboxWake, @unchecked Sendable {
+private final class MailboxState<Message: Sendable>: WakeupReceiver, @unchecked Sendable {
     private struct Shared: Sendable {
         var messages: [Message] = []
         var isOpen = true
@@ -99,7 +99,7 @@ private final class Box<Message: Sendable>: MailboxWake, @unchecked Sendable {
         // (EventLoop-L4).
         unsafe retainOwner(self, in: handle)
         unsafe uv_poll_start(poll, Int32(UV_READABLE.rawValue)) { handle, _, _ in
-            unsafe Unmanaged<MailboxWake>.fromOpaque(handle!.pointee.data).takeUnretainedValue().deliver()
+            unsafe Unmanaged<WakeupReceiver>.fromOpaque(handle!.pointee.data).takeUnretainedValue().deliver()
         }
     }
 

@@ -88,7 +88,7 @@ package final class Socket: HandleOwner {
         didSet { limitUnsentBytes() }
     }
     /// Whether the socket is in the list of those that the next turn reads first (LongTurns.swift).
-    private var isLeftOut = false
+    private var isReadDeferred = false
     /// Processes the rest of the last read.
     private var postponed: (() -> Void)?
     private var isReading = false
@@ -102,8 +102,8 @@ package final class Socket: HandleOwner {
     /// The number of bytes discarded since `finish`.
     private var discarded = 0
     private var error: SystemError?
-    private var lingering: Deadline?
-    /// The size of the remaining output when `lingering` was last armed.
+    private var lingerDeadline: Deadline?
+    /// The size of the remaining output when `lingerDeadline` was last armed.
     private var lingeringBytes = Int.max
     /// When the kernel last accepted output. Used to detect clients that read too slowly.
     package private(set) var lastWriteProgress: UInt64
@@ -167,7 +167,7 @@ package final class Socket: HandleOwner {
             return
         }
         isConnected = true
-        tune()
+        setTCPOptions()
         handler?.socketConnected(self)
         if isDirty { loop.markDirty(self) }
     }
@@ -176,12 +176,12 @@ package final class Socket: HandleOwner {
     func accept(from listener: UnsafeMutablePointer<uv_stream_t>) -> Int32 {
         // SAFETY: the listener calls this with its own open handle, immediately after creating this socket.
         let status = unsafe uv_accept(listener, stream)
-        if status == 0 { learnPeer() }
+        if status == 0 { finishAccepting() }
         return status
     }
 
-    private func learnPeer() {
-        tune()
+    private func finishAccepting() {
+        setTCPOptions()
         guard unsafe stream.pointee.type == UV_TCP else { return }
         // SAFETY: the handle is new and open.
         let peer = unsafe SocketAddress { address, length in
@@ -192,7 +192,7 @@ package final class Socket: HandleOwner {
 
     /// Sends small writes without delay (no Nagle algorithm), and detects a peer that has disappeared, by sending
     /// probes after 30 seconds of silence.
-    private func tune() {
+    private func setTCPOptions() {
         guard unsafe stream.pointee.type == UV_TCP else { return }
         let tcp = unsafe handle.assumingMemoryBound(to: uv_tcp_t.self)
         unsafe uv_tcp_nodelay(tcp, 1)
@@ -230,11 +230,11 @@ package final class Socket: HandleOwner {
                 let socket = unsafe Unmanaged<Socket>.fromOpaque(handle!.pointee.data).takeUnretainedValue()
                 unsafe buffer!.pointee.base = socket.loop.readBuffer.assumingMemoryBound(to: CChar.self)
                 // Without a buffer, libuv does not read, and reports UV_ENOBUFS.
-                unsafe buffer!.pointee.len = socket.mustWait() ? 0 : EventLoop.readBytes
+                unsafe buffer!.pointee.len = socket.mustDeferRead() ? 0 : EventLoop.readBytes
             },
             { stream, count, _ in
                 let socket = unsafe Unmanaged<Socket>.fromOpaque(stream!.pointee.data).takeUnretainedValue()
-                if count == Int(UV_ENOBUFS.rawValue) { socket.leaveOut() } else { socket.finishRead(count) }
+                if count == Int(UV_ENOBUFS.rawValue) { socket.deferRead() } else { socket.finishRead(count) }
             })
     }
 
@@ -247,7 +247,7 @@ package final class Socket: HandleOwner {
     }
 
     /// Whether to read this socket in the next turn, because this one has read enough.
-    private func mustWait() -> Bool {
+    private func mustDeferRead() -> Bool {
         if loop.stopwatch.firstRead == nil { loop.stopwatch.firstRead = loop.now }
         return isPeerConnection ? loop.budgets.peerInput.isSpent : loop.budgets.input.isSpent
     }
@@ -258,10 +258,10 @@ package final class Socket: HandleOwner {
 
     /// libuv stops watching the socket meanwhile. With more than a thousand readable sockets, it would ask the kernel
     /// for all of them dozens of times in each turn.
-    private func leaveOut() {
+    private func deferRead() {
         // A heartbeat must not queue behind clients. libuv reports the socket again in the next turn.
         if isPeerConnection, postponed == nil { return }
-        if !exchange(&isLeftOut, with: true) { loop.deferredWork.sockets.append(self) }
+        if !exchange(&isReadDeferred, with: true) { loop.deferredWork.sockets.append(self) }
         // SAFETY: libuv calls this, or `postpone` for a socket that is not closing, so the handle exists.
         unsafe uv_read_stop(stream)
     }
@@ -270,12 +270,12 @@ package final class Socket: HandleOwner {
     package func postpone(_ resume: @escaping () -> Void) {
         guard !isClosing else { return }
         postponed = resume
-        leaveOut()
+        deferRead()
     }
 
     /// Reads a socket that an earlier turn has left out.
     func catchUp() {
-        isLeftOut = false
+        isReadDeferred = false
         if let resume = postponed.take() {
             resume()
             if postponed == nil, isReading, !isClosing { awaitInput() }
@@ -344,20 +344,20 @@ package final class Socket: HandleOwner {
         guard !isClosing, unsafe writing == nil, !sentEnd, let handler, var output = loop.scratch.take() else {
             return false
         }
-        var more = handler.socket(self, produce: &output, limit: Self.flushBytes)
+        var hasMore = handler.socket(self, produce: &output, limit: Self.flushBytes)
         loop.budgets.output.spend(Cost.systemCall, bytes: output.count)
         // The handler may have closed the socket in `produce`.
-        if !isClosing, !output.isEmpty { more = write(output.view) && more }
+        if !isClosing, !output.isEmpty { hasMore = write(output.view) && hasMore }
         output.removeAll()
         output.shrink(to: 2 * Self.flushBytes)
         loop.scratch = consume output
-        if isFinishing, !more, unsafe writing == nil, !isClosing { sendEnd() }
-        return more && !isClosing
+        if isFinishing, !hasMore, unsafe writing == nil, !isClosing { sendEnd() }
+        return hasMore && !isClosing
     }
 
     /// Returns true if the kernel accepted all bytes.
     private func write(_ bytes: ByteView) -> Bool {
-        let taken = unsafe bytes.withUnsafeBytes { raw in
+        let written = unsafe bytes.withUnsafeBytes { raw in
             // SAFETY: `flush` checked that the socket is not closing. uv_try_write makes one system call, reads the
             // bytes and keeps no pointer. `bytes` is not empty, so it has an address.
             var buffer = unsafe uv_buf_t(
@@ -365,16 +365,16 @@ package final class Socket: HandleOwner {
                 len: raw.count)
             return Int(unsafe uv_try_write(stream, &buffer, 1))
         }
-        if taken == bytes.count {
+        if written == bytes.count {
             lastWriteProgress = loop.now
             return true
         }
-        if taken < 0, taken != Int(UV_EAGAIN.rawValue) {
-            close(because: SystemError(call: "write", subject: "\(peer)", code: Int32(taken)))
+        if written < 0, written != Int(UV_EAGAIN.rawValue) {
+            close(because: SystemError(call: "write", subject: "\(peer)", code: Int32(written)))
             return false
         }
-        if taken > 0 { lastWriteProgress = loop.now }
-        unsent.append(bytes.dropFirst(max(taken, 0)))
+        if written > 0 { lastWriteProgress = loop.now }
+        unsent.append(bytes.dropFirst(max(written, 0)))
         reportUnsent?(unsent.count)
         guard !isClosing else { return false }
         writeUnsent()
@@ -443,24 +443,24 @@ package final class Socket: HandleOwner {
         startReading()
         wantsFlush()
         let deadline = Deadline()
-        deadline.action = { [weak self] in self?.endLingering() }
-        lingering = deadline
+        deadline.action = { [weak self] in self?.closeIfStalled() }
+        lingerDeadline = deadline
         loop.deadlines.arm(deadline, after: Self.stallNanoseconds)
     }
 
     /// Closes the socket, unless output is left and the peer has read some of it.
-    private func endLingering() {
-        let left = queuedBytes
-        let peerReads = left < lingeringBytes || loop.now - lastWriteProgress < Self.stallNanoseconds
-        guard !sentEnd, peerReads, let lingering else { return close() }
-        lingeringBytes = left
-        loop.deadlines.arm(lingering, after: Self.stallNanoseconds)
+    private func closeIfStalled() {
+        let remaining = queuedBytes
+        let peerReads = remaining < lingeringBytes || loop.now - lastWriteProgress < Self.stallNanoseconds
+        guard !sentEnd, peerReads, let lingerDeadline else { return close() }
+        lingeringBytes = remaining
+        loop.deadlines.arm(lingerDeadline, after: Self.stallNanoseconds)
     }
 
     private func sendEnd() {
         guard !sentEnd else { return }
         sentEnd = true
-        if let lingering { loop.deadlines.arm(lingering, after: Self.lingerNanoseconds) }
+        if let lingerDeadline { loop.deadlines.arm(lingerDeadline, after: Self.lingerNanoseconds) }
         let request = UnsafeMutablePointer<uv_shutdown_t>.allocate(capacity: 1)
         // SAFETY: `flush` checked that the socket is not closing. The callback comes exactly once and frees the
         // request.
@@ -478,8 +478,8 @@ package final class Socket: HandleOwner {
         isClosing = true
         postponed = nil
         self.error = error
-        if let lingering { loop.deadlines?.cancel(lingering) }
-        lingering = nil
+        if let lingerDeadline { loop.deadlines?.cancel(lingerDeadline) }
+        lingerDeadline = nil
         // SAFETY: called once because of `isClosing`, on the loop's thread (EventLoop-L1). libuv does not use the
         // handle after this callback, which frees it and releases the reference made by `retainOwner`.
         unsafe uv_close(handle.assumingMemoryBound(to: uv_handle_t.self)) { handle in

@@ -55,14 +55,14 @@ package final class Deadline {
 package final class TimingWheel {
     /// The duration of a slot in nanoseconds.
     static let tick: UInt64 = 8_000_000
-    private static let mostPerTurn = WorkLimits().turn / Cost.request
+    private static let maxFiredPerTurn = WorkLimits().turn / Cost.request
     private let slotCount: UInt64
     private var slots: [Deadline?]
     private unowned let loop: EventLoop
-    private var current: UInt64
-    private var driver: Timer!
+    private var currentTick: UInt64
+    private var timer: Timer!
     /// The time for which the timer is set, in units of `tick`. `.max` if it is stopped.
-    private var alarm = UInt64.max
+    private var wakeupTick = UInt64.max
     /// The number of armed deadlines.
     package private(set) var count = 0
 
@@ -71,8 +71,8 @@ package final class TimingWheel {
         self.loop = loop
         slotCount = UInt64(count)
         slots = [Deadline?](repeating: nil, count: count)
-        current = loop.now / Self.tick
-        driver = Timer(on: loop) { [unowned self] in advance() }
+        currentTick = loop.now / Self.tick
+        timer = Timer(on: loop) { [unowned self] in advance() }
     }
 
     // Remove the deadlines one by one. Those that are still referenced elsewhere must not keep a pointer to a freed
@@ -87,7 +87,7 @@ package final class TimingWheel {
     /// Makes `deadline` fire after `nanoseconds`. If it is already armed, its time is changed.
     package func arm(_ deadline: Deadline, after nanoseconds: UInt64) {
         cancel(deadline)
-        if count == 0 { current = loop.now / Self.tick }
+        if count == 0 { currentTick = loop.now / Self.tick }
         // Add one, because the current slot has already begun and a deadline must not fire early (EventLoop-D1).
         let due = (loop.now &+ min(nanoseconds, 1 << 62)) / Self.tick + 1
         let slot = Int(due % slotCount)
@@ -101,8 +101,8 @@ package final class TimingWheel {
         slots[slot] = deadline
         count += 1
         // Wake up at the time of the deadline, or after one round if it is further away.
-        let wake = min(due, current + slotCount)
-        if wake < alarm { setAlarm(wake) }
+        let wake = min(due, currentTick + slotCount)
+        if wake < wakeupTick { scheduleWakeup(wake) }
     }
 
     /// After this call, the action is not called any more, even if the deadline is due in this turn.
@@ -125,36 +125,36 @@ package final class TimingWheel {
         count -= 1
     }
 
-    private func setAlarm(_ tick: UInt64) {
-        alarm = tick
+    private func scheduleWakeup(_ tick: UInt64) {
+        wakeupTick = tick
         let due = tick * Self.tick
         // Without a delay, libuv would fire the timer again in the same turn.
-        driver.start(after: due > loop.now ? due - loop.now : 1_000_000)
+        timer.start(after: due > loop.now ? due - loop.now : 1_000_000)
     }
 
-    /// Removes the deadlines that are due, but only as many as one turn may fire. If more are left, `current` stays
+    /// Removes the deadlines that are due, but only as many as one turn may fire. If more are left, `currentTick` stays
     /// before their slot.
     private func takeDue() -> [Deadline] {
         let now = loop.now / Self.tick
-        current = max(current, now - min(now, slotCount))
+        currentTick = max(currentTick, now - min(now, slotCount))
         var due: [Deadline] = []
-        while current < now {
-            var entry = slots[Int((current + 1) % slotCount)]
+        while currentTick < now {
+            var entry = slots[Int((currentTick + 1) % slotCount)]
             while let deadline = entry {
                 entry = deadline.next
                 guard deadline.dueTick <= now else { continue }
-                if due.count == Self.mostPerTurn { return due }
+                if due.count == Self.maxFiredPerTurn { return due }
                 cancel(deadline)
                 deadline.slot = Deadline.due
                 due.append(deadline)
             }
-            current += 1
+            currentTick += 1
         }
         return due
     }
 
     private func advance() {
-        alarm = .max
+        wakeupTick = .max
         let due = takeDue()
         // Call the actions only now, because an action may arm and cancel deadlines, even others that are due. Canceled
         // ones must not fire, because their owners may no longer exist.
@@ -163,8 +163,8 @@ package final class TimingWheel {
             deadline.action?()
         }
         guard count > 0 else { return }
-        let next = (1...slotCount).first { slots[Int((current + $0) % slotCount)] != nil }
-        let wake = current + (next ?? 1)
-        if wake < alarm { setAlarm(wake) }
+        let next = (1...slotCount).first { slots[Int((currentTick + $0) % slotCount)] != nil }
+        let wake = currentTick + (next ?? 1)
+        if wake < wakeupTick { scheduleWakeup(wake) }
     }
 }

@@ -60,7 +60,7 @@ package struct Fault: Hashable, Sendable {
         self.direction = direction
     }
 
-    fileprivate func concerns(_ direction: Direction, _ peer: MemberID) -> Bool {
+    fileprivate func affects(_ direction: Direction, _ peer: MemberID) -> Bool {
         (self.direction == .both || self.direction == direction) && peers.contains(peer)
     }
 }
@@ -74,7 +74,7 @@ package final class Faults: Sendable {
 
     private struct Table: Sendable {
         var active: [Int: Fault] = [:]
-        var last = 0
+        var lastNumber = 0
     }
 
     private let table = Mutex(Table())
@@ -91,9 +91,9 @@ package final class Faults: Sendable {
     /// Returns the number of the fault.
     package func begin(_ fault: Fault) -> Int {
         table.withLock { table in
-            table.last += 1
-            table.active[table.last] = fault
-            return table.last
+            table.lastNumber += 1
+            table.active[table.lastNumber] = fault
+            return table.lastNumber
         }
     }
 
@@ -119,7 +119,7 @@ package final class Faults: Sendable {
     /// By how many milliseconds a message to or from this peer is delayed; nil if it is lost.
     package func delay(_ direction: Fault.Direction, _ peer: MemberID) -> Int? {
         var delay = 0
-        for fault in active.values where fault.concerns(direction, peer) {
+        for fault in active.values where fault.affects(direction, peer) {
             switch fault.kind {
             case .cut: return nil
             case .drop: if Int.random(in: 0..<100) < fault.amount { return nil }

@@ -63,8 +63,8 @@ package enum ChildProcess {
         unsafe posix_spawn_file_actions_addopen(&actions, STDIN_FILENO, "/dev/null", O_RDONLY, 0)
         // The other `start` lets the system discard exit codes, but the caller will wait for this one.
         signal(SIGCHLD, SIG_DFL)
-        let problem = unsafe posix_spawnp(&id, arguments[0], &actions, &attributes, copies, environment)
-        guard problem == 0 else { throw DiskError(.open, arguments[0], errno: problem) }
+        let errorNumber = unsafe posix_spawnp(&id, arguments[0], &actions, &attributes, copies, environment)
+        guard errorNumber == 0 else { throw DiskError(.open, arguments[0], errno: errorNumber) }
         return id
     }
 

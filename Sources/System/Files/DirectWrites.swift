@@ -36,25 +36,25 @@ import Glibc
 struct DirectWrites: ~Copyable {
     /// Devices require that the memory, the offset and the length of a direct write are multiples of their sector size.
     private static let alignment = 4096
-    private static let smallBytes = 32 << 10
+    private static let maxDirectBytes = 32 << 10
     /// A disk with 125 MB per second needs 2 ms for them, which one put in some hundreds has to wait.
     private static let zeroBytes = 256 << 10
 
     /// Whether the descriptor has the flag O_DIRECT.
     private var isDirect = false
-    private var isRefused = false
+    private var isUnsupported = false
     /// A write that ends after this offset adds zeroes.
     private var zeroesDueAt = 0
-    /// Provides the aligned memory for a write. After its first `smallBytes`, that memory always contains zeroes.
+    /// Provides the aligned memory for a write. After its first `maxDirectBytes`, that memory always contains zeroes.
     private var block: UnsafeMutableRawPointer?
 
     // SAFETY: `block` is nil or comes from calloc, and nothing else frees it.
     deinit { unsafe free(block) }
 
     mutating func write(_ pages: ByteView, at offset: Int, to file: OpenFile) throws(DiskError) {
-        if pages.count <= Self.smallBytes, !isRefused {
+        if pages.count <= Self.maxDirectBytes, !isUnsupported {
             if try writeDirectly(pages, at: offset, to: file) { return }
-            isRefused = true
+            isUnsupported = true
         }
         if isDirect {
             _ = try retrying(.write, file.path) { files_set_direct(file.descriptor, false) }
@@ -75,9 +75,9 @@ struct DirectWrites: ~Copyable {
             zeroesDueAt = end
         }
         let memory = unsafe alignedMemory()
-        // SAFETY: `pages` has at most `smallBytes`, and at most `zeroBytes` follow it.
+        // SAFETY: `pages` has at most `maxDirectBytes`, and at most `zeroBytes` follow it.
         unsafe pages.withUnsafeBytes { unsafe memory.copyMemory(from: $0) }
-        unsafe memory[pages.count..<min(end - offset, Self.smallBytes)].initializeMemory(as: UInt8.self, repeating: 0)
+        unsafe memory[pages.count..<min(end - offset, Self.maxDirectBytes)].initializeMemory(as: UInt8.self, repeating: 0)
         do {
             try file.write(unsafe ByteView(unsafeStart: memory.baseAddress!, count: end - offset), at: offset)
         } catch {
@@ -88,7 +88,7 @@ struct DirectWrites: ~Copyable {
     }
 
     private mutating func alignedMemory() -> UnsafeMutableRawBufferPointer {
-        let count = Self.smallBytes + Self.zeroBytes
+        let count = Self.maxDirectBytes + Self.zeroBytes
         if unsafe block == nil { unsafe block = calloc(1, count + Self.alignment) }
         guard let block = unsafe block else { preconditionFailure("out of memory for a direct write") }
         // SAFETY: the block is `alignment` bytes longer than the part that is returned.

@@ -30,16 +30,16 @@ package struct FileSystem: Disk, Sendable {
 
     package init(syncs: Bool = true) { self.syncs = syncs }
 
-    package func open(_ path: String, _ how: OpenMode) throws(DiskError) -> OpenFile {
-        var flags = O_CLOEXEC | (how.writable ? O_RDWR : O_RDONLY)
-        switch how.creation {
+    package func open(_ path: String, _ mode: OpenMode) throws(DiskError) -> OpenFile {
+        var flags = O_CLOEXEC | (mode.writable ? O_RDWR : O_RDONLY)
+        switch mode.creation {
         case .never: break
         case .ifMissing: flags |= O_CREAT
         case .mustCreate: flags |= O_CREAT | O_EXCL
         }
-        if how.truncating { flags |= O_TRUNC }
+        if mode.truncating { flags |= O_TRUNC }
         // SAFETY: the path is passed as a C string that is valid until the call returns.
-        let descriptor = try retrying(.open, path) { unsafe Glibc.open(path, flags, how.permissions.rawValue) }
+        let descriptor = try retrying(.open, path) { unsafe Glibc.open(path, flags, mode.permissions.rawValue) }
         let file = OpenFile(descriptor: descriptor, path: path, syncs: syncs)
         // The system allows opening a directory for reading, but every read then fails. Fail here instead.
         if try file.isDirectory() { throw DiskError(.open, path, .isADirectory, code: EISDIR) }
@@ -85,15 +85,15 @@ package struct FileSystem: Disk, Sendable {
     }
 
     package func status(of path: String) throws(DiskError) -> FileStatus? {
-        var facts = stat()
+        var metadata = stat()
         do {
             // SAFETY: stat fills the structure and keeps no pointer.
-            _ = try retrying(.stat, path) { unsafe stat(path, &facts) }
+            _ = try retrying(.stat, path) { unsafe stat(path, &metadata) }
         } catch {
             if error.kind == .notFound || error.kind == .notADirectory { return nil }
             throw error
         }
-        return FileStatus(facts)
+        return FileStatus(metadata)
     }
 
     package func rename(_ old: String, to new: String) throws(DiskError) {
@@ -124,20 +124,20 @@ package struct FileSystem: Disk, Sendable {
 }
 
 extension FileStatus {
-    init(_ facts: stat) {
+    init(_ metadata: stat) {
         self.init(
-            size: Int(facts.st_size), isDirectory: facts.st_mode & S_IFMT == S_IFDIR,
-            permissions: FilePermissions(rawValue: facts.st_mode & 0o777))
+            size: Int(metadata.st_size), isDirectory: metadata.st_mode & S_IFMT == S_IFDIR,
+            permissions: FilePermissions(rawValue: metadata.st_mode & 0o777))
     }
 }
 
 /// Repeats a system call while it is interrupted by signals (EINTR). Throws if it fails for another reason.
-func retrying<Reply: SignedInteger>(
-    _ call: DiskError.Call, _ path: String, _ body: () -> Reply
-) throws(DiskError) -> Reply {
+func retrying<Status: SignedInteger>(
+    _ call: DiskError.Call, _ path: String, _ body: () -> Status
+) throws(DiskError) -> Status {
     while true {
-        let reply = body()
-        if reply != -1 { return reply }
+        let result = body()
+        if result != -1 { return result }
         if errno != EINTR { throw DiskError(call, path, errno: errno) }
     }
 }

@@ -25,7 +25,7 @@ package struct FreeMemory: Sendable {
     /// Smaller free parts are kept for later allocations.
     private static let blockBytes = 32 << 20
     /// While the kernel drops pages, other threads of this process may have to wait with their own mappings.
-    private static let sliceBytes = 4 << 20
+    private static let chunkBytes = 4 << 20
 
     /// Their addresses. They are allocated from `take` until `release`, so nothing else uses them.
     private var blocks: [Range<Int>] = []
@@ -62,9 +62,9 @@ package struct FreeMemory: Sendable {
         for block in blocks {
             let first = (block.lowerBound + page - 1) / page * page
             let end = block.upperBound / page * page
-            for start in stride(from: first, to: end, by: Self.sliceBytes) {
+            for start in stride(from: first, to: end, by: Self.chunkBytes) {
                 // SAFETY: these are whole pages inside the block, without the allocator's notes before and after it.
-                unsafe madvise(.init(bitPattern: start), min(Self.sliceBytes, end - start), MADV_DONTNEED)
+                unsafe madvise(.init(bitPattern: start), min(Self.chunkBytes, end - start), MADV_DONTNEED)
             }
         }
     }

@@ -38,10 +38,10 @@ package final class OpenFile: DiskFile, Sendable {
     func isDirectory() throws(DiskError) -> Bool { FileStatus(try status()).isDirectory }
 
     private func status() throws(DiskError) -> stat {
-        var facts = stat()
+        var metadata = stat()
         // SAFETY: fstat fills the structure and keeps no pointer.
-        _ = try retrying(.stat, path) { unsafe fstat(descriptor, &facts) }
-        return facts
+        _ = try retrying(.stat, path) { unsafe fstat(descriptor, &metadata) }
+        return metadata
     }
 
     // MARK: Bytes

@@ -65,9 +65,9 @@ final class SessionTemplate: @unchecked Sendable {
         // HeadRules.swift validates requests instead of nghttp2.
         // SAFETY: sets a number in an object that was just created. The object for the callbacks is never freed.
         unsafe nghttp2_option_set_no_http_messaging(serverOptions, 1)
-        var made: OpaquePointer?
-        unsafe nghttp2_session_callbacks_new(&made)
-        unsafe callbacks = made!
+        var created: OpaquePointer?
+        unsafe nghttp2_session_callbacks_new(&created)
+        unsafe callbacks = created!
 
         // SAFETY: the functions below are constants. They find their session through `user`.
         unsafe nghttp2_session_callbacks_set_on_begin_frame_callback(callbacks, frameBegan)
@@ -84,10 +84,10 @@ final class SessionTemplate: @unchecked Sendable {
         }
         unsafe nghttp2_session_callbacks_set_on_extension_chunk_recv_callback(callbacks) { _, _, _, _, _ in 0 }
         // SAFETY: the message is copied before the function returns.
-        unsafe nghttp2_session_callbacks_set_error_callback2(callbacks) { _, _, words, count, user in
-            guard let words = unsafe words, let user = unsafe user else { return 0 }
+        unsafe nghttp2_session_callbacks_set_error_callback2(callbacks) { _, _, message, count, user in
+            guard let message = unsafe message, let user = unsafe user else { return 0 }
             let session = unsafe Unmanaged<HTTP2Session>.fromOpaque(user).takeUnretainedValue()
-            let view = unsafe ByteView(unsafeStart: words, count: min(count, 200))
+            let view = unsafe ByteView(unsafeStart: message, count: min(count, 200))
             session.lastErrorMessage = view.lossyText
             return 0
         }
@@ -169,7 +169,7 @@ extension HTTP2Session {
     }
 
     private func finishHead(_ stream: HTTP2Stream, _ list: HeaderList, isEnd: Bool) {
-        if !isClient, !isProper(stream, list, isEnd: isEnd) { return reset(stream, .protocolError) }
+        if !isClient, !validateRequest(stream, list, isEnd: isEnd) { return reset(stream, .protocolError) }
         if isClient, let status = list[":status"], status.count == 3, status[0] == UInt8(ascii: "1") { return }
         stream.sawHead = true
         stream.head = list
@@ -183,7 +183,7 @@ extension HTTP2Session {
     }
 
     /// Validates a request's head, and its `content-length` if there is no body.
-    private func isProper(_ stream: HTTP2Stream, _ list: HeaderList, isEnd: Bool) -> Bool {
+    private func validateRequest(_ stream: HTTP2Stream, _ list: HeaderList, isEnd: Bool) -> Bool {
         let verdict = list.verdict ?? HeadRules.validate(list)
         guard case .proper(let contentLength) = verdict else { return false }
         receiver.remember(list, verdict)

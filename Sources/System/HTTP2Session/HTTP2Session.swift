@@ -149,7 +149,7 @@ package final class HTTP2Session {
     var receiver: HeadReceiver
     /// Closed streams that can be reused. There are few, because an idle connection should use little memory.
     private var spareStreams: [HTTP2Stream] = []
-    private static let spares = 16
+    private static let maxSpareStreams = 16
 
     let raw: OpaquePointer
     /// The allocator for nghttp2; nil for malloc. Retained, because nghttp2 uses it until it is freed.
@@ -161,7 +161,7 @@ package final class HTTP2Session {
     var isOutputFull: Bool { output.count >= outputLimit || producedFrames >= 1_000 }
     private var fields: UnsafeMutablePointer<nghttp2_nv>
     private var fieldCapacity = 16
-    private var notified = false
+    private var hasReportedOutput = false
 
     /// Creates a session, which first sends our settings. All sessions of an event loop can share one `memory`.
     package init(_ options: Options, memory: SessionMemory? = nil, delegate: any HTTP2SessionDelegate) {
@@ -189,7 +189,7 @@ package final class HTTP2Session {
         // SAFETY: a status of 0 means that `session` was set. `self` exists whenever nghttp2 runs.
         unsafe raw = session!
         unsafe nghttp2_session_set_user_data(raw, Unmanaged.passUnretained(self).toOpaque())
-        announce(options)
+        sendSettings(options)
     }
 
     deinit {
@@ -211,7 +211,7 @@ package final class HTTP2Session {
     // SAFETY: streams in the list are retained by `adopt`, and are removed by `forget` before they are released.
     private var firstStream: Unmanaged<HTTP2Stream>?
 
-    private func announce(_ options: Options) {
+    private func sendSettings(_ options: Options) {
         var settings: [nghttp2_settings_entry] = []
         func set(_ id: nghttp2_settings_id, _ value: UInt32) {
             settings.append(nghttp2_settings_entry(settings_id: Int32(id.rawValue), value: value))
@@ -243,13 +243,13 @@ package final class HTTP2Session {
         isRunning = true
         defer { isRunning = false }
         // SAFETY: nghttp2 reads the bytes during the call and keeps no pointer to them.
-        let taken = unsafe bytes.withUnsafeBytes { source in
+        let consumed = unsafe bytes.withUnsafeBytes { source in
             unsafe nghttp2_session_mem_recv(
                 raw, source.baseAddress?.assumingMemoryBound(to: UInt8.self), source.count)
         }
-        if taken < 0, !isAborted { throw failure(Int32(taken)) }
+        if consumed < 0, !isAborted { throw failure(Int32(consumed)) }
         if unsafe nghttp2_session_want_write(raw) != 0 { hasOutput() }
-        return taken < 0 ? bytes.count : taken
+        return consumed < 0 ? bytes.count : consumed
     }
 
     /// Appends frames to `buffer` until it has about `limit` bytes or 1,000 DATA frames. Returns whether there may
@@ -266,7 +266,7 @@ package final class HTTP2Session {
             isRunning = false
             swap(&output, &buffer)
         }
-        notified = false
+        hasReportedOutput = false
         outputLimit = limit
         producedFrames = 0
         while output.count < limit {
@@ -291,18 +291,18 @@ package final class HTTP2Session {
 
     /// Notifies the owner, once until the next `produce`.
     func hasOutput() {
-        guard !notified else { return }
-        notified = true
+        guard !hasReportedOutput else { return }
+        hasReportedOutput = true
         // SAFETY: we are inside a method of the session, so the owner exists; see `delegate`.
         unsafe delegate.sessionHasOutput(self)
     }
 
     func failure(_ status: Int32) -> HTTP2Failure {
         // SAFETY: nghttp2 returns a constant string.
-        let words = unsafe String(cString: nghttp2_strerror(status))
+        let message = unsafe String(cString: nghttp2_strerror(status))
         let isFlood = status == NGHTTP2_ERR_FLOODED.rawValue || status == NGHTTP2_ERR_TOO_MANY_SETTINGS.rawValue
         let code: HTTP2ErrorCode = isFlood ? .enhanceYourCalm : .protocolError
-        return HTTP2Failure(reason: lastErrorMessage.map { "\(words): \($0)" } ?? words, code: code)
+        return HTTP2Failure(reason: lastErrorMessage.map { "\(message): \($0)" } ?? message, code: code)
     }
 
     // MARK: Streams
@@ -405,12 +405,12 @@ package final class HTTP2Session {
     func adopt(_ stream: consuming HTTP2Stream) -> Unmanaged<HTTP2Stream> {
         openStreams += 1
         // SAFETY: `close` balances this retain. No other code changes the list meanwhile (HTTP2Session-H1).
-        let held = unsafe Unmanaged.passRetained(stream)
+        let retained = unsafe Unmanaged.passRetained(stream)
         let first = unsafe firstStream
-        unsafe held._withUnsafeGuaranteedRef { unsafe $0.next = first }
-        unsafe first?._withUnsafeGuaranteedRef { unsafe $0.previous = held }
-        unsafe firstStream = held
-        return unsafe held
+        unsafe retained._withUnsafeGuaranteedRef { unsafe $0.next = first }
+        unsafe first?._withUnsafeGuaranteedRef { unsafe $0.previous = retained }
+        unsafe firstStream = retained
+        return unsafe retained
     }
 
     /// Removes a stream from the list. The caller must then release the reference that `adopt` retained.
@@ -418,14 +418,14 @@ package final class HTTP2Session {
     /// SAFETY: callers check `isClosed` or take the stream from the list, so this runs once per stream. The neighbors
     /// are in the list as well, and therefore retained.
     @unsafe
-    private func forget(_ held: Unmanaged<HTTP2Stream>) {
+    private func forget(_ retained: Unmanaged<HTTP2Stream>) {
         openStreams -= 1
         // SAFETY: the pointers are only compared. If a header block of this stream is being received, it is discarded.
-        if let current = unsafe current, unsafe current.toOpaque() == held.toOpaque() {
+        if let current = unsafe current, unsafe current.toOpaque() == retained.toOpaque() {
             unsafe self.current = nil
             receiver.drop()
         }
-        unsafe held._withUnsafeGuaranteedRef { stream in
+        unsafe retained._withUnsafeGuaranteedRef { stream in
             stream.isClosed = true
             // SAFETY: as above.
             let (previous, next) = unsafe (stream.previous, stream.next)
@@ -443,18 +443,18 @@ package final class HTTP2Session {
 
     /// Ends a stream: notifies its handler and releases it.
     ///
-    /// SAFETY: `held` must come from `adopt`. It is released once, at the end of this method, because the method
+    /// SAFETY: `retained` must come from `adopt`. It is released once, at the end of this method, because the method
     /// returns early for closed streams.
     @unsafe
-    func close(_ held: Unmanaged<HTTP2Stream>, _ code: HTTP2ErrorCode) {
-        guard unsafe !held._withUnsafeGuaranteedRef({ $0.isClosed }) else { return }
+    func close(_ retained: Unmanaged<HTTP2Stream>, _ code: HTTP2ErrorCode) {
+        guard unsafe !retained._withUnsafeGuaranteedRef({ $0.isClosed }) else { return }
         // SAFETY: as above.
-        unsafe forget(held)
-        unsafe held._withUnsafeGuaranteedRef { stream in
+        unsafe forget(retained)
+        unsafe retained._withUnsafeGuaranteedRef { stream in
             outgoingBytes -= stream.outgoingBytes
             reportClosed(stream, code)
         }
-        unsafe keep(held.takeRetainedValue())
+        unsafe recycle(retained.takeRetainedValue())
     }
 
     private func reportClosed(_ stream: HTTP2Stream, _ code: HTTP2ErrorCode) {
@@ -464,10 +464,10 @@ package final class HTTP2Session {
     }
 
     /// Keeps a closed stream and its header list for reuse.
-    private func keep(_ stream: consuming HTTP2Stream) {
+    private func recycle(_ stream: consuming HTTP2Stream) {
         if let list = stream.head.take() { receiver.recycle(list) }
         // `makeStream` skips it if a handler still has a reference.
-        if spareStreams.count < Self.spares, stream.outgoing.capacity <= 4096 { spareStreams.append(stream) }
+        if spareStreams.count < Self.maxSpareStreams, stream.outgoing.capacity <= 4096 { spareStreams.append(stream) }
     }
 
     /// Returns a new stream or a reused one. A spare stream that a handler still references is not reused.

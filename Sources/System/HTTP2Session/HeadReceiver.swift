@@ -27,8 +27,8 @@ internal import CNGHTTP2
 
 /// A head as a `HeaderList`, together with the nghttp2 objects that contain its fields.
 ///
-/// SAFETY (`@safe`): `marks` has capacity for `most` entries, of which `count` are initialized. Each entry holds one
-/// reference to each of its objects, retained in `mark` and released in `forgetMarks`. Releasing may free an object
+/// SAFETY (`@safe`): `references` has capacity for `maxCachedHeads` entries, of which `count` are initialized. Each entry holds one
+/// reference to each of its objects, retained in `reference` and released in `releaseFields`. Releasing may free an object
 /// with nghttp2's allocator, so the allocator must outlive this object. The session ensures this in its `deinit`.
 @safe
 final class ReceivedHead {
@@ -39,35 +39,35 @@ final class ReceivedHead {
     /// equal addresses mean equal bytes. If the addresses differ, as for a path that the client does not put into the
     /// table, the bytes are compared.
     @unsafe
-    struct Mark {
+    struct FieldReference {
         var name: OpaquePointer
         var value: OpaquePointer
         var end: Int
     }
 
     /// Heads with more fields are not cached.
-    private static let most = 32
+    private static let maxCachedHeads = 32
     private(set) var list = HeaderList()
-    private(set) var marks: UnsafeMutablePointer<Mark>
+    private(set) var references: UnsafeMutablePointer<FieldReference>
     private(set) var count = 0
 
     // SAFETY: freed only in `deinit`.
-    init() { unsafe marks = .allocate(capacity: Self.most) }
+    init() { unsafe references = .allocate(capacity: Self.maxCachedHeads) }
 
     deinit {
-        forgetMarks()
+        releaseFields()
         // SAFETY: allocated in `init`. The objects in the entries were released above.
-        unsafe marks.deallocate()
+        unsafe references.deallocate()
     }
 
     /// Whether the head can be cached: all its fields have a mark, and its list is small.
-    var isWhole: Bool { count == list.count && list.isSmall }
+    var isCacheable: Bool { count == list.count && list.isSmall }
 
     /// The size of the first `fields` fields in the list, in bytes.
     func end(of fields: Int) -> Int {
         precondition(fields <= count, "\(fields) of \(count) fields")
         // SAFETY: the check above ensures that this entry is initialized.
-        return fields == 0 ? 0 : unsafe marks[fields - 1].end
+        return fields == 0 ? 0 : unsafe references[fields - 1].end
     }
 
     /// Appends a field.
@@ -77,16 +77,16 @@ final class ReceivedHead {
     func add(_ name: OpaquePointer, _ value: OpaquePointer) {
         // SAFETY: as above. The list copies the bytes.
         unsafe list.append(name: bytes(of: name), value: bytes(of: value))
-        unsafe mark(name, value, end: list.usedBytes)
+        unsafe retainField(name, value, end: list.usedBytes)
     }
 
     /// SAFETY: both objects must exist. This method retains them.
     @unsafe
-    private func mark(_ name: OpaquePointer, _ value: OpaquePointer, end: Int) {
-        guard count < Self.most else { return }
+    private func retainField(_ name: OpaquePointer, _ value: OpaquePointer, end: Int) {
+        guard count < Self.maxCachedHeads else { return }
         unsafe nghttp2_rcbuf_incref(name)
         unsafe nghttp2_rcbuf_incref(value)
-        unsafe (marks + count).initialize(to: Mark(name: name, value: value, end: end))
+        unsafe (references + count).initialize(to: FieldReference(name: name, value: value, end: end))
         count += 1
     }
 
@@ -95,22 +95,22 @@ final class ReceivedHead {
         list.append(firstOf: other.list, bytes: other.end(of: fields), fields: fields)
         // SAFETY: `end` has checked that these entries are initialized. `other` retains their objects.
         for index in 0..<fields {
-            let mark = unsafe other.marks[index]
-            unsafe self.mark(mark.name, mark.value, end: mark.end)
+            let reference = unsafe other.references[index]
+            unsafe self.retainField(reference.name, reference.value, end: reference.end)
         }
     }
 
     /// Empties the head. If its list is large or still referenced elsewhere, a list from `spare` replaces it.
     func clear(_ spare: () -> HeaderList) {
-        forgetMarks()
+        releaseFields()
         if isKnownUniquelyReferenced(&list), list.isSmall { list.removeAll() } else { list = spare() }
     }
 
-    private func forgetMarks() {
+    private func releaseFields() {
         for index in 0..<count {
             // SAFETY: the entry is initialized, and we hold one reference to each object.
-            unsafe nghttp2_rcbuf_decref(marks[index].name)
-            unsafe nghttp2_rcbuf_decref(marks[index].value)
+            unsafe nghttp2_rcbuf_decref(references[index].name)
+            unsafe nghttp2_rcbuf_decref(references[index].value)
         }
         count = 0
     }
@@ -128,18 +128,18 @@ private func bytes(of object: OpaquePointer) -> ByteView {
 
 /// Builds the header lists of a session, one header block at a time.
 ///
-/// SAFETY (`@safe`): `latest` and `guess` refer to elements of `known`, which retains them. `marks` are the entries of
-/// `guess`, of which `expected` are initialized. `known` changes only between header blocks, when there is no guess.
+/// SAFETY (`@safe`): `latest` and `guess` refer to elements of `cache`, which retains them. `references` are the entries of
+/// `guess`, of which `expected` are initialized. `cache` changes only between header blocks, when there is no guess.
 @safe
 struct HeadReceiver {
     /// The number of cached heads. Most clients use only a few kinds of requests.
-    private static let most = 4
+    private static let maxCachedHeads = 4
     /// The maximum number of empty lists kept for reuse.
-    private static let spareLists = 16
+    private static let maxSpareLists = 16
 
     /// The maximum size of a header list, as defined by `HeaderList.listBytes`.
     private let limit: Int
-    private var known: [ReceivedHead] = []
+    private var cache: [ReceivedHead] = []
     /// The index of the cached head to replace next.
     private var oldest = 0
     /// The cached head that was used last. The next header block is first compared with it.
@@ -147,13 +147,13 @@ struct HeadReceiver {
 
     /// The cached head that equals the current header block so far, in the first `fields` fields.
     private var guess: Unmanaged<ReceivedHead>?
-    private var marks: UnsafeMutablePointer<ReceivedHead.Mark>?
+    private var references: UnsafeMutablePointer<ReceivedHead.FieldReference>?
     private var expected = 0
     private var fields = 0
     /// The current head if it differs from all cached ones. Reused if it does not become a cached head itself.
-    private var own = ReceivedHead()
-    /// Whether fields are added to `own`. If this is false and there is no guess, the rest of the block is discarded.
-    private var isOwn = false
+    private var newHead = ReceivedHead()
+    /// Whether fields are added to `newHead`. If this is false and there is no guess, the rest of the block is discarded.
+    private var isBuilding = false
     private var spares: [HeaderList] = []
 
     init(limit: Int) { self.limit = limit }
@@ -161,33 +161,33 @@ struct HeadReceiver {
     /// Starts a header block. Blocks never overlap on a connection (RFC 9113, 4.3).
     mutating func begin() {
         fields = 0
-        isOwn = false
-        // SAFETY: `latest` is in `known`.
-        if let latest = unsafe latest { unsafe follow(latest) } else { writeOwn() }
+        isBuilding = false
+        // SAFETY: `latest` is in `cache`.
+        if let latest = unsafe latest { unsafe setGuess(latest) } else { startBuilding() }
     }
 
     /// Discards the current header block.
     mutating func drop() {
-        isOwn = false
-        leaveGuess()
+        isBuilding = false
+        clearGuess()
     }
 
-    /// SAFETY: `head` must be in `known`.
+    /// SAFETY: `head` must be in `cache`.
     @unsafe
-    private mutating func follow(_ head: Unmanaged<ReceivedHead>) {
+    private mutating func setGuess(_ head: Unmanaged<ReceivedHead>) {
         unsafe guess = head
-        unsafe (marks, expected) = head._withUnsafeGuaranteedRef { unsafe ($0.marks, $0.count) }
+        unsafe (references, expected) = head._withUnsafeGuaranteedRef { unsafe ($0.references, $0.count) }
     }
 
-    private mutating func leaveGuess() {
+    private mutating func clearGuess() {
         unsafe guess = nil
-        unsafe marks = nil
+        unsafe references = nil
         expected = 0
     }
 
-    private mutating func writeOwn() {
-        own.clear { spares.popLast() ?? HeaderList() }
-        isOwn = true
+    private mutating func startBuilding() {
+        newHead.clear { spares.popLast() ?? HeaderList() }
+        isBuilding = true
     }
 
     /// Adds a field to the current block. If the block becomes too large, the rest is discarded.
@@ -196,41 +196,41 @@ struct HeadReceiver {
     @unsafe @inline(__always)
     mutating func add(_ name: OpaquePointer, _ value: OpaquePointer) {
         // SAFETY: `expected` entries are initialized. Without a guess, `expected` is 0.
-        if fields < expected, let mark = unsafe marks?[fields], unsafe mark.name == name,
-            unsafe mark.value == value || bytes(of: mark.value) == bytes(of: value)
+        if fields < expected, let reference = unsafe references?[fields], unsafe reference.name == name,
+            unsafe reference.value == value || bytes(of: reference.value) == bytes(of: value)
         {
             fields += 1
         } else {
-            unsafe addOther(name, value)
+            unsafe addUnexpected(name, value)
         }
     }
 
     /// Adds a field that is not the expected one, or whose name is stored in another object.
     @unsafe @inline(never)
-    private mutating func addOther(_ name: OpaquePointer, _ value: OpaquePointer) {
-        // SAFETY: `guess` is in `known`, which does not change here.
-        let isKnown = unsafe guess?._withUnsafeGuaranteedRef { left in
-            unsafe findMatch(from: left, with: bytes(of: name), bytes(of: value))
+    private mutating func addUnexpected(_ name: OpaquePointer, _ value: OpaquePointer) {
+        // SAFETY: `guess` is in `cache`, which does not change here.
+        let isCached = unsafe guess?._withUnsafeGuaranteedRef { guessed in
+            unsafe findMatch(from: guessed, with: bytes(of: name), bytes(of: value))
         }
-        if isKnown == true { return }
-        guard isOwn else { return }
-        unsafe own.add(name, value)
-        if own.list.listBytes > limit { drop() }
+        if isCached == true { return }
+        guard isBuilding else { return }
+        unsafe newHead.add(name, value)
+        if newHead.list.listBytes > limit { drop() }
     }
 
     /// Returns whether a cached head equals the block so far, including this field. That head becomes the guess. If no
-    /// cached head does, the equal part is copied to `own`.
-    private mutating func findMatch(from left: ReceivedHead, with name: ByteView, _ value: ByteView) -> Bool {
-        let position = left.end(of: fields)
-        if left.list.nextOffset(after: position, ifFieldIs: name, value) == nil {
+    /// cached head does, the equal part is copied to `newHead`.
+    private mutating func findMatch(from guessed: ReceivedHead, with name: ByteView, _ value: ByteView) -> Bool {
+        let position = guessed.end(of: fields)
+        if guessed.list.nextOffset(after: position, ifFieldIs: name, value) == nil {
             guard
-                let other = known.first(where: { $0.list.continues(like: left.list, to: position, with: name, value) })
+                let other = cache.first(where: { $0.list.continues(like: guessed.list, to: position, with: name, value) })
             else {
-                diverge(from: left)
+                diverge(from: guessed)
                 return false
             }
-            // SAFETY: `other` is in `known`.
-            unsafe follow(.passUnretained(other))
+            // SAFETY: `other` is in `cache`.
+            unsafe setGuess(.passUnretained(other))
         }
         fields += 1
         return true
@@ -238,25 +238,25 @@ struct HeadReceiver {
 
     /// Stops comparing, because the block differs from all cached heads.
     private mutating func diverge(from head: ReceivedHead) {
-        writeOwn()
-        own.add(first: fields, of: head)
-        leaveGuess()
+        startBuilding()
+        newHead.add(first: fields, of: head)
+        clearGuess()
     }
 
     /// Ends the block and returns its list. Returns nil if it was too large.
     mutating func take() -> HeaderList? {
-        // SAFETY: `guess` is in `known`.
+        // SAFETY: `guess` is in `cache`.
         if let head = unsafe guess?.takeUnretainedValue() {
             if fields == expected {
                 unsafe latest = guess
-                leaveGuess()
+                clearGuess()
                 head.list.isRepeated = true
                 return head.list
             }
             diverge(from: head)
         }
-        defer { isOwn = false }
-        return isOwn ? own.list : nil
+        defer { isBuilding = false }
+        return isBuilding ? newHead.list : nil
     }
 
     // MARK: Caching
@@ -266,22 +266,22 @@ struct HeadReceiver {
     /// Heads that change, for example with `grpc-timeout: 4999874u`, are copied and validated each time. They are
     /// cached too, because the session cannot know that they will not return. Each replaces the oldest cached head.
     mutating func remember(_ list: HeaderList, _ verdict: HeadValidity) {
-        guard list.verdict == nil, own.list === list, own.isWhole else { return }
+        guard list.verdict == nil, newHead.list === list, newHead.isCacheable else { return }
         list.verdict = verdict
-        // SAFETY: the next lines add `own` to `known`.
-        unsafe latest = .passUnretained(own)
-        if known.count < Self.most {
-            known.append(own)
-            own = ReceivedHead()
+        // SAFETY: the next lines add `newHead` to `cache`.
+        unsafe latest = .passUnretained(newHead)
+        if cache.count < Self.maxCachedHeads {
+            cache.append(newHead)
+            newHead = ReceivedHead()
         } else {
-            swap(&own, &known[oldest])
-            oldest = (oldest + 1) % Self.most
+            swap(&newHead, &cache[oldest])
+            oldest = (oldest + 1) % Self.maxCachedHeads
         }
     }
 
     /// Keeps a list for reuse, unless there are other references to it.
     mutating func recycle(_ list: consuming HeaderList) {
-        guard spares.count < Self.spareLists, isKnownUniquelyReferenced(&list), list.isSmall else { return }
+        guard spares.count < Self.maxSpareLists, isKnownUniquelyReferenced(&list), list.isSmall else { return }
         list.removeAll()
         spares.append(list)
     }
@@ -289,11 +289,11 @@ struct HeadReceiver {
     /// Frees all cached heads and lists, and releases all nghttp2 objects. Discards the current header block.
     mutating func trim() {
         drop()
-        // SAFETY: cleared before `known` is.
+        // SAFETY: cleared before `cache` is.
         unsafe latest = nil
-        known = []
+        cache = []
         oldest = 0
         spares = []
-        own = ReceivedHead()
+        newHead = ReceivedHead()
     }
 }

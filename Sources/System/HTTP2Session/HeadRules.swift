@@ -42,12 +42,12 @@ enum HeadRules {
         while let field = fields.next() {
             guard field.name.count > 0, isPrintable(field.value) else { return .malformed }
             if field.name[0] == UInt8(ascii: ":") {
-                guard !isPastPseudo, let bit = pseudo(field), seen & bit == 0 else { return .malformed }
+                guard !isPastPseudo, let bit = pseudoHeaderBit(field), seen & bit == 0 else { return .malformed }
                 seen |= bit
                 continue
             }
             isPastPseudo = true
-            guard isName(field.name), !isForbidden(field) else { return .malformed }
+            guard isValidName(field.name), !isForbidden(field) else { return .malformed }
             if field.name.equals("content-length") {
                 guard length == nil, let number = field.value.decimal else { return .malformed }
                 length = number
@@ -59,13 +59,13 @@ enum HeadRules {
     static func areValidTrailers(_ list: HeaderList) -> Bool {
         var fields = list.makeIterator()
         while let field = fields.next() {
-            guard isName(field.name), isPrintable(field.value), !isForbidden(field) else { return false }
+            guard isValidName(field.name), isPrintable(field.value), !isForbidden(field) else { return false }
         }
         return true
     }
 
     /// Returns one bit per pseudo-header field. The first three are required. Nil for unknown names and invalid values.
-    private static func pseudo(_ field: HeaderList.Field) -> UInt8? {
+    private static func pseudoHeaderBit(_ field: HeaderList.Field) -> UInt8? {
         switch field.name.count {
         case 7 where field.name.equals(":method"): return isOneWord(field.value) ? 1 : nil
         case 7 where field.name.equals(":scheme"): return isOneWord(field.value) ? 2 : nil
@@ -106,7 +106,7 @@ enum HeadRules {
         return bits
     }()
 
-    private static func isName(_ name: ByteView) -> Bool {
+    private static func isValidName(_ name: ByteView) -> Bool {
         guard name.count > 0 else { return false }
         let (low, high) = nameBytes
         for index in 0..<name.count {

@@ -140,11 +140,11 @@ package final class HeaderList {
         guard offset < used else { return nil }
         // SAFETY: a field begins at `offset`, which is 0 or a result of this method. `append` has written two lengths
         // there, followed by as many bytes as they specify.
-        let here = unsafe UnsafeRawPointer(base) + offset
-        guard unsafe Int(here.loadUnaligned(as: UInt32.self)) == name.count,
-            unsafe Int(here.loadUnaligned(fromByteOffset: 4, as: UInt32.self)) == value.count,
-            unsafe ByteView(unsafeStart: here + 8, count: name.count) == name,
-            unsafe ByteView(unsafeStart: here + 8 + name.count, count: value.count) == value
+        let start = unsafe UnsafeRawPointer(base) + offset
+        guard unsafe Int(start.loadUnaligned(as: UInt32.self)) == name.count,
+            unsafe Int(start.loadUnaligned(fromByteOffset: 4, as: UInt32.self)) == value.count,
+            unsafe ByteView(unsafeStart: start + 8, count: name.count) == name,
+            unsafe ByteView(unsafeStart: start + 8 + name.count, count: value.count) == value
         else { return nil }
         return offset + 8 + name.count + value.count
     }
@@ -238,9 +238,9 @@ extension ByteView {
         for index in 0..<count {
             let digit = self[index] &- UInt8(ascii: "0")
             guard digit <= 9 else { return nil }
-            let (product, over) = number.multipliedReportingOverflow(by: 10)
-            let (sum, beyond) = product.addingReportingOverflow(Int(digit))
-            if over || beyond { return nil }
+            let (product, productOverflowed) = number.multipliedReportingOverflow(by: 10)
+            let (sum, sumOverflowed) = product.addingReportingOverflow(Int(digit))
+            if productOverflowed || sumOverflowed { return nil }
             number = sum
         }
         return number
@@ -261,15 +261,15 @@ package struct ImmortalHeaders: @unchecked Sendable {
     let count: Int
 
     package init(_ build: (HeaderList) -> Void) {
-        let made = HeaderList()
-        build(made)
-        count = made.count
+        let headers = HeaderList()
+        build(headers)
+        count = headers.count
         let flags = UInt8(NGHTTP2_NV_FLAG_NO_COPY_NAME.rawValue | NGHTTP2_NV_FLAG_NO_COPY_VALUE.rawValue)
         // SAFETY: the list is retained forever, so pointers into it stay valid, as the flags promise. The memory for
         // the fields is never freed either, and has capacity for all of them.
-        unsafe list = .passRetained(made)
+        unsafe list = .passRetained(headers)
         unsafe fields = .allocate(capacity: max(count, 1))
-        for (index, field) in made.enumerated() {
+        for (index, field) in headers.enumerated() {
             unsafe (fields + index).initialize(to: nghttp2_nv(field, flags: flags))
         }
     }

@@ -25,16 +25,16 @@ internal import CNGHTTP2
 
 /// The allocator for the nghttp2 sessions of one event loop.
 ///
-/// SAFETY (`@safe`): every block begins with a header of `headBytes`, written in `allocate`. It exists until `free`
+/// SAFETY (`@safe`): every block begins with a header of `headerBytes`, written in `allocate`. It exists until `free`
 /// frees it or adds it to a free list. nghttp2 frees each block once. Sessions retain this object as long as nghttp2
 /// may use it.
 @safe
 package final class SessionMemory {
-    private static let headBytes = 16
+    private static let headerBytes = 16
     private static let stepBytes = 64
-    private static let classes = 8
+    private static let classCount = 8
     /// The maximum number of free blocks per class.
-    private static let most = 256
+    private static let maxFreeBlocks = 256
 
     /// The free blocks of one class, as a linked list.
     @unsafe
@@ -48,16 +48,16 @@ package final class SessionMemory {
 
     package init() {
         // SAFETY: freed in `deinit`. As many entries are initialized as were allocated.
-        unsafe freeLists = .allocate(capacity: Self.classes + 1)
-        unsafe freeLists.initialize(repeating: FreeList(), count: Self.classes + 1)
+        unsafe freeLists = .allocate(capacity: Self.classCount + 1)
+        unsafe freeLists.initialize(repeating: FreeList(), count: Self.classCount + 1)
     }
 
     // SAFETY: sessions retain this object, so nghttp2 has no blocks any more.
     deinit {
-        for position in 0..<Self.classes {
+        for sizeClass in 0..<Self.classCount {
             // SAFETY: blocks in the list were allocated in `allocate`, and nothing else refers to them.
-            while let block = unsafe freeLists[position].first {
-                unsafe freeLists[position].first = block.load(fromByteOffset: 8, as: UnsafeMutableRawPointer?.self)
+            while let block = unsafe freeLists[sizeClass].first {
+                unsafe freeLists[sizeClass].first = block.load(fromByteOffset: 8, as: UnsafeMutableRawPointer?.self)
                 unsafe block.deallocate()
             }
         }
@@ -65,34 +65,34 @@ package final class SessionMemory {
     }
 
     /// Blocks allocated with malloc and not freed yet.
-    private var owned = 0
+    private var allocatedBlocks = 0
 
     /// The number of free blocks.
-    // SAFETY: `position` is a valid index of `freeLists`.
+    // SAFETY: `sizeClass` is a valid index of `freeLists`.
     package var freeBlocks: Int {
-        (0..<Self.classes).reduce(0) { sum, position in unsafe sum + freeLists[position].count }
+        (0..<Self.classCount).reduce(0) { sum, sizeClass in unsafe sum + freeLists[sizeClass].count }
     }
 
     /// The number of blocks that nghttp2 is using.
-    package var usedBlocks: Int { owned - freeBlocks }
+    package var usedBlocks: Int { allocatedBlocks - freeBlocks }
 
     /// Allocates a block of at least `bytes` bytes.
     @unsafe
     func allocate(_ bytes: Int) -> UnsafeMutableRawPointer {
-        let position = bytes <= 0 ? 0 : min((bytes &- 1) / Self.stepBytes, Self.classes)
-        // SAFETY: `position` is a valid index of `freeLists`. A free block is removed from its list; its header already
+        let sizeClass = bytes <= 0 ? 0 : min((bytes &- 1) / Self.stepBytes, Self.classCount)
+        // SAFETY: `sizeClass` is a valid index of `freeLists`. A free block is removed from its list; its header already
         // contains its size.
-        if let block = unsafe freeLists[position].first {
-            unsafe freeLists[position].first = block.load(fromByteOffset: 8, as: UnsafeMutableRawPointer?.self)
-            unsafe freeLists[position].count &-= 1
-            return unsafe block + Self.headBytes
+        if let block = unsafe freeLists[sizeClass].first {
+            unsafe freeLists[sizeClass].first = block.load(fromByteOffset: 8, as: UnsafeMutableRawPointer?.self)
+            unsafe freeLists[sizeClass].count &-= 1
+            return unsafe block + Self.headerBytes
         }
-        let size = position < Self.classes ? (position + 1) * Self.stepBytes : bytes
-        owned += 1
-        let block = UnsafeMutableRawPointer.allocate(byteCount: Self.headBytes + size, alignment: 16)
+        let size = sizeClass < Self.classCount ? (sizeClass + 1) * Self.stepBytes : bytes
+        allocatedBlocks += 1
+        let block = UnsafeMutableRawPointer.allocate(byteCount: Self.headerBytes + size, alignment: 16)
         // SAFETY: the new block is larger than its header. `resize` reads the size.
         unsafe block.storeBytes(of: size, as: Int.self)
-        return unsafe block + Self.headBytes
+        return unsafe block + Self.headerBytes
     }
 
     /// Frees a block.
@@ -100,17 +100,17 @@ package final class SessionMemory {
     /// SAFETY: `pointer` must come from `allocate`, and must not have been freed.
     @unsafe
     func free(_ pointer: UnsafeMutableRawPointer) {
-        let block = unsafe pointer - Self.headBytes
+        let block = unsafe pointer - Self.headerBytes
         let size = unsafe block.load(as: Int.self)
-        let position = min((size &- 1) / Self.stepBytes, Self.classes)
-        guard position < Self.classes, unsafe freeLists[position].count < Self.most else {
-            owned -= 1
+        let sizeClass = min((size &- 1) / Self.stepBytes, Self.classCount)
+        guard sizeClass < Self.classCount, unsafe freeLists[sizeClass].count < Self.maxFreeBlocks else {
+            allocatedBlocks -= 1
             return unsafe block.deallocate()
         }
-        unsafe block.storeBytes(of: freeLists[position].first, toByteOffset: 8, as: UnsafeMutableRawPointer?.self)
-        // SAFETY: nghttp2 no longer uses the block. `position` is a valid index of `freeLists`.
-        unsafe freeLists[position].first = block
-        unsafe freeLists[position].count &+= 1
+        unsafe block.storeBytes(of: freeLists[sizeClass].first, toByteOffset: 8, as: UnsafeMutableRawPointer?.self)
+        // SAFETY: nghttp2 no longer uses the block. `sizeClass` is a valid index of `freeLists`.
+        unsafe freeLists[sizeClass].first = block
+        unsafe freeLists[sizeClass].count &+= 1
     }
 
     /// Returns a block of at least `bytes` bytes with the same content. It may be the same block.
@@ -118,7 +118,7 @@ package final class SessionMemory {
     /// SAFETY: as for `free`.
     @unsafe
     func resize(_ pointer: UnsafeMutableRawPointer, to bytes: Int) -> UnsafeMutableRawPointer {
-        let size = unsafe (pointer - Self.headBytes).load(as: Int.self)
+        let size = unsafe (pointer - Self.headerBytes).load(as: Int.self)
         if bytes <= size { return unsafe pointer }
         let larger = unsafe allocate(bytes)
         // SAFETY: the old block has `size` bytes, and the new one has more.
@@ -142,9 +142,9 @@ package final class SessionMemory {
                     unsafe $0.free(pointer)
                 }
             },
-            calloc: { count, each, user in
+            calloc: { count, elementBytes, user in
                 // SAFETY: the block has at least `bytes` bytes.
-                let bytes = count * each
+                let bytes = count * elementBytes
                 let pointer = unsafe Unmanaged<SessionMemory>.fromOpaque(user!)._withUnsafeGuaranteedRef {
                     unsafe $0.allocate(bytes)
                 }

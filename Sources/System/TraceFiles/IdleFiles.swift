@@ -18,9 +18,9 @@ enum IdleFiles {
     /// How many of the newest files stay complete, including the one that is being written.
     static let completeFiles = 2
     /// How many lines stay before and after each event that is not routine.
-    private static let context = 100
+    private static let contextLines = 100
     /// A line is routine if it contains one of these. Names must match in full, so a new kind of event is kept.
-    private static let routine: [ByteSlice] = {
+    private static let routinePatterns: [ByteSlice] = {
         let fields = [#"{"type":"heartbeat"#, #"method":"status""#]
         let kinds = [
             RaftMessageTransmitted.kind, RequestCompleted.kind, ResponsesSent.kind, ConnectionOpened.kind,
@@ -41,7 +41,7 @@ enum IdleFiles {
         while let length = text.view.dropFirst(start).firstIndex(of: UInt8(ascii: "\n")) {
             let line = text[start..<start + length + 1]
             // Every file repeats the first line of its run.
-            let isNews = start > 0 && !routine.contains { line.view.find($0.view) != nil }
+            let isNews = start > 0 && !routinePatterns.contains { line.view.find($0.view) != nil }
             if isNews { newsBytes += line.count }
             if newsBytes > text.count / 10 { return nil }
             lines.append((line, isNews))
@@ -62,9 +62,9 @@ enum IdleFiles {
         }
         var end = 1
         for position in lines.indices where lines[position].isNews {
-            let first = max(end, position - context)
+            let first = max(end, position - contextLines)
             remove(end..<first)
-            end = min(lines.count, position + context + 1)
+            end = min(lines.count, position + contextLines + 1)
             for line in lines[first..<end] { kept.append(line.text.view) }
         }
         remove(end..<lines.count)

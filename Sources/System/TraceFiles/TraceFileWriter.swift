@@ -25,7 +25,7 @@ package struct TraceFileWriter<D: Disk> {
     private var file: D.File
     private var size = 0
     /// The first line of this run.
-    private var head = ByteSlice()
+    private var headerLine = ByteSlice()
     /// Where the current idle stretch began, if the last file we thinned was all routine.
     private var idleSince: EventSequence?
 
@@ -46,22 +46,22 @@ package struct TraceFileWriter<D: Disk> {
             number += 1
             size = 0
             try removeOldest()
-            try append(head.view)
+            try append(headerLine.view)
             if settings.thinsIdleFiles, number > IdleFiles.completeFiles { thin(number - IdleFiles.completeFiles) }
         }
-        if head.isEmpty {
+        if headerLine.isEmpty {
             var end = 0
             while end < lines.count, lines[end] != UInt8(ascii: "\n") { end += 1 }
-            head = ByteSlice(copying: lines.prefix(min(end + 1, lines.count)))
+            headerLine = ByteSlice(copying: lines.prefix(min(end + 1, lines.count)))
         }
         try append(lines)
     }
 
     /// If this fails, the file stays complete, or has been deleted already.
-    private mutating func thin(_ old: Int) {
+    private mutating func thin(_ oldNumber: Int) {
         let wasIdle = idleSince != nil
-        idleSince = try? IdleFiles.thin(names.traceFile(epoch, old), idleSince: idleSince, on: disk)
-        if wasIdle, idleSince != nil { try? disk.remove(names.traceFile(epoch, old - 1)) }
+        idleSince = try? IdleFiles.thin(names.traceFile(epoch, oldNumber), idleSince: idleSince, on: disk)
+        if wasIdle, idleSince != nil { try? disk.remove(names.traceFile(epoch, oldNumber - 1)) }
     }
 
     private mutating func append(_ lines: ByteView) throws(DiskError) {

@@ -121,7 +121,7 @@ final class TraceRing: @unchecked Sendable {
         let position = written & (capacity &- 1)
         let length = memory.length(of: record, from: position &+ Self.frameHeaderBytes)
         writeHeader(.record, length, at: position)
-        end(length)
+        publishFrame(length)
         return written <= fastPathEnd ? record.next(header: Self.frameHeaderBytes) : nil
     }
 
@@ -152,7 +152,7 @@ final class TraceRing: @unchecked Sendable {
     /// A frame is never split, so if the rest of the memory is too short for it, a `skip` frame fills that rest. Frames
     /// are multiples of 8, so there are at least 8 bytes for length and kind.
     private func skip(_ rest: Int) {
-        memory.write(littleEndian: Self.word(.skip, rest), at: capacity - rest)
+        memory.write(littleEndian: Self.lengthAndKind(.skip, rest), at: capacity - rest)
         written += rest
     }
 
@@ -163,7 +163,7 @@ final class TraceRing: @unchecked Sendable {
 
     /// The first 8 bytes of a frame.
     @inline(__always)
-    private static func word(_ kind: FrameKind, _ length: Int) -> UInt64 {
+    private static func lengthAndKind(_ kind: FrameKind, _ length: Int) -> UInt64 {
         UInt64(UInt32(truncatingIfNeeded: length)) | UInt64(kind.rawValue) &<< 32
     }
 
@@ -171,12 +171,12 @@ final class TraceRing: @unchecked Sendable {
     /// wall-clock time from it, with an offset that it measures once per batch.
     @inline(__always)
     private func writeHeader(_ kind: FrameKind, _ length: Int, at position: Int) {
-        memory.write(littleEndian: Self.word(kind, length), at: position)
+        memory.write(littleEndian: Self.lengthAndKind(kind, length), at: position)
         memory.write(littleEndian: SystemClock.nanosecondsSinceBoot, at: position &+ 8)
     }
 
     @inline(__always)
-    private func end(_ length: Int) {
+    private func publishFrame(_ length: Int) {
         written &+= Self.frameBytes(length)
         head.store(written, ordering: .releasing)
     }
@@ -187,7 +187,7 @@ final class TraceRing: @unchecked Sendable {
         guard droppedFirst == .none || putGap(), let position = findSpace(record.count) else { return drop(sequence) }
         writeHeader(.record, record.count, at: position)
         memory.write(record, at: position + Self.frameHeaderBytes)
-        end(record.count)
+        publishFrame(record.count)
     }
 
     @inline(never)
@@ -204,7 +204,7 @@ final class TraceRing: @unchecked Sendable {
         writeHeader(.gap, 16, at: position)
         memory.write(littleEndian: droppedFirst.rawValue, at: position + Self.frameHeaderBytes)
         memory.write(littleEndian: droppedLast.rawValue, at: position + Self.frameHeaderBytes + 8)
-        end(16)
+        publishFrame(16)
         droppedFirst = .none
         droppedLast = .none
         return true
@@ -216,23 +216,23 @@ final class TraceRing: @unchecked Sendable {
     /// each. The bytes are valid only during the call. Returns whether there are more frames.
     func read(upTo limit: Int, _ body: (FrameKind, UInt64, ByteView) -> Void) -> Bool {
         let end = head.load(ordering: .acquiring)
-        var mark = tail.load(ordering: .relaxed)
-        let stop = min(end, mark + limit)
-        while mark < stop {
-            let position = mark & (capacity - 1)
+        var consumed = tail.load(ordering: .relaxed)
+        let stop = min(end, consumed + limit)
+        while consumed < stop {
+            let position = consumed & (capacity - 1)
             let length = Int(memory.view.littleEndian(at: position, as: UInt32.self))
             guard let kind = FrameKind(rawValue: memory.view.littleEndian(at: position + 4)) else {
                 preconditionFailure("TraceFiles-G2: a frame of the trace ring was read before it was written")
             }
             if kind == .skip {
-                mark += length
+                consumed += length
                 continue
             }
             let start = position + Self.frameHeaderBytes
             body(kind, memory.view.littleEndian(at: position + 8), memory[start..<(start + length)])
-            mark += Self.frameHeaderBytes + (length + 7) & ~7
+            consumed += Self.frameHeaderBytes + (length + 7) & ~7
         }
-        tail.store(mark, ordering: .releasing)
-        return mark < end
+        tail.store(consumed, ordering: .releasing)
+        return consumed < end
     }
 }

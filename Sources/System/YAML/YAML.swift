@@ -100,8 +100,8 @@ private struct YAMLReader: ~Copyable {
     }
 
     /// The nodes that have been read.
-    struct Known {
-        var named: [String: (node: YAMLNode, size: Int)] = [:]
+    struct ParseState {
+        var anchors: [String: (node: YAMLNode, size: Int)] = [:]
         /// The number of nodes so far, with aliases expanded.
         var count = 0
     }
@@ -162,8 +162,8 @@ private struct YAMLReader: ~Copyable {
 
     func document() throws(YAMLError) -> YAMLNode? {
         guard try next().event == .documentStart else { return nil }
-        var known = Known()
-        let root = try node(try next(), depth: 0, &known)
+        var state = ParseState()
+        let root = try node(try next(), depth: 0, &state)
         let item = try next()
         guard item.event == .end else {
             throw YAMLError(line: item.line, reason: "a second document begins; one is expected")
@@ -171,40 +171,40 @@ private struct YAMLReader: ~Copyable {
         return root
     }
 
-    private func node(_ item: Item, depth: Int, _ known: inout Known) throws(YAMLError) -> YAMLNode {
+    private func node(_ item: Item, depth: Int, _ state: inout ParseState) throws(YAMLError) -> YAMLNode {
         let line = item.line
         guard depth < YAML.depthLimit else {
             throw YAMLError(line: line, reason: "nested deeper than \(YAML.depthLimit) levels")
         }
-        let before = known.count
-        known.count += 1
+        let before = state.count
+        state.count += 1
         let content: YAMLNode.Content
         switch item.event {
         case .text(let text, let isQuoted): content = .text(text, isQuoted: isQuoted)
         case .listStart:
             var items: [YAMLNode] = []
             while case let item = try next(), item.event != .listEnd {
-                items.append(try node(item, depth: depth + 1, &known))
+                items.append(try node(item, depth: depth + 1, &state))
             }
             content = .list(items)
-        case .mapStart: content = .map(try entries(depth, &known))
+        case .mapStart: content = .map(try entries(depth, &state))
         case .alias(let name):
-            guard let (node, size) = known.named[name] else {
+            guard let (node, size) = state.anchors[name] else {
                 throw YAMLError(line: line, reason: "unknown anchor '\(name)' referenced")
             }
-            known.count += size
+            state.count += size
             content = node.content
         case .documentStart, .listEnd, .mapEnd, .end: preconditionFailure("libyaml reported an end without a beginning")
         }
-        guard known.count <= YAML.nodeLimit else {
+        guard state.count <= YAML.nodeLimit else {
             throw YAMLError(line: line, reason: "more than \(YAML.nodeLimit) values, including repeated ones")
         }
         let node = YAMLNode(content: content, line: line)
-        if !item.anchor.isEmpty { known.named[item.anchor] = (node, known.count - before) }
+        if !item.anchor.isEmpty { state.anchors[item.anchor] = (node, state.count - before) }
         return node
     }
 
-    private func entries(_ depth: Int, _ known: inout Known) throws(YAMLError) -> [YAMLNode.Entry] {
+    private func entries(_ depth: Int, _ state: inout ParseState) throws(YAMLError) -> [YAMLNode.Entry] {
         var entries: [YAMLNode.Entry] = []
         var merged: [YAMLNode.Entry] = []
         var seen: Set<String> = []
@@ -215,7 +215,7 @@ private struct YAMLReader: ~Copyable {
             guard seen.insert(key).inserted else {
                 throw YAMLError(line: item.line, reason: "the key \"\(key)\" occurs twice in this map")
             }
-            let value = try node(try next(), depth: depth + 1, &known)
+            let value = try node(try next(), depth: depth + 1, &state)
             if key == "<<", !isQuoted {
                 merged += try Self.entries(toMerge: value)
             } else {

@@ -33,8 +33,8 @@ package enum Gzip {
     package static func compress(_ bytes: ByteView, into output: inout ByteBuffer, level: Int = 6) {
         var stream = unsafe z_stream()
         // SAFETY: the stream is initialized here and freed by `defer`. zlib uses only the memory ranges set below.
-        let ready = unsafe zlib_deflate_init_gzip(&stream, Int32(level))
-        precondition(ready == Z_OK, "zlib could not start to compress: error \(ready)")
+        let initStatus = unsafe zlib_deflate_init_gzip(&stream, Int32(level))
+        precondition(initStatus == Z_OK, "zlib could not start to compress: error \(initStatus)")
         defer { _ = unsafe deflateEnd(&stream) }
         unsafe bytes.withUnsafeBytes { source in
             unsafe stream.next_in = UnsafeMutablePointer(mutating: source.bindMemory(to: UInt8.self).baseAddress)
@@ -60,8 +60,8 @@ package enum Gzip {
     ) throws(GzipError) {
         var stream = unsafe z_stream()
         // SAFETY: as above.
-        let ready = unsafe zlib_inflate_init_gzip(&stream)
-        precondition(ready == Z_OK, "zlib could not start to decompress: error \(ready)")
+        let initStatus = unsafe zlib_inflate_init_gzip(&stream)
+        precondition(initStatus == Z_OK, "zlib could not start to decompress: error \(initStatus)")
         defer { _ = unsafe inflateEnd(&stream) }
         let failure: GzipError? = unsafe bytes.withUnsafeBytes { source in
             unsafe stream.next_in = UnsafeMutablePointer(mutating: source.bindMemory(to: UInt8.self).baseAddress)
