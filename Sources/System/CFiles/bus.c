@@ -8,8 +8,8 @@
 //     read --> no page --> SIGBUS --> handler: one of our mappings? --yes--> page of zeroes --> read again: 0
 //                                              '--no--> the handler before ours
 //
-// IS THIS ALLOWED IN A SIGNAL HANDLER? The handler calls mmap, which POSIX does not list as safe there. On Linux it is a
-// single system call that takes no lock of the C library. Apart from that, the handler uses only atomic variables.
+// The handler calls mmap, which POSIX doesn't list as async-signal-safe. On Linux, though, it's a single system call
+// that takes no locks in the C library. Apart from that, the handler only uses atomic variables.
 
 #define _GNU_SOURCE
 #include "CFiles.h"
@@ -23,7 +23,10 @@
 
 enum { guard_limit = 256 };
 
-// A slot is free if `start` is 0. While it is being filled, `start` is 1, and afterwards an address.
+// Special values of a slot's `start`. Anything higher is the address of a mapping.
+enum { slot_free = 0, slot_being_filled = 1 };
+
+// The protected address ranges. `hit` records that the handler replaced one of the range's pages.
 static struct guard {
     atomic_uintptr_t start;
     atomic_uintptr_t end;
@@ -31,7 +34,7 @@ static struct guard {
 } guards[guard_limit];
 
 static uintptr_t page_bytes;
-static struct sigaction before;
+static struct sigaction previous_action;
 
 static void on_bus_error(int signal, siginfo_t *info, void *context) {
     (void)signal;
@@ -39,29 +42,29 @@ static void on_bus_error(int signal, siginfo_t *info, void *context) {
     uintptr_t address = (uintptr_t)info->si_addr;
     for (int slot = 0; slot < guard_limit; slot++) {
         uintptr_t start = atomic_load(&guards[slot].start);
-        if (start <= 1 || address < start || address >= atomic_load(&guards[slot].end)) continue;
+        if (start <= slot_being_filled || address < start || address >= atomic_load(&guards[slot].end)) continue;
         atomic_store(&guards[slot].hit, true);
         void *page = (void *)(address & ~(page_bytes - 1));
         void *zeroes = mmap(page, page_bytes, PROT_READ, MAP_PRIVATE | MAP_ANONYMOUS | MAP_FIXED, -1, 0);
         if (zeroes != MAP_FAILED) return;
     }
     // Not one of our mappings. The processor repeats the read, and the handler before ours receives the next signal.
-    sigaction(SIGBUS, &before, NULL);
+    sigaction(SIGBUS, &previous_action, NULL);
 }
 
 static void install(void) {
     page_bytes = (uintptr_t)sysconf(_SC_PAGESIZE);
     struct sigaction action = {.sa_sigaction = on_bus_error, .sa_flags = SA_SIGINFO | SA_ONSTACK};
     sigemptyset(&action.sa_mask);
-    sigaction(SIGBUS, &action, &before);
+    sigaction(SIGBUS, &action, &previous_action);
 }
 
 int files_guard(const void *start, size_t length) {
     static pthread_once_t once = PTHREAD_ONCE_INIT;
     pthread_once(&once, install);
     for (int slot = 0; slot < guard_limit; slot++) {
-        uintptr_t free_slot = 0;
-        if (!atomic_compare_exchange_strong(&guards[slot].start, &free_slot, 1)) continue;
+        uintptr_t expected = slot_free;
+        if (!atomic_compare_exchange_strong(&guards[slot].start, &expected, slot_being_filled)) continue;
         atomic_store(&guards[slot].hit, false);
         atomic_store(&guards[slot].end, (uintptr_t)start + length);
         atomic_store(&guards[slot].start, (uintptr_t)start);
@@ -73,5 +76,5 @@ int files_guard(const void *start, size_t length) {
 bool files_guard_was_hit(int guard) { return guard >= 0 && atomic_load(&guards[guard].hit); }
 
 void files_unguard(int guard) {
-    if (guard >= 0) atomic_store(&guards[guard].start, 0);
+    if (guard >= 0) atomic_store(&guards[guard].start, slot_free);
 }

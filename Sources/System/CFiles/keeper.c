@@ -1,9 +1,9 @@
-// keeper.c: a program whose processes all end with the caller, even if they try to stay.
+// keeper.c: runs a program under a supervisor process, the keeper, so that none of its descendants outlive the caller.
 //
 //     caller ==lifeline==> keeper --> program --> its children, in any session or process group
 //
-// The keeper adopts each descendant whose parent ends. It waits until the lifeline is closed, which also happens if the
-// caller is killed, and then kills its children until all are gone. The caller must have only one thread.
+// The keeper is a subreaper, so it adopts orphaned descendants. It blocks on a pipe, the lifeline, until the caller
+// closes it or dies. Then it kills its children until none are left. The caller must be single-threaded.
 
 #define _GNU_SOURCE
 #include "CFiles.h"
@@ -54,6 +54,8 @@ pid_t files_start_kept_program(const char *path, const int streams[3], int lifel
         fprintf(stderr, "%s: %s\n", path, strerror(errno));
         _exit(127);
     }
+
+    // Block signals, and close every descriptor but our end of the lifeline. Then wait for the other end to close.
     sigset_t all;
     sigfillset(&all);
     sigprocmask(SIG_SETMASK, &all, NULL);
@@ -61,6 +63,8 @@ pid_t files_start_kept_program(const char *path, const int streams[3], int lifel
     each_number("/proc/self/fd", close_inherited);
     char byte;
     while (read(STDIN_FILENO, &byte, 1) > 0) {}
+
+    // Killing a process makes its children ours, so repeat until there's nobody left to wait for.
     if (program > 0) kill(-program, SIGKILL);
     do {
         each_number("/proc", kill_if_child);

@@ -1,4 +1,4 @@
-// linux.c: see CFiles.h.
+// linux.c: thin wrappers for Linux and glibc extensions that Swift can't call directly. CFiles.h documents each one.
 
 #define _GNU_SOURCE
 #include "CFiles.h"
@@ -46,7 +46,8 @@ size_t files_heap_bytes(void) {
 
 bool files_heap_contains(const void *block) {
     // A free part can begin a little before `heap_start`, because libraries allocate before the constructor runs.
-    uintptr_t slack = 16 << 20, address = (uintptr_t)block;
+    uintptr_t slack = 16 << 20;
+    uintptr_t address = (uintptr_t)block;
     return block != NULL && address + slack >= heap_start && address < (uintptr_t)sbrk(0);
 }
 

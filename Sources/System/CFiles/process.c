@@ -1,9 +1,7 @@
-// process.c: child processes that end with their parent, signals that a program may take its time to handle, and messages
-// to other programs.
+// process.c: starts child processes, catches termination signals and sends datagrams to Unix sockets (see CFiles.h).
 //
-// The parent learns whether the program could be started from a pipe between the two. The system closes the child's end
-// when the new program begins, and the parent then reads nothing. If the program cannot be started, the parent reads the
-// error number.
+// A parent learns whether its child's exec succeeded through a close-on-exec pipe. On success the kernel closes the
+// child's end, and the parent reads nothing. On failure the child writes errno to it.
 
 #define _GNU_SOURCE
 #include "CFiles.h"

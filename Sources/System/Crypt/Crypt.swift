@@ -27,11 +27,14 @@ package enum Bcrypt {
     package static let maximumCost = 31
     /// etcd's default.
     package static let defaultCost = 10
+    private static let saltBytes = 16
+    private static let storedHashBytes = 60
 
     /// The hash of a password in the format shown above. `salt` must be 16 random bytes (Crypt-Y1). Returns nil if the
     /// cost or the salt is invalid, or if the password contains a zero byte, which C strings cannot represent.
     package static func hash(_ password: ByteView, cost: Int, salt: ByteView) -> String? {
-        guard (minimumCost...maximumCost).contains(cost), salt.count == 16 else { return nil }
+        guard (minimumCost...maximumCost).contains(cost), salt.count == saltBytes else { return nil }
+
         var setting = [CChar](repeating: 0, count: 64)
         // SAFETY: libxcrypt reads 16 bytes of salt, and writes a C string of at most 64 bytes.
         let succeeded = unsafe salt.withUnsafeBytes { salt in
@@ -44,20 +47,26 @@ package enum Bcrypt {
 
     /// Whether `stored` is the hash of `password`.
     package static func matches(_ password: ByteView, stored: String) -> Bool {
-        guard cost(of: stored) != nil, let again = crypt(password, setting: stored) else { return false }
-        let ours = Array(again.utf8)
-        let theirs = Array(stored.utf8)
-        guard ours.count == theirs.count else { return false }
-        return zip(ours, theirs).reduce(UInt8(0)) { $0 | ($1.0 ^ $1.1) } == 0
+        guard cost(of: stored) != nil, let computed = crypt(password, setting: stored) else { return false }
+        let computedBytes = Array(computed.utf8)
+        let storedBytes = Array(stored.utf8)
+        guard computedBytes.count == storedBytes.count else { return false }
+
+        // Look at every byte instead of stopping at the first difference (Crypt-Y2).
+        var difference: UInt8 = 0
+        for (computedByte, storedByte) in zip(computedBytes, storedBytes) { difference |= computedByte ^ storedByte }
+        return difference == 0
     }
 
     /// Nil if `stored` is not a bcrypt hash.
     package static func cost(of stored: String) -> Int? {
         let bytes = Array(stored.utf8)
-        guard bytes.count == 60, stored.hasPrefix("$2"), bytes[3] == UInt8(ascii: "$"), bytes[6] == UInt8(ascii: "$"),
-            let cost = Int(String(decoding: bytes[4..<6], as: UTF8.self)),
-            (minimumCost...maximumCost).contains(cost)
-        else { return nil }
+        guard bytes.count == storedHashBytes, stored.hasPrefix("$2") else { return nil }
+
+        // The cost is the two digits between the dollar signs in a prefix like "$2a$10$".
+        guard bytes[3] == UInt8(ascii: "$"), bytes[6] == UInt8(ascii: "$") else { return nil }
+        let digits = String(decoding: bytes[4..<6], as: UTF8.self)
+        guard let cost = Int(digits), (minimumCost...maximumCost).contains(cost) else { return nil }
         return cost
     }
 

@@ -18,12 +18,15 @@ package enum Endpoint: Hashable, Sendable, CustomStringConvertible {
     /// A Unix socket.
     case unix(path: String)
 
+    /// The size of the path field in the kernel's Unix socket address, including the terminating zero.
+    private static let unixPathCapacity = 108
+
     /// Accepts `host:port`, `[v6]:port`, `:port` (all interfaces) and `unix:path`. Nil for anything else.
     package init?(_ text: String) {
         if text.hasPrefix("unix:") {
-            let rest = text.dropFirst(5)
+            let rest = text.dropFirst("unix:".count)
             let path = rest.hasPrefix("//") ? rest.dropFirst(2) : rest
-            guard !path.isEmpty, path.utf8.count < 108 else { return nil }
+            guard !path.isEmpty, path.utf8.count < Self.unixPathCapacity else { return nil }
             self = .unix(path: String(path))
             return
         }
@@ -174,7 +177,9 @@ package struct SocketAddress: Hashable, Sendable, CustomStringConvertible {
         guard status == 0 else { return nil }
         let host = String(decoding: text.prefix { $0 != 0 }.map { UInt8(bitPattern: $0) }, as: UTF8.self)
         // A listener for IPv6 also accepts IPv4, and then sees addresses such as ::ffff:10.0.0.3.
-        return host.hasPrefix("::ffff:") && host.contains(".") ? String(host.dropFirst(7)) : host
+        let mappedPrefix = "::ffff:"
+        let isMappedIPv4 = host.hasPrefix(mappedPrefix) && host.contains(".")
+        return isMappedIPv4 ? String(host.dropFirst(mappedPrefix.count)) : host
     }
 
     /// 0 for a Unix socket. The port is at the same position in IPv4 and IPv6 addresses, in big-endian order.

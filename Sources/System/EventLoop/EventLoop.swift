@@ -250,25 +250,31 @@ package final class EventLoop {
 
     /// Runs after the timers and after reading (EventLoop-L3).
     private func finishTurn() {
-        var later: [Socket] = []
+        var unfinishedSockets: [Socket] = []
         processCollectedWork()
 
         // Flushing a socket can trigger more work, which can produce more output. The budgets keep that from going on
         // forever.
-        while !dirtySockets.isEmpty || !participants.isEmpty && !budgets.work.isSpent {
+        while !dirtySockets.isEmpty || (!participants.isEmpty && !budgets.work.isSpent) {
             var sockets = dirtySockets
             dirtySockets.removeAll()
             for socket in sockets where socket.isDirty {
                 let mayWrite = socket.isPeerConnection || !budgets.output.isSpent
-                if !mayWrite || socket.flush() { later.append(socket) }
+                let hasMoreOutput = !mayWrite || socket.flush()
+                if hasMoreOutput { unfinishedSockets.append(socket) }
             }
+
             sockets.removeAll(keepingCapacity: true)
             if dirtySockets.isEmpty { swap(&dirtySockets, &sockets) }
             if !budgets.work.isSpent { processCollectedWork() }
         }
-        for socket in later { if socket.isDirty { markDirty(socket) } else { socket.wantsFlush() } }
+
+        // Carry the rest over to the next turn, which gets fresh budgets and mustn't wait for input.
+        for socket in unfinishedSockets {
+            if socket.isDirty { markDirty(socket) } else { socket.wantsFlush() }
+        }
         budgets = TurnBudgets()
-        skipWait(!later.isEmpty || !participants.isEmpty || !deferredWork.isEmpty)
+        skipWait(!unfinishedSockets.isEmpty || !participants.isEmpty || !deferredWork.isEmpty)
     }
 
     /// Step 1 of the end of a turn.

@@ -54,20 +54,8 @@ package final class Listener: HandleOwner {
         // SAFETY: the handle retains this object. `close` frees it, even if binding fails.
         unsafe handle = makeStreamHandle(isUnix: isUnix, on: loop)
         unsafe retainOwner(self, in: handle)
-        var status: Int32
-        if let path = address.unixPath {
-            // A socket file left by a crashed process would make `bind` fail.
-            unsafe unlink(path)
-            status = unsafe uv_pipe_bind(handle.assumingMemoryBound(to: uv_pipe_t.self), path)
-        } else {
-            let local = Self.addressToBind(for: address)
-            status = unsafe sharesPort ? Self.enablePortSharing(handle.assumingMemoryBound(to: uv_tcp_t.self), local) : 0
-            if status == 0 {
-                status = unsafe local.withSockaddr {
-                    unsafe uv_tcp_bind(handle.assumingMemoryBound(to: uv_tcp_t.self), $0, 0)
-                }
-            }
-        }
+
+        var status = bind(sharesPort: sharesPort)
         if status == 0 {
             // SAFETY: the callback finds this object through the open handle, which retains it (EventLoop-L4).
             status = unsafe uv_listen(handle.assumingMemoryBound(to: uv_stream_t.self), Self.backlog) {
@@ -83,12 +71,32 @@ package final class Listener: HandleOwner {
             close()
             throw SystemError(call: "listen", subject: "\(address)", code: status)
         }
+
         guard !isUnix else { return }
         // SAFETY: the handle is open.
         let bound = unsafe SocketAddress { address, length in
             unsafe uv_tcp_getsockname(handle.assumingMemoryBound(to: uv_tcp_t.self), address, &length)
         }
         if let bound { self.address = bound }
+    }
+
+    /// Binds the new handle to `address`, and returns libuv's status.
+    private func bind(sharesPort: Bool) -> Int32 {
+        // SAFETY: `init` has just created the handle, with the type that matches the address.
+        if let path = address.unixPath {
+            // A socket file left by a crashed process would make `bind` fail.
+            unsafe unlink(path)
+            return unsafe uv_pipe_bind(handle.assumingMemoryBound(to: uv_pipe_t.self), path)
+        }
+
+        let local = Self.addressToBind(for: address)
+        // SAFETY: as above.
+        let tcp = unsafe handle.assumingMemoryBound(to: uv_tcp_t.self)
+        if sharesPort {
+            let status = unsafe Self.enablePortSharing(tcp, local)
+            guard status == 0 else { return status }
+        }
+        return unsafe local.withSockaddr { unsafe uv_tcp_bind(tcp, $0, 0) }
     }
 
     /// Replaces a wildcard with the widest one that this host supports. A socket bound to `::` accepts IPv4 too,
@@ -114,7 +122,8 @@ package final class Listener: HandleOwner {
         let family = unsafe address.withSockaddr { unsafe Int32($0.pointee.sa_family) }
         let descriptor = socket(family, Int32(SOCK_STREAM.rawValue | SOCK_CLOEXEC.rawValue), 0)
         var isOn: Int32 = 1
-        guard descriptor >= 0, unsafe setsockopt(descriptor, SOL_SOCKET, SO_REUSEPORT, &isOn, 4) == 0 else {
+        let optionSize = socklen_t(MemoryLayout<Int32>.size)
+        guard descriptor >= 0, unsafe setsockopt(descriptor, SOL_SOCKET, SO_REUSEPORT, &isOn, optionSize) == 0 else {
             return -errno
         }
         return unsafe uv_tcp_open(handle, descriptor)

@@ -65,10 +65,14 @@ extension EventLoop {
         guard stopwatch.interval != .max else { return }
         let firstRead = stopwatch.firstRead.take()
         let end = Self.preciseNow
-        guard let lastEnd = exchange(&stopwatch.lastEnd, with: end), end - stopwatch.lastReport >= stopwatch.interval
-        else { return }
+        guard let lastEnd = exchange(&stopwatch.lastEnd, with: end) else { return }
+        guard end - stopwatch.lastReport >= stopwatch.interval else { return }
         stopwatch.lastReport = end
-        stopwatch.report?(min(end, hasWaited ? max(lastEnd, firstRead ?? now) : lastEnd)..<end)
+
+        // Don't count idle time. `now` is when the loop woke up, unless reading a socket has advanced it since.
+        let wokeAt = firstRead ?? now
+        let start = hasWaited ? max(lastEnd, wokeAt) : lastEnd
+        stopwatch.report?(min(start, end)..<end)
     }
 
     /// Whether the rest of a read may be processed in this turn.

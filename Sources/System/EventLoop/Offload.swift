@@ -51,12 +51,17 @@ extension EventLoop {
         let begin = { [unowned self] in
             offload(work) { [unowned self] result in
                 conversions.inProgress -= 1
-                conversions.next()?()
+                startNextConversion()
                 done(result)
             }
         }
         conversions.waiting.append(begin, of: ObjectIdentifier(connection))
-        conversions.next()?()
+        startNextConversion()
+    }
+
+    private func startNextConversion() {
+        guard let start = conversions.next() else { return }
+        start()
     }
 }
 

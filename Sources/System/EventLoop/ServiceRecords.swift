@@ -27,9 +27,11 @@ package struct ServiceRecord: Hashable, Sendable {
         // SAFETY: the function writes at most `count` bytes and keeps no pointer.
         let length = unsafe resolver_services(name, &text, Int32(text.count))
         guard length > 0 else { throw SystemError(call: "lookup", subject: name, code: UV_EAI_NONAME.rawValue) }
-        return String(decoding: text.prefix(Int(length)).map { UInt8(bitPattern: $0) }, as: UTF8.self)
-            .split(separator: "\n").compactMap(ServiceRecord.init)
-            .sorted { ($0.priority, $0.target, $0.port) < ($1.priority, $1.target, $1.port) }
+
+        let bytes = text.prefix(Int(length)).map { UInt8(bitPattern: $0) }
+        let lines = String(decoding: bytes, as: UTF8.self).split(separator: "\n")
+        let records = lines.compactMap(ServiceRecord.init)
+        return records.sorted { ($0.priority, $0.target, $0.port) < ($1.priority, $1.target, $1.port) }
     }
 
     /// Parses a line of `resolver_services`.

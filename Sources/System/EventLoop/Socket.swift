@@ -69,6 +69,8 @@ package final class Socket: HandleOwner {
     private static let lingerNanoseconds: UInt64 = 1_000_000_000
     /// How often it checks after `finish` whether the peer still reads. The second check without progress closes it.
     private static let stallNanoseconds: UInt64 = 30_000_000_000
+    /// How long a connection may be silent before the kernel sends keepalive probes.
+    private static let keepaliveSeconds: UInt32 = 30
 
     /// Set to nil when the socket is closed, which releases the handler.
     package var handler: (any SocketHandler)?
@@ -197,18 +199,20 @@ package final class Socket: HandleOwner {
         let tcp = unsafe handle.assumingMemoryBound(to: uv_tcp_t.self)
         unsafe uv_tcp_nodelay(tcp, 1)
         // SAFETY: called when the connection is established, before it can be closed.
-        unsafe uv_tcp_keepalive(tcp, 1, 30)
+        unsafe uv_tcp_keepalive(tcp, 1, Self.keepaliveSeconds)
     }
 
     /// Keeps the kernel from queuing megabytes that it can't send yet. On a slow link, a heartbeat would wait seconds
     /// behind them, and we'd see so little progress that the peer would look dead. Bytes in flight aren't limited.
     private func limitUnsentBytes() {
         guard !isClosing else { return }
-        var (descriptor, limit): (uv_os_fd_t, Int32) = (-1, Int32(Self.flushBytes))
+        var descriptor: uv_os_fd_t = -1
+        var limit = Int32(Self.flushBytes)
         // SAFETY: the socket isn't closing, so the handle exists. The kernel copies `limit`. For a Unix socket, the
         // call fails and changes nothing.
         unsafe uv_fileno(handle.assumingMemoryBound(to: uv_handle_t.self), &descriptor)
-        unsafe setsockopt(descriptor, Int32(IPPROTO_TCP), TCP_NOTSENT_LOWAT, &limit, 4)
+        unsafe setsockopt(
+            descriptor, Int32(IPPROTO_TCP), TCP_NOTSENT_LOWAT, &limit, socklen_t(MemoryLayout<Int32>.size))
     }
 
     // MARK: Reading
@@ -283,6 +287,7 @@ package final class Socket: HandleOwner {
         }
         guard isReading, !isClosing else { return }
         awaitInput()
+
         let count = receive()
         if count == 0 {
             finishRead(Int(SystemError.endOfFile))

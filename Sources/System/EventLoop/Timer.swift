@@ -33,7 +33,11 @@ package final class Timer {
         // SAFETY: not closed, so the handle exists.
         unsafe uv_timer_start(
             handle.memory.assumingMemoryBound(to: uv_timer_t.self), { unsafe CallbackHandle.call($0!.pointee.data) },
-            (nanoseconds + 999_999) / 1_000_000, (repeating + 999_999) / 1_000_000)
+            Self.milliseconds(roundingUp: nanoseconds), Self.milliseconds(roundingUp: repeating))
+    }
+
+    private static func milliseconds(roundingUp nanoseconds: UInt64) -> UInt64 {
+        (nanoseconds + 999_999) / 1_000_000
     }
 
     /// Stops the timer. It can be started again.

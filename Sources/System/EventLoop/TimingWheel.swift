@@ -55,6 +55,8 @@ package final class Deadline {
 package final class TimingWheel {
     /// The duration of a slot in nanoseconds.
     static let tick: UInt64 = 8_000_000
+    /// Longer timeouts are clamped to this (146 years), so adding the current time can't overflow.
+    private static let maxTimeoutNanoseconds: UInt64 = 1 << 62
     private static let maxFiredPerTurn = WorkLimits().turn / Cost.request
     private let slotCount: UInt64
     private var slots: [Deadline?]
@@ -89,7 +91,7 @@ package final class TimingWheel {
         cancel(deadline)
         if count == 0 { currentTick = loop.now / Self.tick }
         // Add one, because the current slot has already begun and a deadline must not fire early (EventLoop-D1).
-        let due = (loop.now &+ min(nanoseconds, 1 << 62)) / Self.tick + 1
+        let due = (loop.now &+ min(nanoseconds, Self.maxTimeoutNanoseconds)) / Self.tick + 1
         let slot = Int(due % slotCount)
         deadline.dueTick = due
         deadline.slot = slot

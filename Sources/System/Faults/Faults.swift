@@ -138,7 +138,8 @@ package final class Faults: Sendable {
             let faults = active.values
             if faults.contains(where: { $0.kind == .failDisk }) { throw SyncFailure() }
             if !faults.contains(where: { $0.kind == .hangDisk }) {
-                let delay = faults.reduce(0) { $0 + ($1.kind == .slowDisk ? UInt64($1.amount) * 1_000_000 : 0) }
+                var delay: UInt64 = 0
+                for fault in faults where fault.kind == .slowDisk { delay += UInt64(fault.amount) * 1_000_000 }
                 if SystemClock.monotonicNanoseconds >= begin + delay { return }
             }
             _ = alarm.wait(upTo: Self.checkInterval)

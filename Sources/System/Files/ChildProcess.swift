@@ -40,11 +40,13 @@ package enum ChildProcess {
     /// environment. The program is searched for in PATH. Its input is empty: it must not read the lines that a script
     /// has for others, such as the rest of a list in a `while read` loop.
     package static func start(_ arguments: [String], adding variables: [String: String]) throws(DiskError) -> Int32 {
-        let kept = ThisProcess.environment.filter { variables[$0.name] == nil }.map { "\($0.name)=\($0.value)" }
+        let inherited = ThisProcess.environment.filter { variables[$0.name] == nil }.map { "\($0.name)=\($0.value)" }
+        let added = variables.map { "\($0.key)=\($0.value)" }
         // SAFETY: the copies end with nil, and are freed only after the call, which keeps no pointer.
-        let environment = unsafe (kept + variables.map { "\($0)=\($1)" }).map { unsafe strdup($0) } + [nil]
+        let environment = unsafe (inherited + added).map { unsafe strdup($0) } + [nil]
         let copies = unsafe arguments.map { unsafe strdup($0) } + [nil]
         defer { unsafe (copies + environment).forEach { unsafe free($0) } }
+
         // Programs expect that writing to a closed pipe ends them, but this process may ignore the signal.
         var attributes = posix_spawnattr_t()
         var signals = sigset_t()
@@ -56,11 +58,13 @@ package enum ChildProcess {
         unsafe sigaddset(&signals, SIGPIPE)
         unsafe posix_spawnattr_setsigdefault(&attributes, &signals)
         unsafe posix_spawnattr_setflags(&attributes, Int16(POSIX_SPAWN_SETSIGDEF))
+
         var actions = unsafe posix_spawn_file_actions_t()
         // SAFETY: the structure is local, and the path is copied.
         unsafe posix_spawn_file_actions_init(&actions)
         defer { unsafe _ = posix_spawn_file_actions_destroy(&actions) }
         unsafe posix_spawn_file_actions_addopen(&actions, STDIN_FILENO, "/dev/null", O_RDONLY, 0)
+
         // The other `start` lets the system discard exit codes, but the caller will wait for this one.
         signal(SIGCHLD, SIG_DFL)
         let errorNumber = unsafe posix_spawnp(&id, arguments[0], &actions, &attributes, copies, environment)
@@ -74,13 +78,15 @@ package enum ChildProcess {
         var status: Int32 = 0
         // SAFETY: waitpid writes only the status.
         while unsafe waitpid(process, &status, 0) < 0, errno == EINTR {}
+
         let signal = status & 0x7F
-        return signal == 0 ? status >> 8 & 0xFF : 128 + signal
+        let exitCode = (status >> 8) & 0xFF
+        return signal == 0 ? exitCode : 128 + signal
     }
 
-    /// The process whose command line contains these neighboring arguments.
-    package static func find(_ neighbors: [String]) -> Int32? {
-        let wanted = neighbors.map { $0 + "\0" }.joined()
+    /// Finds a process whose command line contains these consecutive arguments.
+    package static func find(_ arguments: [String]) -> Int32? {
+        let wanted = arguments.map { $0 + "\0" }.joined()
         let processes = ((try? FileSystem().list("/proc")) ?? []).compactMap { Int32($0) }
         return processes.first { commandLine(of: $0)?.contains(wanted) == true }
     }
@@ -88,8 +94,10 @@ package enum ChildProcess {
     /// Each argument ends with a zero byte. Nil if the process has ended or belongs to the kernel.
     private static func commandLine(of process: Int32) -> String? {
         guard let file = try? FileSystem().open("/proc/\(process)/cmdline", .reading) else { return nil }
-        // The line is also empty for a moment during `exec`, but only then does the process have a program.
-        for _ in 0..<5000 {
+        // The command line is also briefly empty during `exec`. We can tell because the process has an executable, and
+        // in that case we retry every millisecond for about five seconds.
+        let maxAttempts = 5000
+        for _ in 0..<maxAttempts {
             var line = ByteBuffer()
             guard (try? file.read(64 * 1024, at: 0, into: &line)) != nil else { return nil }
             if line.count > 0 { return line.view.lossyText }

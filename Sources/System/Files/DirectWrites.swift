@@ -56,6 +56,7 @@ struct DirectWrites: ~Copyable {
             if try writeDirectly(pages, at: offset, to: file) { return }
             isUnsupported = true
         }
+
         if isDirect {
             _ = try retrying(.write, file.path) { files_set_direct(file.descriptor, false) }
             isDirect = false
@@ -69,15 +70,19 @@ struct DirectWrites: ~Copyable {
     {
         guard isDirect || files_set_direct(file.descriptor, true) == 0 else { return false }
         isDirect = true
+
         var end = offset + pages.count
         if end > zeroesDueAt {
-            end = max(end, min(end + Self.zeroBytes, try file.size() / Self.alignment * Self.alignment))
+            let alignedFileSize = try file.size() / Self.alignment * Self.alignment
+            end = max(end, min(end + Self.zeroBytes, alignedFileSize))
             zeroesDueAt = end
         }
+
         let memory = unsafe alignedMemory()
         // SAFETY: `pages` has at most `maxDirectBytes`, and at most `zeroBytes` follow it.
         unsafe pages.withUnsafeBytes { unsafe memory.copyMemory(from: $0) }
-        unsafe memory[pages.count..<min(end - offset, Self.maxDirectBytes)].initializeMemory(as: UInt8.self, repeating: 0)
+        unsafe memory[pages.count..<min(end - offset, Self.maxDirectBytes)].initializeMemory(
+            as: UInt8.self, repeating: 0)
         do {
             try file.write(unsafe ByteView(unsafeStart: memory.baseAddress!, count: end - offset), at: offset)
         } catch {
@@ -91,7 +96,8 @@ struct DirectWrites: ~Copyable {
         let count = Self.maxDirectBytes + Self.zeroBytes
         if unsafe block == nil { unsafe block = calloc(1, count + Self.alignment) }
         guard let block = unsafe block else { preconditionFailure("out of memory for a direct write") }
+        let padding = -Int(bitPattern: block) & (Self.alignment - 1)
         // SAFETY: the block is `alignment` bytes longer than the part that is returned.
-        return unsafe .init(start: block + (-Int(bitPattern: block) & (Self.alignment - 1)), count: count)
+        return unsafe .init(start: block + padding, count: count)
     }
 }

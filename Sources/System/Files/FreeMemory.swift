@@ -40,6 +40,7 @@ package struct FreeMemory: Sendable {
     package static func take() -> FreeMemory? {
         guard files_heap_bytes() >= largeHeapBytes else { return nil }
         files_set_heap_shrinks(false, CInt(blockBytes))
+
         var memory = FreeMemory()
         var size = blockBytes
         while size * 2 <= files_heap_bytes() { size *= 2 }
@@ -71,12 +72,13 @@ package struct FreeMemory: Sendable {
 
     /// Call this on the main thread.
     package func release() {
-        // What was freed since `take` still has its pages. While it is allocated, the heap cannot shrink over it.
-        let later = Self.take()
+        // Memory freed since `take` still has its pages, so trimming it would be slow. Hold it while the heap shrinks.
+        let recentlyFreed = Self.take()
         files_set_heap_shrinks(true, CInt(Self.blockBytes))
         freeBlocks()
         files_set_heap_shrinks(false, CInt(Self.blockBytes))
-        later?.freeBlocks()
+        recentlyFreed?.freeBlocks()
+
         files_set_heap_shrinks(files_heap_bytes() < Self.largeHeapBytes, CInt(Self.blockBytes))
     }
 

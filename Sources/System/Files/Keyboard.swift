@@ -23,7 +23,7 @@ package enum Keyboard {
     }
 
     /// Whether standard input is a terminal.
-    package static var isTerminal: Bool { isatty(0) == 1 }
+    package static var isTerminal: Bool { isatty(STDIN_FILENO) == 1 }
 
     /// Waits for input. In raw mode, this is usually one key; function keys consist of several bytes. Input after
     /// `limit` bytes remains for the next call.
@@ -31,9 +31,9 @@ package enum Keyboard {
         var bytes = [UInt8](repeating: 0, count: limit)
         while true {
             // SAFETY: read writes at most `count` bytes into the array and keeps no pointer.
-            let count = unsafe Glibc.read(0, &bytes, bytes.count)
+            let count = unsafe Glibc.read(STDIN_FILENO, &bytes, bytes.count)
             if count > 0 { return .bytes(Array(bytes.prefix(count))) }
-            if count < 0, errno == EAGAIN, waitUntilReady(0, POLLIN) { continue }
+            if count < 0, errno == EAGAIN, waitUntilReady(STDIN_FILENO, POLLIN) { continue }
             return count < 0 && errno == EINTR ? .interrupted : .end
         }
     }
@@ -42,12 +42,12 @@ package enum Keyboard {
     package static func raw<Result>(_ body: () -> Result) -> Result {
         var settings = termios()
         // SAFETY: these calls use the structures only until they return.
-        guard unsafe tcgetattr(0, &settings) == 0 else { return body() }
+        guard unsafe tcgetattr(STDIN_FILENO, &settings) == 0 else { return body() }
         var raw = settings
         raw.c_lflag &= ~tcflag_t(ICANON | ECHO | ISIG | IEXTEN)
         raw.c_iflag &= ~tcflag_t(ICRNL | IXON)
-        unsafe _ = tcsetattr(0, TCSADRAIN, &raw)
-        defer { unsafe _ = tcsetattr(0, TCSADRAIN, &settings) }
+        unsafe _ = tcsetattr(STDIN_FILENO, TCSADRAIN, &raw)
+        defer { unsafe _ = tcsetattr(STDIN_FILENO, TCSADRAIN, &settings) }
         return body()
     }
 

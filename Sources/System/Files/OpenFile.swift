@@ -18,6 +18,12 @@ import Glibc
 import Synchronization
 
 package final class OpenFile: DiskFile, Sendable {
+    /// The most buffers that one vectored write accepts (IOV_MAX).
+    private static let maxPiecesPerWrite = 1024
+    /// A vectored write ends with the piece that reaches this size. Linux caches larger writes in units (folios) of up
+    /// to 2 MiB. If we later overwrite one page, the kernel examines the whole folio and counts it as written.
+    private static let targetBytesPerWrite = 32 << 10
+
     package let path: String
     let descriptor: CInt
     /// False if `syncData` and `sync` do nothing (`FileSystem.init`).
@@ -113,8 +119,7 @@ package final class OpenFile: DiskFile, Sendable {
         while next < pieces.count {
             let first = next
             var total = 0
-            // The system accepts at most 1024 pieces per call (IOV_MAX).
-            while next < min(first + 1024, pieces.count), total < 32 << 10 {
+            while next < min(first + Self.maxPiecesPerWrite, pieces.count), total < Self.targetBytesPerWrite {
                 total += pieces[next].count
                 next += 1
             }
@@ -192,7 +197,8 @@ package final class OpenFile: DiskFile, Sendable {
     private func changeLock(_ kind: LockKind, take: Bool) throws(DiskError) {
         switch kind {
         case .exclusive, .shared:
-            let operation = !take ? LOCK_UN : kind == .shared ? LOCK_SH : LOCK_EX
+            let lockOperation = kind == .shared ? LOCK_SH : LOCK_EX
+            let operation = take ? lockOperation : LOCK_UN
             _ = try retrying(.lock, path) { flock(descriptor, operation | LOCK_NB) }
         case .openFileDescription:
             _ = try retrying(.lock, path) { files_lock_description(descriptor, take) }

@@ -12,60 +12,102 @@ package import Disk
 import Glibc
 
 package final class PipedProcess {
-    package enum Failure: Error { case ended, silent, endlessLine }
+    package enum Failure: Error {
+        /// The child closed its stdout, usually by exiting.
+        case ended
+        /// The child didn't complete a line before the timeout.
+        case silent
+        /// The child printed `maxLineBytes` without a newline.
+        case endlessLine
+    }
 
-    private let keeper: pid_t
+    /// Indexes into `pipes`.
+    private enum Pipe {
+        static let input = 0
+        static let output = 1
+        static let error = 2
+        /// Carries no data. Closing it tells the supervisor to kill the child.
+        static let lifeline = 3
+    }
+
+    private static let maxLineBytes = 1 << 20
+    private static let maxErrorBytes = 8192
+    /// How often we check the deadline while the child is quiet.
+    private static let pollMilliseconds: Int32 = 200
+
+    private let supervisor: pid_t
     /// Our ends of its standard input, output and error, and of the keeper's lifeline.
     private var pipes: [pollfd] = []
-    private var (output, errors): ([UInt8], [UInt8]) = ([], [])
-    private var buffer = [UInt8](repeating: 0, count: 16384)
+    /// What we've read from stdout but not returned yet.
+    private var output: [UInt8] = []
+    /// The most recent bytes from stderr.
+    private var errors: [UInt8] = []
+    private var readBuffer = [UInt8](repeating: 0, count: 16384)
 
     /// Starts the program at this path. The caller must ignore SIGPIPE.
     package init(_ path: String) throws(DiskError) {
-        var theirs: [Int32] = []
-        defer { for end in theirs { close(end) } }
-        for stream: Int32 in 0...3 {
+        var childEnds: [Int32] = []
+        defer { for end in childEnds { close(end) } }
+        for index in Pipe.input...Pipe.lifeline {
             var ends: [Int32] = [0, 0]
             // SAFETY: pipe writes two numbers.
             _ = try retrying(.open, path) { unsafe pipe(&ends) }
-            if stream == 0 || stream == 3 { ends.reverse() }
             for end in ends { _ = fcntl(end, F_SETFD, FD_CLOEXEC) }
-            _ = fcntl(ends[0], F_SETFL, O_NONBLOCK)
-            pipes.append(pollfd(fd: ends[0], events: Int16(POLLIN), revents: 0))
-            theirs.append(ends[1])
+
+            let childReads = index == Pipe.input || index == Pipe.lifeline
+            let parentEnd = childReads ? ends[1] : ends[0]
+            _ = fcntl(parentEnd, F_SETFL, O_NONBLOCK)
+            pipes.append(pollfd(fd: parentEnd, events: Int16(POLLIN), revents: 0))
+            childEnds.append(childReads ? ends[0] : ends[1])
         }
-        // SAFETY: the call reads three numbers and the path, and keeps no pointer.
-        keeper = try retrying(.open, path) { unsafe files_start_kept_program(path, theirs, theirs[3]) }
+        // SAFETY: the call reads three descriptors and the path, and keeps no pointer.
+        supervisor = try retrying(.open, path) {
+            unsafe files_start_kept_program(path, childEnds, childEnds[Pipe.lifeline])
+        }
     }
 
     deinit {
         for pipe in pipes { close(pipe.fd) }
-        _ = ChildProcess.wait(for: keeper)
+        _ = ChildProcess.wait(for: supervisor)
     }
 
     /// Writes a line, and returns the next line of the output. Neither includes its newline.
     package func ask(_ line: String, seconds: Int) throws(Failure) -> String {
-        var unsent = (Array(line.utf8) + [10])[...]
+        let newline = UInt8(ascii: "\n")
+        var unsent = ArraySlice(Array(line.utf8) + [newline])
         let deadline = SystemClock.monotonicNanoseconds + UInt64(seconds) * 1_000_000_000
         while true {
             if !unsent.isEmpty {
-                // SAFETY: write and poll use their arrays only until they return.
-                unsent.removeFirst(
-                    max(0, unsafe unsent.withUnsafeBytes { unsafe write(pipes[0].fd, $0.baseAddress, $0.count) }))
+                // SAFETY: write uses the bytes only until it returns.
+                let written = unsafe unsent.withUnsafeBytes {
+                    unsafe write(pipes[Pipe.input].fd, $0.baseAddress, $0.count)
+                }
+                unsent.removeFirst(max(0, written))
             }
-            if let end = output.firstIndex(of: 10) {
+
+            if let end = output.firstIndex(of: newline) {
                 defer { output.removeSubrange(...end) }
                 return String(decoding: output[..<end], as: UTF8.self)
             }
-            guard output.count < 1 << 20 else { throw .endlessLine }
+            guard output.count < Self.maxLineBytes else { throw .endlessLine }
             guard SystemClock.monotonicNanoseconds < deadline else { throw .silent }
-            pipes[0].events = unsent.isEmpty ? 0 : Int16(POLLOUT)
-            guard unsafe poll(&pipes, 3, 200) > 0 else { continue }
-            if pipes[2].revents != 0 { errors = (errors + (take(from: 2) ?? [])).suffix(8192) }
-            if pipes[1].revents != 0 {
-                guard let bytes = take(from: 1) else { throw .ended }
-                output += bytes
-            }
+            try pollPipes(wantsToWrite: !unsent.isEmpty)
+        }
+    }
+
+    /// Waits briefly for a standard stream to become ready, and buffers anything the child has printed.
+    private func pollPipes(wantsToWrite: Bool) throws(Failure) {
+        pipes[Pipe.input].events = wantsToWrite ? Int16(POLLOUT) : 0
+        let standardStreamCount: nfds_t = 3
+        // SAFETY: poll uses the array only until it returns.
+        guard unsafe poll(&pipes, standardStreamCount, Self.pollMilliseconds) > 0 else { return }
+
+        if pipes[Pipe.error].revents != 0, let bytes = readAvailable(from: Pipe.error) {
+            errors = (errors + bytes).suffix(Self.maxErrorBytes)
+        }
+        if pipes[Pipe.output].revents != 0 {
+            guard let bytes = readAvailable(from: Pipe.output) else { throw .ended }
+            output += bytes
         }
     }
 
@@ -75,11 +117,11 @@ package final class PipedProcess {
         return String(decoding: errors, as: UTF8.self)
     }
 
-    /// Nil if the program has closed the pipe.
-    private func take(from stream: Int) -> ArraySlice<UInt8>? {
-        let size = buffer.count
+    /// Reads from a pipe without blocking. Returns nil if the child has closed it.
+    private func readAvailable(from index: Int) -> ArraySlice<UInt8>? {
+        let size = readBuffer.count
         // SAFETY: read writes at most as many bytes as the array has.
-        let count = unsafe read(pipes[stream].fd, &buffer, size)
-        return count == 0 ? nil : buffer[..<max(0, count)]
+        let count = unsafe read(pipes[index].fd, &readBuffer, size)
+        return count == 0 ? nil : readBuffer[..<max(0, count)]
     }
 }

@@ -84,11 +84,15 @@ package enum ThisProcess {
     /// This also makes sure that a crash ends the process without waiting for a key (crash.c).
     package static func prepare() {
         files_skip_crash_prompt()
-        // `open` returns the lowest number that is free.
-        var next: Int32
-        // SAFETY: the path is passed as a C string that is valid until the call returns.
-        repeat { next = unsafe open("/dev/null", O_RDWR) } while 0...2 ~= next
-        if next > 2 { close(next) }
+
+        // `open` returns the lowest free descriptor, so this fills any gaps among the standard streams.
+        var descriptor: Int32
+        repeat {
+            // SAFETY: the path is passed as a C string that is valid until the call returns.
+            descriptor = unsafe open("/dev/null", O_RDWR)
+        } while (STDIN_FILENO...STDERR_FILENO).contains(descriptor)
+        if descriptor > STDERR_FILENO { close(descriptor) }
+
         var none = sigset_t()
         // SAFETY: both calls use only this local set and keep no pointer.
         unsafe sigemptyset(&none)
@@ -135,16 +139,21 @@ package enum ThisProcess {
         if unsafe getrlimit(__rlimit_resource_t(RLIMIT_NOFILE.rawValue), &limit) == 0 {
             usage.fileLimit = Int(clamping: limit.rlim_cur)
         }
+
         let disk = FileSystem()
         // Since Linux 6.2, the size of this directory is the number of open files. Listing it takes a microsecond for
         // each of them, and the list contains the descriptor with which it is read.
         usage.openFiles = (try? disk.status(of: "/proc/self/fd"))?.size ?? 0
-        if usage.openFiles == 0 { usage.openFiles = ((try? disk.list("/proc/self/fd").count) ?? 1) - 1 }
+        if usage.openFiles == 0, let descriptors = try? disk.list("/proc/self/fd") {
+            usage.openFiles = descriptors.count - 1
+        }
+
         var text = ByteBuffer()
         if let file = try? disk.open("/proc/self/statm", .reading) { _ = try? file.read(200, at: 0, into: &text) }
         let pages = text.view.lossyText.split(separator: " ").prefix(2).compactMap { Int($0) }
         if pages.count == 2 {
-            (usage.virtualBytes, usage.residentBytes) = (pages[0] * Int(getpagesize()), pages[1] * Int(getpagesize()))
+            usage.virtualBytes = pages[0] * Int(getpagesize())
+            usage.residentBytes = pages[1] * Int(getpagesize())
         }
         return usage
     }

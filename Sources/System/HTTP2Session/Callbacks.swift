@@ -21,6 +21,11 @@
 internal import Bytes
 internal import CNGHTTP2
 
+/// The frame flag that means END_STREAM on HEADERS and DATA, and ACK on SETTINGS and PING (RFC 9113, 6).
+private let endOrAckFlag: UInt8 = 0x1
+/// We truncate nghttp2's error messages to this length.
+private let maxErrorMessageBytes = 200
+
 /// The callbacks and options that all sessions share. They are created once and never freed.
 ///
 /// SAFETY (`@unchecked Sendable`): nothing changes after `init`.
@@ -54,7 +59,9 @@ final class SessionTemplate: @unchecked Sendable {
         unsafe nghttp2_option_set_peer_max_concurrent_streams(options, 100)
         // Frames of unknown types are ignored, but a flood of them must be counted too. nghttp2 reports such frames
         // only for types that are registered here.
-        for kind in UInt8(10)...255 { unsafe nghttp2_option_set_user_recv_extension_type(options, kind) }
+        let firstUnknownKind = HTTP2FrameHead.Kind.continuation.rawValue + 1
+        // SAFETY: as above.
+        for kind in firstUnknownKind...UInt8.max { unsafe nghttp2_option_set_user_recv_extension_type(options, kind) }
 
         return unsafe options
     }
@@ -87,7 +94,7 @@ final class SessionTemplate: @unchecked Sendable {
         unsafe nghttp2_session_callbacks_set_error_callback2(callbacks) { _, _, message, count, user in
             guard let message = unsafe message, let user = unsafe user else { return 0 }
             let session = unsafe Unmanaged<HTTP2Session>.fromOpaque(user).takeUnretainedValue()
-            let view = unsafe ByteView(unsafeStart: message, count: min(count, 200))
+            let view = unsafe ByteView(unsafeStart: message, count: min(count, maxErrorMessageBytes))
             session.lastErrorMessage = view.lossyText
             return 0
         }
@@ -162,8 +169,9 @@ extension HTTP2Session {
     }
 
     private func finishTrailers(_ stream: HTTP2Stream, _ list: HeaderList, isEnd: Bool) {
-        if !isClient, !isEnd || !HeadRules.areValidTrailers(list) || !stream.bodyIsComplete {
-            return reset(stream, .protocolError)
+        if !isClient {
+            let areValid = isEnd && HeadRules.areValidTrailers(list) && stream.bodyIsComplete
+            guard areValid else { return reset(stream, .protocolError) }
         }
         if isEnd { stream.handler?.stream(stream, receivedEnd: list) }
     }
@@ -242,7 +250,7 @@ private let frameBegan: nghttp2_on_begin_frame_callback = { _, head, user in
         unsafe session.delegate.session(
             session,
             beganFrame: HTTP2FrameHead(
-                kind: HTTP2FrameHead.Kind(rawValue: head.type), hasEndOrAckFlag: head.flags & 1 != 0,
+                kind: HTTP2FrameHead.Kind(rawValue: head.type), hasEndOrAckFlag: head.flags & endOrAckFlag != 0,
                 length: head.length, stream: head.stream_id))
         return session.isAborted ? Int32(NGHTTP2_ERR_CALLBACK_FAILURE.rawValue) : 0
     }
@@ -252,7 +260,8 @@ private let headersBegan: nghttp2_on_begin_headers_callback = { _, frame, user i
     // SAFETY: nghttp2 makes this call only for HEADERS, and for PUSH_PROMISE, which neither side permits, so `headers`
     // is the valid member of the union. Two of its numbers are copied.
     let frame = unsafe frame!.pointee.headers
-    let (id, isNew) = unsafe (frame.hd.stream_id, frame.cat == NGHTTP2_HCAT_REQUEST)
+    let id = unsafe frame.hd.stream_id
+    let isNew = unsafe frame.cat == NGHTTP2_HCAT_REQUEST
     unsafe withSession(user) { $0.beginHeaders(id, isNew: isNew) }
     return 0
 }
@@ -271,10 +280,10 @@ private let frameArrived: nghttp2_on_frame_recv_callback = { _, frame, user in
     unsafe withSession(user) { session in
         switch HTTP2FrameHead.Kind(rawValue: head.type) {
         case .headers:
-            session.finishHeaders(head.stream_id, isEnd: head.flags & 1 != 0)
-        case .data where head.flags & 1 != 0:
+            session.finishHeaders(head.stream_id, isEnd: head.flags & endOrAckFlag != 0)
+        case .data where head.flags & endOrAckFlag != 0:
             session.endBody(head.stream_id)
-        case .settings where head.flags & 1 == 0:
+        case .settings where head.flags & endOrAckFlag == 0:
             unsafe session.delegate.sessionReceivedSettings(session)
         case .ping:
             // SAFETY: the frame type determines which member of the union is valid. The payload of a PING has eight
@@ -283,7 +292,7 @@ private let frameArrived: nghttp2_on_frame_recv_callback = { _, frame, user in
             let bytes = unsafe frame!.pointee.ping.opaque_data
             unsafe withUnsafeBytes(of: bytes) { raw in payload = unsafe raw.loadUnaligned(as: UInt64.self) }
             unsafe session.delegate.session(
-                session, receivedPing: UInt64(bigEndian: payload), isReply: head.flags & 1 != 0)
+                session, receivedPing: UInt64(bigEndian: payload), isReply: head.flags & endOrAckFlag != 0)
         case .goAway:
             // SAFETY: as above. The debug data is valid until we return.
             let frame = unsafe frame!.pointee.goaway
@@ -304,7 +313,7 @@ private let bodyArrived: nghttp2_on_data_chunk_recv_callback = { _, flags, id, d
     // SAFETY: the bytes are part of the argument of `receive`, and valid until it returns.
     let bytes = unsafe ByteView(unsafeStart: data!, count: count)
     return unsafe withSession(user) { session in
-        session.addBody(id, bytes, isLast: flags & 1 != 0)
+        session.addBody(id, bytes, isLast: flags & endOrAckFlag != 0)
         return session.isPausing ? NGHTTP2_ERR_PAUSE.rawValue : 0
     }
 }
@@ -317,7 +326,7 @@ private let frameSent: nghttp2_on_frame_send_callback = { _, frame, user in
     // SAFETY: `user` is the session, as in all callbacks.
     unsafe withSession(user) { session in
         session.sentReply = true
-        if head.flags & 1 != 0 { session.replyEnded(head.stream_id) }
+        if head.flags & endOrAckFlag != 0 { session.replyEnded(head.stream_id) }
     }
     return 0
 }
@@ -372,7 +381,7 @@ private let sendBody: nghttp2_send_data_callback = { _, frame, head, length, sou
             session.producedFrames += 1
             session.sentBodyBytes &+= UInt64(length)
             if stream.outgoing.isEmpty, !stream.isFinished {
-                stream.outgoing.shrink(to: 4096)
+                stream.outgoing.shrink(to: HTTP2Stream.smallBufferBytes)
                 stream.handler?.streamDrained(stream)
             }
             return 0

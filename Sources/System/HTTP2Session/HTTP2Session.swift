@@ -150,6 +150,8 @@ package final class HTTP2Session {
     /// Closed streams that can be reused. There are few, because an idle connection should use little memory.
     private var spareStreams: [HTTP2Stream] = []
     private static let maxSpareStreams = 16
+    /// The most DATA frames that one `produce` writes. A byte limit alone wouldn't bound the work for tiny frames.
+    private static let maxFramesPerFlush = 1_000
 
     let raw: OpaquePointer
     /// The allocator for nghttp2; nil for malloc. Retained, because nghttp2 uses it until it is freed.
@@ -158,7 +160,7 @@ package final class HTTP2Session {
     /// During `produce`, the caller's buffer.
     var output = ByteBuffer()
     var outputLimit = 0
-    var isOutputFull: Bool { output.count >= outputLimit || producedFrames >= 1_000 }
+    var isOutputFull: Bool { output.count >= outputLimit || producedFrames >= Self.maxFramesPerFlush }
     private var fields: UnsafeMutablePointer<nghttp2_nv>
     private var fieldCapacity = 16
     private var hasReportedOutput = false
@@ -428,7 +430,8 @@ package final class HTTP2Session {
         unsafe retained._withUnsafeGuaranteedRef { stream in
             stream.isClosed = true
             // SAFETY: as above.
-            let (previous, next) = unsafe (stream.previous, stream.next)
+            let previous = unsafe stream.previous
+            let next = unsafe stream.next
             if let previous = unsafe previous {
                 unsafe previous._withUnsafeGuaranteedRef { unsafe $0.next = next }
             } else {
@@ -467,7 +470,9 @@ package final class HTTP2Session {
     private func recycle(_ stream: consuming HTTP2Stream) {
         if let list = stream.head.take() { receiver.recycle(list) }
         // `makeStream` skips it if a handler still has a reference.
-        if spareStreams.count < Self.maxSpareStreams, stream.outgoing.capacity <= 4096 { spareStreams.append(stream) }
+        if spareStreams.count < Self.maxSpareStreams, stream.outgoing.capacity <= HTTP2Stream.smallBufferBytes {
+            spareStreams.append(stream)
+        }
     }
 
     /// Returns a new stream or a reused one. A spare stream that a handler still references is not reused.

@@ -36,6 +36,11 @@ package protocol HTTP2StreamHandler: AnyObject {
 /// SAFETY (`@safe`): `session` is used only while the stream is open. Only the session uses `next` and `previous`.
 @safe
 package final class HTTP2Stream {
+    /// The largest send buffer that we keep for reuse once it's empty.
+    static let smallBufferBytes = 4096
+    /// `bufferBytes` ignores a small buffer that holds no more than this.
+    private static let negligibleBytes = 512
+
     /// The stream's number in the protocol. It is odd, because only clients open streams (we do not use server push).
     package private(set) var id: Int32
     /// Valid until the stream is closed. The reference is not counted, because it is used several times per request.
@@ -104,8 +109,11 @@ package final class HTTP2Stream {
     /// Bytes that wait to be sent.
     package var outgoingBytes: Int { outgoing.count }
 
-    /// The memory of the send buffer, which stays until all of its bytes are sent. 0 for a few bytes in a small one.
-    package var bufferBytes: Int { outgoing.count > 512 || outgoing.capacity > 4096 ? outgoing.capacity : 0 }
+    /// The send buffer's capacity, which stays allocated until it drains. 0 if the buffer is small and nearly empty.
+    package var bufferBytes: Int {
+        let isNegligible = outgoing.count <= Self.negligibleBytes && outgoing.capacity <= Self.smallBufferBytes
+        return isNegligible ? 0 : outgoing.capacity
+    }
 
     /// Server only: sends the head of a response. Unless `isEnd`, the body follows with `send` and `finish`.
     package func respond(_ headers: HeaderList, isEnd: Bool) {

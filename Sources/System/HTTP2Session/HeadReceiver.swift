@@ -46,13 +46,13 @@ final class ReceivedHead {
     }
 
     /// Heads with more fields are not cached.
-    private static let maxCachedHeads = 32
+    private static let maxFields = 32
     private(set) var list = HeaderList()
     private(set) var references: UnsafeMutablePointer<FieldReference>
     private(set) var count = 0
 
     // SAFETY: freed only in `deinit`.
-    init() { unsafe references = .allocate(capacity: Self.maxCachedHeads) }
+    init() { unsafe references = .allocate(capacity: Self.maxFields) }
 
     deinit {
         releaseFields()
@@ -83,7 +83,7 @@ final class ReceivedHead {
     /// SAFETY: both objects must exist. This method retains them.
     @unsafe
     private func retainField(_ name: OpaquePointer, _ value: OpaquePointer, end: Int) {
-        guard count < Self.maxCachedHeads else { return }
+        guard count < Self.maxFields else { return }
         unsafe nghttp2_rcbuf_incref(name)
         unsafe nghttp2_rcbuf_incref(value)
         unsafe (references + count).initialize(to: FieldReference(name: name, value: value, end: end))
@@ -176,7 +176,8 @@ struct HeadReceiver {
     @unsafe
     private mutating func setGuess(_ head: Unmanaged<ReceivedHead>) {
         unsafe guess = head
-        unsafe (references, expected) = head._withUnsafeGuaranteedRef { unsafe ($0.references, $0.count) }
+        unsafe references = head._withUnsafeGuaranteedRef { unsafe $0.references }
+        expected = unsafe head._withUnsafeGuaranteedRef { $0.count }
     }
 
     private mutating func clearGuess() {
@@ -223,9 +224,8 @@ struct HeadReceiver {
     private mutating func findMatch(from guessed: ReceivedHead, with name: ByteView, _ value: ByteView) -> Bool {
         let position = guessed.end(of: fields)
         if guessed.list.nextOffset(after: position, ifFieldIs: name, value) == nil {
-            guard
-                let other = cache.first(where: { $0.list.continues(like: guessed.list, to: position, with: name, value) })
-            else {
+            let other = cache.first { $0.list.continues(like: guessed.list, to: position, with: name, value) }
+            guard let other else {
                 diverge(from: guessed)
                 return false
             }

@@ -34,6 +34,15 @@ enum HeadValidity: Equatable {
 }
 
 enum HeadRules {
+    /// One bit for each pseudo-header field, to track which ones a request has.
+    private enum PseudoHeader {
+        static let method: UInt8 = 1
+        static let scheme: UInt8 = 2
+        static let path: UInt8 = 4
+        static let authority: UInt8 = 8
+        static var required: UInt8 { method | scheme | path }
+    }
+
     static func validate(_ list: HeaderList) -> HeadValidity {
         var seen: UInt8 = 0
         var length: Int?
@@ -53,7 +62,8 @@ enum HeadRules {
                 length = number
             }
         }
-        return seen & 0b111 == 0b111 ? .proper(contentLength: length) : .malformed
+        guard seen & PseudoHeader.required == PseudoHeader.required else { return .malformed }
+        return .proper(contentLength: length)
     }
 
     static func areValidTrailers(_ list: HeaderList) -> Bool {
@@ -67,20 +77,20 @@ enum HeadRules {
     /// Returns one bit per pseudo-header field. The first three are required. Nil for unknown names and invalid values.
     private static func pseudoHeaderBit(_ field: HeaderList.Field) -> UInt8? {
         switch field.name.count {
-        case 7 where field.name.equals(":method"): return isOneWord(field.value) ? 1 : nil
-        case 7 where field.name.equals(":scheme"): return isOneWord(field.value) ? 2 : nil
+        case 7 where field.name.equals(":method"): return isOneWord(field.value) ? PseudoHeader.method : nil
+        case 7 where field.name.equals(":scheme"): return isOneWord(field.value) ? PseudoHeader.scheme : nil
         case 5 where field.name.equals(":path"):
             // "*" is used by OPTIONS requests that concern the whole server.
             guard isOneWord(field.value) else { return nil }
-            return field.value[0] == UInt8(ascii: "/") || field.value.equals("*") ? 4 : nil
-        case 10 where field.name.equals(":authority"): return 8
+            return field.value[0] == UInt8(ascii: "/") || field.value.equals("*") ? PseudoHeader.path : nil
+        case 10 where field.name.equals(":authority"): return PseudoHeader.authority
         default: return nil
         }
     }
 
     /// Whether a value can be part of an HTTP/1.1 request line, where spaces separate the parts.
     private static func isOneWord(_ value: ByteView) -> Bool {
-        for index in 0..<value.count where value[index] <= 0x20 { return false }
+        for index in 0..<value.count where value[index] <= UInt8(ascii: " ") { return false }
         return value.count > 0
     }
 
@@ -108,12 +118,12 @@ enum HeadRules {
 
     private static func isValidName(_ name: ByteView) -> Bool {
         guard name.count > 0 else { return false }
-        let (low, high) = nameBytes
+        let allowed = nameBytes
         for index in 0..<name.count {
             let byte = name[index]
-            guard byte < 128, (byte < 64 ? low >> UInt64(byte) : high >> UInt64(byte & 63)) & 1 == 1 else {
-                return false
-            }
+            guard byte < 128 else { return false }
+            let word = byte < 64 ? allowed.low : allowed.high
+            guard (word >> UInt64(byte % 64)) & 1 == 1 else { return false }
         }
         return true
     }
@@ -122,7 +132,8 @@ enum HeadRules {
     private static func isPrintable(_ value: ByteView) -> Bool {
         for index in 0..<value.count {
             let byte = value[index]
-            if byte < 0x20 && byte != 0x09 || byte == 0x7F { return false }
+            let isControl = byte < 0x20 || byte == 0x7F
+            if isControl, byte != UInt8(ascii: "\t") { return false }
         }
         return true
     }

@@ -21,14 +21,20 @@
 package import Bytes
 internal import CNGHTTP2
 
+/// Each field starts with two 32-bit lengths: the name's, then the value's.
+private let prefixBytes = 8
+private let valueLengthOffset = 4
+
 /// An ordered list of header fields.
 ///
 /// SAFETY (`@safe`): only this class allocates, grows and frees `base`. Every write reserves its space first, and reads
 /// return views of bytes that were written.
 @safe
 package final class HeaderList {
+    private static let initialCapacity = 384
+
     private var base: UnsafeMutableRawPointer
-    private var capacity = 384
+    private var capacity = HeaderList.initialCapacity
     private var used = 0
     package private(set) var count = 0
 
@@ -41,7 +47,7 @@ package final class HeaderList {
     /// nothing but the fields.
     package var reading: AnyObject?
 
-    package init() { unsafe base = .allocate(byteCount: 384, alignment: 16) }
+    package init() { unsafe base = .allocate(byteCount: Self.initialCapacity, alignment: 16) }
 
     // SAFETY: `base` was allocated by this class, and there are no other references to the list.
     deinit { unsafe base.deallocate() }
@@ -64,7 +70,7 @@ package final class HeaderList {
     }
 
     /// The size as defined for SETTINGS_MAX_HEADER_LIST_SIZE: names, values and 32 bytes per field.
-    package var listBytes: Int { used + 24 * count }
+    package var listBytes: Int { used + (32 - prefixBytes) * count }
 
     /// Whether the buffer is small enough to keep for reuse.
     var isSmall: Bool { capacity <= 1024 }
@@ -74,18 +80,20 @@ package final class HeaderList {
     /// Appends a field. The name must be in lower case.
     package func append(name: ByteView, value: ByteView) {
         precondition(verdict == nil, "HTTP2Session-L1: a head that requests may share must not change")
-        let bytes = 8 + name.count + value.count
+        let bytes = prefixBytes + name.count + value.count
         if capacity - used < bytes { grow(by: bytes) }
         // SAFETY: `grow` has reserved `bytes` bytes after `used`. The views do not point into this buffer.
         let pointer = unsafe base + used
         unsafe pointer.storeBytes(of: UInt32(name.count), as: UInt32.self)
-        unsafe pointer.storeBytes(of: UInt32(value.count), toByteOffset: 4, as: UInt32.self)
+        unsafe pointer.storeBytes(of: UInt32(value.count), toByteOffset: valueLengthOffset, as: UInt32.self)
         unsafe name.withUnsafeBytes { source in
-            if let start = source.baseAddress { unsafe (pointer + 8).copyMemory(from: start, byteCount: source.count) }
+            if let start = source.baseAddress {
+                unsafe (pointer + prefixBytes).copyMemory(from: start, byteCount: source.count)
+            }
         }
         unsafe value.withUnsafeBytes { source in
             guard let start = source.baseAddress else { return }
-            unsafe (pointer + 8 + name.count).copyMemory(from: start, byteCount: source.count)
+            unsafe (pointer + prefixBytes + name.count).copyMemory(from: start, byteCount: source.count)
         }
         used += bytes
         count += 1
@@ -142,21 +150,20 @@ package final class HeaderList {
         // there, followed by as many bytes as they specify.
         let start = unsafe UnsafeRawPointer(base) + offset
         guard unsafe Int(start.loadUnaligned(as: UInt32.self)) == name.count,
-            unsafe Int(start.loadUnaligned(fromByteOffset: 4, as: UInt32.self)) == value.count,
-            unsafe ByteView(unsafeStart: start + 8, count: name.count) == name,
-            unsafe ByteView(unsafeStart: start + 8 + name.count, count: value.count) == value
+            unsafe Int(start.loadUnaligned(fromByteOffset: valueLengthOffset, as: UInt32.self)) == value.count,
+            unsafe ByteView(unsafeStart: start + prefixBytes, count: name.count) == name,
+            unsafe ByteView(unsafeStart: start + prefixBytes + name.count, count: value.count) == value
         else { return nil }
-        return offset + 8 + name.count + value.count
+        return offset + prefixBytes + name.count + value.count
     }
 
     /// Whether both lists are equal up to offset `offset`, and this one continues with a field of this name and value.
     func continues(like other: HeaderList, to offset: Int, with name: ByteView, _ value: ByteView) -> Bool {
         guard offset <= used, offset <= other.used else { return false }
         // SAFETY: both lists contain at least `offset` bytes, as checked above.
-        let (mine, others) = unsafe (
-            ByteView(unsafeStart: base, count: offset), ByteView(unsafeStart: other.base, count: offset)
-        )
-        return mine == others && nextOffset(after: offset, ifFieldIs: name, value) != nil
+        let prefix = unsafe ByteView(unsafeStart: base, count: offset)
+        let otherPrefix = unsafe ByteView(unsafeStart: other.base, count: offset)
+        return prefix == otherPrefix && nextOffset(after: offset, ifFieldIs: name, value) != nil
     }
 
     // MARK: Reading
@@ -179,12 +186,12 @@ package final class HeaderList {
         package mutating func next() -> Field? {
             guard unsafe pointer < end else { return nil }
             let name = Int(unsafe pointer.loadUnaligned(as: UInt32.self))
-            let value = Int(unsafe pointer.loadUnaligned(fromByteOffset: 4, as: UInt32.self))
+            let value = Int(unsafe pointer.loadUnaligned(fromByteOffset: valueLengthOffset, as: UInt32.self))
             let field = unsafe Field(
-                name: ByteView(unsafeStart: pointer + 8, count: name),
-                value: ByteView(unsafeStart: pointer + 8 + name, count: value))
+                name: ByteView(unsafeStart: pointer + prefixBytes, count: name),
+                value: ByteView(unsafeStart: pointer + prefixBytes + name, count: value))
             // SAFETY: the next field begins after the value.
-            unsafe pointer += 8 + name + value
+            unsafe pointer += prefixBytes + name + value
             return field
         }
     }
@@ -233,7 +240,8 @@ extension ByteView {
 
     /// The value of a decimal number. Nil if there are other characters than digits, or if it exceeds `Int.max`.
     package var decimal: Int? {
-        guard count > 0, count <= 19 else { return nil }
+        let digitsInIntMax = 19
+        guard count > 0, count <= digitsInIntMax else { return nil }
         var number = 0
         for index in 0..<count {
             let digit = self[index] &- UInt8(ascii: "0")

@@ -31,6 +31,8 @@ internal import CNGHTTP2
 @safe
 package final class SessionMemory {
     private static let headerBytes = 16
+    /// Where a free block's header stores the pointer to the next one.
+    private static let nextPointerOffset = 8
     private static let stepBytes = 64
     private static let classCount = 8
     /// The maximum number of free blocks per class.
@@ -57,7 +59,8 @@ package final class SessionMemory {
         for sizeClass in 0..<Self.classCount {
             // SAFETY: blocks in the list were allocated in `allocate`, and nothing else refers to them.
             while let block = unsafe freeLists[sizeClass].first {
-                unsafe freeLists[sizeClass].first = block.load(fromByteOffset: 8, as: UnsafeMutableRawPointer?.self)
+                unsafe freeLists[sizeClass].first = block.load(
+                    fromByteOffset: Self.nextPointerOffset, as: UnsafeMutableRawPointer?.self)
                 unsafe block.deallocate()
             }
         }
@@ -83,7 +86,8 @@ package final class SessionMemory {
         // SAFETY: `sizeClass` is a valid index of `freeLists`. A free block is removed from its list; its header already
         // contains its size.
         if let block = unsafe freeLists[sizeClass].first {
-            unsafe freeLists[sizeClass].first = block.load(fromByteOffset: 8, as: UnsafeMutableRawPointer?.self)
+            unsafe freeLists[sizeClass].first = block.load(
+                fromByteOffset: Self.nextPointerOffset, as: UnsafeMutableRawPointer?.self)
             unsafe freeLists[sizeClass].count &-= 1
             return unsafe block + Self.headerBytes
         }
@@ -107,7 +111,8 @@ package final class SessionMemory {
             allocatedBlocks -= 1
             return unsafe block.deallocate()
         }
-        unsafe block.storeBytes(of: freeLists[sizeClass].first, toByteOffset: 8, as: UnsafeMutableRawPointer?.self)
+        unsafe block.storeBytes(
+            of: freeLists[sizeClass].first, toByteOffset: Self.nextPointerOffset, as: UnsafeMutableRawPointer?.self)
         // SAFETY: nghttp2 no longer uses the block. `sizeClass` is a valid index of `freeLists`.
         unsafe freeLists[sizeClass].first = block
         unsafe freeLists[sizeClass].count &+= 1

@@ -44,7 +44,7 @@ package struct TraceFileNames: Sendable {
     package func position(ofFileNamed name: String) -> (epoch: BootEpoch, number: Int)? {
         let parts = name.split(separator: "-")
         guard parts.count == 3, parts[0] == "\(member)", parts[2].hasSuffix(".ndjson") else { return nil }
-        guard let epoch = UInt64(parts[1]), let number = Int(parts[2].dropLast(7)) else { return nil }
+        guard let epoch = UInt64(parts[1]), let number = Int(parts[2].dropLast(".ndjson".count)) else { return nil }
         return (BootEpoch(rawValue: epoch), number)
     }
 
@@ -53,12 +53,14 @@ package struct TraceFileNames: Sendable {
         for name in try disk.list(directory) {
             if let position = position(ofFileNamed: name) { positions.append(position) }
         }
-        return positions.sorted { ($0.epoch, $0.number) < ($1.epoch, $1.number) }.map { traceFile($0.epoch, $0.number) }
+        positions.sort { ($0.epoch, $0.number) < ($1.epoch, $1.number) }
+        return positions.map { traceFile($0.epoch, $0.number) }
     }
 
     /// Starts a new epoch, creating the directory if necessary. The epoch is durable when this returns.
     package func startEpoch(on disk: some Disk) throws(DiskError) -> BootEpoch {
         try disk.createDirectories(directory)
+
         var last = BootEpoch(rawValue: 0)
         for name in try disk.list(directory) {
             if let position = position(ofFileNamed: name) { last = max(last, position.epoch) }
@@ -69,6 +71,7 @@ package struct TraceFileNames: Sendable {
                 last = max(last, .init(rawValue: number))
             }
         }
+
         let next = BootEpoch(rawValue: last.rawValue + 1)
         let bytes = ByteSlice(utf8: "\(next.rawValue)\n")
         // The view is used until `replace` returns, so its owner must live until then.

@@ -15,6 +15,17 @@ import Disk
 import Trace
 
 enum IdleFiles {
+    /// One event in a trace file, as a line of JSON.
+    private struct Line {
+        let text: ByteSlice
+        let isNotable: Bool
+
+        /// The decoded event, or nil if the line is malformed.
+        var record: TraceRecord? { try? TraceRecord(line: text.view) }
+    }
+
+    /// The largest file that we load into memory for thinning.
+    private static let maxFileBytes = 128 << 20
     /// How many of the newest files stay complete, including the one that is being written.
     static let completeFiles = 2
     /// How many lines stay before and after each event that is not routine.
@@ -36,39 +47,55 @@ enum IdleFiles {
     /// that one is all routine too, its `idle-removed` covers both, and the caller can delete the earlier file.
     static func thin(_ path: String, idleSince: EventSequence?, on disk: some Disk) throws(DiskError) -> EventSequence?
     {
-        let text = try disk.contents(of: path, limit: 128 << 20)
-        var (lines, start, newsBytes): ([(text: ByteSlice, isNews: Bool)], Int, Int) = ([], 0, 0)
-        while let length = text.view.dropFirst(start).firstIndex(of: UInt8(ascii: "\n")) {
-            let line = text[start..<start + length + 1]
-            // Every file repeats the first line of its run.
-            let isNews = start > 0 && !routinePatterns.contains { line.view.find($0.view) != nil }
-            if isNews { newsBytes += line.count }
-            if newsBytes > text.count / 10 { return nil }
-            lines.append((line, isNews))
-            start += line.count
+        let text = try disk.contents(of: path, limit: maxFileBytes)
+        guard let lines = linesIfMostlyIdle(text), lines.count > 1 else { return nil }
+
+        var idleStart: EventSequence?
+        if !lines.contains(where: \.isNotable) { idleStart = idleSince ?? lines[1].record?.sequence }
+
+        // Keep the header line, and each notable line with its context. Replace everything in between with markers.
+        var output = ByteBuffer()
+        output.append(lines[0].text.view)
+        var keptEnd = 1
+        for index in lines.indices where lines[index].isNotable {
+            let keptStart = max(keptEnd, index - contextLines)
+            appendMarker(replacing: lines[keptEnd..<keptStart], idleStart: idleStart, to: &output)
+            keptEnd = min(lines.count, index + contextLines + 1)
+            for line in lines[keptStart..<keptEnd] { output.append(line.text.view) }
         }
-        guard lines.count > 1 else { return nil }
-        var kept = ByteBuffer()
-        kept.append(lines[0].text.view)
-        let record = { (position: Int) in try? TraceRecord(line: lines[position].text.view) }
-        let since = newsBytes == 0 ? idleSince ?? record(1)?.sequence : nil
-        func remove(_ range: Range<Int>) {
-            guard var marker = range.last.flatMap(record), let first = record(range.lowerBound) else { return }
-            marker.causes = []
-            marker.message = nil
-            marker.event = .idleRemoved(IdleRemoved(first: since ?? first.sequence))
-            let line = LineTranscoder.lines([marker])
-            kept.append(line.view)
+        appendMarker(replacing: lines[keptEnd...], idleStart: idleStart, to: &output)
+
+        try disk.replace(path, with: output.view)
+        return idleStart
+    }
+
+    /// Splits a file into lines. Returns nil if over a tenth of it is notable, which we take to mean a busy member.
+    private static func linesIfMostlyIdle(_ text: ByteSlice) -> [Line]? {
+        let maxNotableBytes = text.count / 10
+        var lines: [Line] = []
+        var offset = 0
+        var notableBytes = 0
+        while let length = text.view.dropFirst(offset).firstIndex(of: UInt8(ascii: "\n")) {
+            let line = text[offset..<offset + length + 1]
+            // The first line is a header that every file of the run repeats, so it doesn't count.
+            let isNotable = offset > 0 && !routinePatterns.contains { line.view.find($0.view) != nil }
+            if isNotable { notableBytes += line.count }
+            if notableBytes > maxNotableBytes { return nil }
+            lines.append(Line(text: line, isNotable: isNotable))
+            offset += line.count
         }
-        var end = 1
-        for position in lines.indices where lines[position].isNews {
-            let first = max(end, position - contextLines)
-            remove(end..<first)
-            end = min(lines.count, position + contextLines + 1)
-            for line in lines[first..<end] { kept.append(line.text.view) }
-        }
-        remove(end..<lines.count)
-        try disk.replace(path, with: kept.view)
-        return since
+        return lines
+    }
+
+    /// Appends an `idle-removed` event for the removed lines, if any. It takes the last one's time and sequence number.
+    private static func appendMarker(
+        replacing removed: ArraySlice<Line>, idleStart: EventSequence?, to output: inout ByteBuffer
+    ) {
+        guard var marker = removed.last?.record, let first = removed.first?.record else { return }
+        marker.causes = []
+        marker.message = nil
+        marker.event = .idleRemoved(IdleRemoved(first: idleStart ?? first.sequence))
+        let line = LineTranscoder.lines([marker])
+        output.append(line.view)
     }
 }

@@ -49,6 +49,7 @@ package struct TraceFileWriter<D: Disk> {
             try append(headerLine.view)
             if settings.thinsIdleFiles, number > IdleFiles.completeFiles { thin(number - IdleFiles.completeFiles) }
         }
+
         if headerLine.isEmpty {
             var end = 0
             while end < lines.count, lines[end] != UInt8(ascii: "\n") { end += 1 }

@@ -40,6 +40,7 @@ struct TraceLoop<D: Disk>: ~Copyable {
             lines.buffer.removeAll()
             // Wall-clock time minus monotonic time.
             let wallDifference = SystemClock.wallNanoseconds &- Int64(bitPattern: SystemClock.nanosecondsSinceBoot)
+
             var first = EventSequence.none
             var last = EventSequence.none
             if let lost { appendGap(lost, TraceTime(now: wallDifference)) }
@@ -48,6 +49,7 @@ struct TraceLoop<D: Disk>: ~Copyable {
                 last = append(kind, bytes, time, first: &first)
             }
             guard last != .none else { continue }
+
             do {
                 try writer.write(lines.buffer.view)
                 lost = nil
@@ -64,8 +66,9 @@ struct TraceLoop<D: Disk>: ~Copyable {
         _ kind: FrameKind, _ bytes: ByteView, _ time: TraceTime, first: inout EventSequence
     ) -> EventSequence {
         guard kind == .record else {
-            let range =
-                EventSequence(rawValue: bytes.littleEndian(at: 0))...EventSequence(rawValue: bytes.littleEndian(at: 8))
+            let firstDropped = EventSequence(rawValue: bytes.littleEndian(at: 0))
+            let lastDropped = EventSequence(rawValue: bytes.littleEndian(at: MemoryLayout<UInt64>.size))
+            let range = firstDropped...lastDropped
             appendGap(range, time)
             if first == .none { first = range.lowerBound }
             return range.upperBound

@@ -43,6 +43,11 @@ enum FrameKind: UInt32 {
 /// variables.
 final class TraceRing: @unchecked Sendable {
     static let frameHeaderBytes = 16
+    // Where a frame's header stores its kind and time.
+    private static let kindOffset = 4
+    private static let timeOffset = 8
+    /// The content of a `gap` frame: two sequence numbers.
+    private static let gapBytes = 16
     /// The least space that is offered for a record. Few events are longer than 400 bytes; the rest is for the frame's
     /// header and the spare bytes that a cursor needs.
     static let reservationBytes = 512
@@ -100,13 +105,19 @@ final class TraceRing: @unchecked Sendable {
         hasReservation = false
         fastPathEnd = -1
         guard putGap() else { return nil }
-        let rest = capacity - written & (capacity - 1)
+
+        // A frame can't wrap around. If we're too close to the end of the memory, skip the rest and start at the front.
+        let rest = capacity - (written & (capacity - 1))
         let needed = rest < Self.reservationBytes ? rest + Self.reservationBytes : Self.reservationBytes
         guard written + needed - cachedTail <= capacity else { return nil }
         if rest < Self.reservationBytes { skip(rest) }
+
         let position = written & (capacity - 1)
-        let end = min(capacity, position + capacity - (written - cachedTail))
-        fastPathEnd = min(written + (end - position) - Self.reservationBytes, max(written, cachedTail + capacity / 2))
+        let freeBytes = capacity - (written - cachedTail)
+        let end = min(capacity, position + freeBytes)
+        let lastStartThatFits = written + (end - position) - Self.reservationBytes
+        let halfFullAt = max(written, cachedTail + capacity / 2)
+        fastPathEnd = min(lastStartThatFits, halfFullAt)
         hasReservation = true
         return memory.cursor((position + Self.frameHeaderBytes)..<end)
     }
@@ -172,7 +183,7 @@ final class TraceRing: @unchecked Sendable {
     @inline(__always)
     private func writeHeader(_ kind: FrameKind, _ length: Int, at position: Int) {
         memory.write(littleEndian: Self.lengthAndKind(kind, length), at: position)
-        memory.write(littleEndian: SystemClock.nanosecondsSinceBoot, at: position &+ 8)
+        memory.write(littleEndian: SystemClock.nanosecondsSinceBoot, at: position &+ Self.timeOffset)
     }
 
     @inline(__always)
@@ -200,11 +211,11 @@ final class TraceRing: @unchecked Sendable {
     @inline(never)
     func putGap() -> Bool {
         guard droppedFirst != .none else { return true }
-        guard let position = findSpace(16) else { return false }
-        writeHeader(.gap, 16, at: position)
+        guard let position = findSpace(Self.gapBytes) else { return false }
+        writeHeader(.gap, Self.gapBytes, at: position)
         memory.write(littleEndian: droppedFirst.rawValue, at: position + Self.frameHeaderBytes)
         memory.write(littleEndian: droppedLast.rawValue, at: position + Self.frameHeaderBytes + 8)
-        publishFrame(16)
+        publishFrame(Self.gapBytes)
         droppedFirst = .none
         droppedLast = .none
         return true
@@ -221,7 +232,7 @@ final class TraceRing: @unchecked Sendable {
         while consumed < stop {
             let position = consumed & (capacity - 1)
             let length = Int(memory.view.littleEndian(at: position, as: UInt32.self))
-            guard let kind = FrameKind(rawValue: memory.view.littleEndian(at: position + 4)) else {
+            guard let kind = FrameKind(rawValue: memory.view.littleEndian(at: position + Self.kindOffset)) else {
                 preconditionFailure("TraceFiles-G2: a frame of the trace ring was read before it was written")
             }
             if kind == .skip {
@@ -229,8 +240,8 @@ final class TraceRing: @unchecked Sendable {
                 continue
             }
             let start = position + Self.frameHeaderBytes
-            body(kind, memory.view.littleEndian(at: position + 8), memory[start..<(start + length)])
-            consumed += Self.frameHeaderBytes + (length + 7) & ~7
+            body(kind, memory.view.littleEndian(at: position + Self.timeOffset), memory[start..<(start + length)])
+            consumed += Self.frameBytes(length)
         }
         tail.store(consumed, ordering: .releasing)
         return consumed < end

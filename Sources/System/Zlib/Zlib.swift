@@ -29,6 +29,9 @@ package enum GzipError: Error, Hashable, Sendable, CustomStringConvertible {
 
 /// The gzip format (RFC 1952).
 package enum Gzip {
+    /// How much output space we give zlib per call.
+    private static let chunkBytes = 16 * 1024
+
     /// Appends the compressed `bytes` to `output`. `level` is 1 (fastest) to 9 (smallest).
     package static func compress(_ bytes: ByteView, into output: inout ByteBuffer, level: Int = 6) {
         var stream = unsafe z_stream()
@@ -42,7 +45,7 @@ package enum Gzip {
             // SAFETY: zlib writes only to the `space` that it is given.
             var status = Z_OK
             while status == Z_OK {
-                unsafe output.appendUnsafely(upTo: 16_384) { space in
+                unsafe output.appendUnsafely(upTo: chunkBytes) { space in
                     unsafe stream.next_out = space.bindMemory(to: UInt8.self).baseAddress
                     unsafe stream.avail_out = UInt32(space.count)
                     status = unsafe deflate(&stream, Z_FINISH)
@@ -69,7 +72,7 @@ package enum Gzip {
             var total = 0
             while true {
                 // Allow one byte more than the limit, in order to detect that it is exceeded.
-                let space = min(16_384, limit - total + 1)
+                let space = min(chunkBytes, limit - total + 1)
                 // SAFETY: zlib writes only to the `target` that it is given, and returns how many bytes are unused.
                 var status = Z_OK
                 unsafe output.appendUnsafely(upTo: space) { target in

@@ -50,17 +50,18 @@ int files_terminal_columns(int descriptor);
 /// The height of the terminal in lines, or 0 if the descriptor is not a terminal.
 int files_terminal_rows(int descriptor);
 
-/// Starts a program in a process group of its own, so that Ctrl-C in the terminal does not reach it. `arguments` begins
-/// with its path and ends with NULL. Its output and its errors go to the descriptor `output`. With `ends_with_caller`, the
-/// system kills it when the calling thread ends, for whatever reason. Returns its process ID, or -1.
+/// Starts a program in its own process group, so Ctrl-C in the terminal doesn't reach it. `arguments` starts with its
+/// path and ends with NULL. Its stdout and stderr go to the descriptor `output`. With `ends_with_caller`, the kernel
+/// kills it when the calling thread exits, for whatever reason. Returns its process ID, or -1.
 pid_t files_start_program(char *const arguments[], int output, bool ends_with_caller);
 
-/// Starts a program below a keeper (keeper.c), with `streams` as its standard input, output and error. When the other end
-/// of the pipe `lifeline` is closed, the keeper kills the program and all its descendants. Returns the keeper's ID, or -1.
+/// Starts a program under a supervisor (keeper.c), with `streams` as its stdin, stdout and stderr. When the other end
+/// of the pipe `lifeline` is closed, the supervisor kills the program and all its descendants. Returns the supervisor's
+/// process ID, or -1.
 pid_t files_start_kept_program(const char *path, const int streams[3], int lifeline);
 
-/// From now on, SIGINT, SIGTERM and SIGHUP interrupt waiting system calls instead of ending the process. After SIGTERM or
-/// SIGHUP, the process is ended if it does not react within a second, by calling `files_forget_interrupt` or by ending.
+/// Makes SIGINT, SIGTERM and SIGHUP interrupt blocking system calls instead of killing the process. After SIGTERM or
+/// SIGHUP, the process has one second to exit or call `files_forget_interrupt` before it's killed.
 void files_catch_interrupts(void);
 
 /// The number of the last of these signals, or 0.
