@@ -48,7 +48,7 @@ package enum AES {
     ) -> ByteSlice? {
         guard keySizes.contains(key.count), input.count < inputLimit else { return nil }
         // SAFETY: the context is freed only here. The key has the length that the cipher's name states, and the callers
-        // pass a `start` of the length that the mode reads.
+        // pass an `iv` of the length that the mode reads.
         guard let context = unsafe EVP_CIPHER_CTX_new() else { return nil }
         defer { unsafe EVP_CIPHER_CTX_free(context) }
         let name = "AES-\(key.count * 8)-\(mode)"

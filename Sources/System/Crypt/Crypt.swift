@@ -35,6 +35,7 @@ package enum Bcrypt {
     package static func hash(_ password: ByteView, cost: Int, salt: ByteView) -> String? {
         guard (minimumCost...maximumCost).contains(cost), salt.count == saltBytes else { return nil }
 
+        // Build the "setting", libxcrypt's term for the version, cost and salt that a hash starts with.
         var setting = [CChar](repeating: 0, count: 64)
         // SAFETY: libxcrypt reads 16 bytes of salt, and writes a C string of at most 64 bytes.
         let succeeded = unsafe salt.withUnsafeBytes { salt in
@@ -58,7 +59,7 @@ package enum Bcrypt {
         return difference == 0
     }
 
-    /// Nil if `stored` is not a bcrypt hash.
+    /// The cost that a hash was made with, or nil if `stored` isn't a bcrypt hash.
     package static func cost(of stored: String) -> Int? {
         let bytes = Array(stored.utf8)
         guard bytes.count == storedHashBytes, stored.hasPrefix("$2") else { return nil }

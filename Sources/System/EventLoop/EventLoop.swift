@@ -264,6 +264,7 @@ package final class EventLoop {
                 if hasMoreOutput { unfinishedSockets.append(socket) }
             }
 
+            // Reuse the array's storage if we can.
             sockets.removeAll(keepingCapacity: true)
             if dirtySockets.isEmpty { swap(&dirtySockets, &sockets) }
             if !budgets.work.isSpent { processCollectedWork() }
@@ -277,7 +278,7 @@ package final class EventLoop {
         skipWait(!unfinishedSockets.isEmpty || !participants.isEmpty || !deferredWork.isEmpty)
     }
 
-    /// Step 1 of the end of a turn.
+    /// Calls the participants that registered with `atEndOfTurn`. They may register again meanwhile.
     private func processCollectedWork() {
         guard !participants.isEmpty else { return }
         count(work: Cost.request)

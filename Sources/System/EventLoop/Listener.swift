@@ -1,16 +1,14 @@
-// Listener.swift: accepts connections.
+// Listener.swift: listens on a TCP or Unix socket, and accepts connections onto its event loop.
 //
-// Accepted connections stay on the loop of their listener.
+// As in Go, the wildcards `0.0.0.0` and `::` both mean all of the host's addresses, whether IPv4 or IPv6. The same
+// flags therefore work on IPv4-only, IPv6-only and dual-stack networks.
 //
-// WILDCARDS. As in Go, `0.0.0.0` and `::` both mean every address of the host, whether IPv4 or IPv6. The same flags
-// therefore work on IPv4-only, IPv6-only and dual-stack networks.
+// A process that's out of file descriptors can't accept a connection, and a naive loop would spin retrying. libuv keeps
+// a spare descriptor to accept and close such connections. HTTPLimits.swift caps the number of connections so that it
+// doesn't come to that.
 //
-// TOO MANY CONNECTIONS. If the process has no file descriptor left, it cannot accept a waiting connection, and a simple
-// loop would try again and again. libuv keeps a spare descriptor, with which it accepts such connections and closes
-// them. HTTPLimits.swift limits the number of connections, so that this does not happen.
-//
-// HOLDING. A listener can leave connections to the kernel until the process is ready for them. libuv accepts only the
-// first of them, and continues when `acceptOne` has taken it: any number of clients costs one file descriptor.
+// A listener can pause accepting until the process is ready. libuv then accepts just one connection and waits for
+// `acceptOne` to take it. The rest queue in the kernel, so any number of waiting clients costs one file descriptor.
 //
 // READ NEXT  Address.swift
 
@@ -72,6 +70,7 @@ package final class Listener: HandleOwner {
             throw SystemError(call: "listen", subject: "\(address)", code: status)
         }
 
+        // Read the address back, in case the kernel chose the port.
         guard !isUnix else { return }
         // SAFETY: the handle is open.
         let bound = unsafe SocketAddress { address, length in
@@ -129,8 +128,7 @@ package final class Listener: HandleOwner {
         return unsafe uv_tcp_open(handle, descriptor)
     }
 
-    /// Accepts the waiting connection, unless this listener is holding. libuv waits for that before it reports the next
-    /// one.
+    /// Accepts the waiting connection, unless accepting is paused. libuv won't report another until we do.
     func resume() {
         guard !isAcceptPaused, hasPendingConnection, !isClosed else { return }
         hasPendingConnection = false

@@ -1,21 +1,22 @@
-// LongTurns.swift: limits the work of one turn, however much a thousand clients send.
+// LongTurns.swift: keeps each event loop iteration (a turn) short, however much the clients send.
 //
-// Timers run between two turns, among them the one for heartbeats. If a turn read everything that has arrived, a
-// thousand busy clients could make it last for seconds. A turn therefore has budgets (Work/WorkLimits.swift), and the
-// next one begins with what it has left out:
+// Timers, including Raft's heartbeat timer, only run between turns. If a turn read all available input, a thousand busy
+// clients could make it last for seconds. So each turn has budgets (Work/WorkLimits.swift). Whatever doesn't fit is
+// deferred, and goes first in the next turn:
 //
-//     turn 1     read A B C D | the budget is spent            E F left out
+//     turn 1     read A B C D | the budget is spent            E F deferred
 //     turn 2     timers       | read E F, then A B C D ...     no socket starves
 //
-// INPUT. Counting bytes is not enough, because a kilobyte of gzip can contain a megabyte, and one read can contain
-// thousands of requests. The protocols therefore count their frames and messages, too, and can stop in the middle of a
-// read (`Socket.postpone`).
+// The input budget can't just count bytes, because a kilobyte of gzip can expand to a megabyte, and one read can hold
+// thousands of requests. The protocols also charge for frames and messages, and can stop partway through a read
+// (`Socket.postpone`).
 //
-// WORK. Thirty bytes ask for the page /metrics, which takes 2 ms, and the response to one step of a lock starts the
-// next step without any input. Such work begins through `admit`. If it has to wait, the clients are served alternately.
+// The work budget covers work that takes little or no input. For example, a 30-byte request for /metrics takes 2 ms,
+// and each step of acquiring a lock triggers the next. Such work starts through `admit`, which serves clients
+// round-robin when there's a backlog.
 //
-// THE STREAMS BETWEEN MEMBERS never queue after clients, because they carry the heartbeats. They have a budget of their
-// own for input, and their output is written in every turn. Other requests of members are served like those of clients.
+// Raft's peer streams carry the heartbeats, so they never queue behind clients. They have their own input budget, and
+// their output is flushed in every turn. Other requests from peers are treated like client requests.
 //
 // READ NEXT  Listener.swift
 
@@ -28,7 +29,7 @@ struct TurnBudgets {
     private static let limits = WorkLimits { EventLoop.preciseNow }
 
     var input = limits.budget(limits.turn)
-    /// It has no time limit, because clients are served between two of its reads.
+    /// Has no time limit, since that would also count the time spent serving clients between two peer reads.
     var peerInput = Budget(2 * limits.turn)
     var work = limits.budget(limits.turn)
     var output = limits.budget(limits.turn)
@@ -43,12 +44,16 @@ struct DeferredWork {
     var isEmpty: Bool { sockets.isEmpty && listeners.isEmpty && work.isEmpty }
 }
 
-/// Measures whole turns. A participant could only measure its own part, and would miss the turns without it.
+/// The state for measuring how long turns take. All times are nanoseconds on the monotonic clock.
+///
+/// The loop does this itself, because a `TurnParticipant` only sees its own share of the turns that it takes part in.
 struct TurnStopwatch {
+    /// The minimum time between reports, or `.max` if we aren't measuring.
     var interval = UInt64.max
     var report: ((Range<UInt64>) -> Void)?
-    /// When the turn read its first socket.
+    /// When this turn first read a socket, or nil if it hasn't.
     var firstRead: UInt64?
+    /// When the previous measurement ended, or nil before the first.
     var lastEnd: UInt64?
     var lastReport: UInt64 = 0
 }
@@ -60,7 +65,8 @@ extension EventLoop {
         stopwatch = TurnStopwatch(interval: interval, report: report)
     }
 
-    /// The work before a wait and the work after it are measured separately, as each has its own limits.
+    /// Ends a measurement, and reports it if a report is due. The work before and after the wait for input is measured
+    /// separately, since each gets its own budgets.
     func measureTurn(hasWaited: Bool) {
         guard stopwatch.interval != .max else { return }
         let firstRead = stopwatch.firstRead.take()
@@ -81,7 +87,8 @@ extension EventLoop {
     /// Whether `admit` would begin work at once.
     package var admitsWork: Bool { !budgets.work.isSpent && deferredWork.work.isEmpty }
 
-    /// Calls `begin` now or in a later turn, and counts it as a request. The calls of one owner keep their order.
+    /// Calls `begin` now, or in a later turn if the loop is busy, and charges it as a request. Each owner's calls run
+    /// in order.
     package func admit(for owner: AnyObject, _ begin: @escaping () -> Void) {
         guard admitsWork else { return deferredWork.work.append(begin, of: ObjectIdentifier(owner)) }
         count(work: Cost.request)
@@ -93,7 +100,7 @@ extension EventLoop {
     package func count(work units: Int) { budgets.work.spend(units) }
     package func count(output units: Int) { budgets.output.spend(units) }
 
-    /// Serves what the last turn has left out.
+    /// Runs the reads, accepts and requests that earlier turns deferred, as far as the budgets allow.
     func runDeferredWork() {
         let listeners = exchange(&deferredWork.listeners, with: [])
         while admitsInput, let socket = deferredWork.sockets.popFirst() { socket.catchUp() }

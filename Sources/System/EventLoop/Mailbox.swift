@@ -65,9 +65,9 @@ private class WakeupReceiver: HandleOwner {
 
 /// The state of a mailbox. The handle retains it until it is closed.
 ///
-/// A sender wakes the loop by writing to an event descriptor, after it has released the lock. The loop often starts to run
-/// at once, and would otherwise go back to sleep until the lock is free. libuv's own wakeup has the same problem: up to
-/// version 1.44, the woken loop spins until the sender has returned from its system call.
+/// A sender wakes the loop by writing to an eventfd after releasing the lock. The loop often starts running
+/// immediately, and would otherwise go back to sleep until the lock is free. libuv's own wakeup has that problem: up to
+/// version 1.44, the woken loop spins until the sender returns from its system call.
 ///
 /// SAFETY (`@safe`, `@unchecked Sendable`): the Mutex protects everything that threads share. `descriptor` stays open
 /// as long as this object exists, so a late sender never writes to another file (EventLoop-M3). `handle` and `receive`
@@ -84,7 +84,7 @@ private final class MailboxState<Message: Sendable>: WakeupReceiver, @unchecked 
     private let descriptor = eventfd(0, Int32(EFD_CLOEXEC | EFD_NONBLOCK))
     private let handle: UnsafeMutableRawPointer
     private var receive: (([Message]) -> Void)?
-    /// The list that the loop processes. It is kept for its memory.
+    /// The list that the loop processes, kept between deliveries to reuse its storage.
     private var batch: [Message] = []
 
     init(on loop: EventLoop, receive: @escaping ([Message]) -> Void) {
@@ -120,7 +120,8 @@ private final class MailboxState<Message: Sendable>: WakeupReceiver, @unchecked 
     }
 
     override func deliver() {
-        // Reset the descriptor before taking the list. In the other order, the wakeup for a newer message could be lost.
+        // Reset the descriptor before taking the list. In the other order, the wakeup for a newer message could be
+        // lost.
         var wakeups: eventfd_t = 0
         // SAFETY: the call fills the variable and keeps no pointer.
         unsafe eventfd_read(descriptor, &wakeups)

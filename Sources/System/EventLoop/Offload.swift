@@ -44,7 +44,7 @@ extension EventLoop {
         precondition(status == 0, "libuv could not start work on another thread: \(SystemError.text(status))")
     }
 
-    /// Like `offload`, for converting the message of a client. The connections take turns.
+    /// Like `offload`, for converting a client's message. Conversions run one at a time, round-robin by connection.
     package func offloadConversion<Result: Sendable>(
         of connection: AnyObject, _ work: @escaping @Sendable () -> Result, then done: @escaping (Result) -> Void
     ) {
@@ -65,7 +65,7 @@ extension EventLoop {
     }
 }
 
-/// Work of one kind, which uses only some threads of the pool.
+/// A queue of jobs that may only occupy a limited number of the pool's threads.
 struct OffloadQueue {
     let threads: Int
     var waiting = FairQueue<ObjectIdentifier, () -> Void>()
@@ -73,7 +73,7 @@ struct OffloadQueue {
 
     init(threads: Int) { self.threads = threads }
 
-    /// The work that may begin now. Nil if all of it has begun, or too much is in progress.
+    /// Dequeues a job and counts it as in progress. Returns nil if none is waiting or the thread limit is reached.
     mutating func next() -> (() -> Void)? {
         guard inProgress < threads, let next = waiting.popFirst() else { return nil }
         inProgress += 1
@@ -81,7 +81,7 @@ struct OffloadQueue {
     }
 }
 
-/// Carries a value to a function for `offload`, or from there to the loop.
+/// Moves a value that isn't `Sendable` into or out of an offloaded function.
 ///
 /// SAFETY (`@unchecked Sendable`): `offload` synchronizes the two threads, and the one that has passed on the value
 /// does not use it afterwards.
@@ -93,7 +93,7 @@ package final class Handover<Value: ~Copyable>: @unchecked Sendable {
     package func take() -> Value? { value.take() }
 }
 
-/// A pair of functions for `offload`.
+/// A function to run on the thread pool, and the completion callback that delivers its result.
 ///
 /// SAFETY: `work` runs on a thread of the pool and `finish` on the loop, never at the same time. libuv calls the second
 /// after the first has returned, and synchronizes the two threads with a lock.

@@ -34,7 +34,7 @@ package struct ServiceRecord: Hashable, Sendable {
         return records.sorted { ($0.priority, $0.target, $0.port) < ($1.priority, $1.target, $1.port) }
     }
 
-    /// Parses a line of `resolver_services`.
+    /// Parses a line from `resolver_services`: the priority, weight, port and target. We ignore the weight.
     private init?(_ line: Substring) {
         let words = line.split(separator: " ")
         guard words.count == 4, let priority = Int(words[0]), let port = UInt16(words[2]) else { return nil }

@@ -14,7 +14,7 @@ package enum Signal: Int32, Sendable, CaseIterable {
     case hangup = 1
     /// Ctrl-C was pressed.
     case interrupt = 2
-    /// A request to end.
+    /// A request to shut down.
     case terminate = 15
 
     /// Makes writing to a closed socket return an error instead of ending the process. Each event loop calls this,

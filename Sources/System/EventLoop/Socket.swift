@@ -9,9 +9,9 @@
 //
 // An idle connection therefore needs no buffers, which keeps the memory for ten thousand connections small.
 //
-// BACKPRESSURE. The socket requests output from the handler only when the kernel can accept more. While `unsent` is
-// not empty, the handler has to keep its output in its own queues. When these are full, it stops producing, so a slow
-// reader slows down only its own connection.
+// The socket applies backpressure by only asking the handler for output when the kernel can accept more. Until `unsent`
+// drains, output stays in the handler's own queues, and the handler stops producing when they're full. A slow reader
+// therefore only slows down its own connection.
 //
 // RULES    EventLoop-K1  The bytes passed to `received` are valid until it returns.
 //          EventLoop-K2  `produce` is called only at the end of a turn, and never while the kernel has not accepted
@@ -67,14 +67,15 @@ package final class Socket: HandleOwner {
     private static let lingerBytes = 4 * 1024 * 1024
     /// How long the socket waits after its last output until the peer closes the connection.
     private static let lingerNanoseconds: UInt64 = 1_000_000_000
-    /// How often it checks after `finish` whether the peer still reads. The second check without progress closes it.
+    /// How often we check, after `finish`, that the peer is still reading. The second check without progress closes the
+    /// socket.
     private static let stallNanoseconds: UInt64 = 30_000_000_000
     /// How long a connection may be silent before the kernel sends keepalive probes.
     private static let keepaliveSeconds: UInt32 = 30
 
     /// Set to nil when the socket is closed, which releases the handler.
     package var handler: (any SocketHandler)?
-    /// Receives the size of the copy that is kept when the kernel does not accept all bytes, and 0 when it is written.
+    /// Called with the number of bytes we had to buffer after a partial write, and with 0 once they're written.
     package var reportUnsent: ((Int) -> Void)?
     /// The loop that this socket belongs to.
     package let loop: EventLoop
@@ -104,6 +105,7 @@ package final class Socket: HandleOwner {
     /// The number of bytes discarded since `finish`.
     private var discarded = 0
     private var error: SystemError?
+    /// After `finish`, the timeout that closes the socket if the peer stalls.
     private var lingerDeadline: Deadline?
     /// The size of the remaining output when `lingerDeadline` was last armed.
     private var lingeringBytes = Int.max
@@ -192,8 +194,7 @@ package final class Socket: HandleOwner {
         if let peer { self.peer = peer }
     }
 
-    /// Sends small writes without delay (no Nagle algorithm), and detects a peer that has disappeared, by sending
-    /// probes after 30 seconds of silence.
+    /// Disables Nagle's algorithm so small writes aren't delayed, and enables keepalives to detect a vanished peer.
     private func setTCPOptions() {
         guard unsafe stream.pointee.type == UV_TCP else { return }
         let tcp = unsafe handle.assumingMemoryBound(to: uv_tcp_t.self)
@@ -260,8 +261,8 @@ package final class Socket: HandleOwner {
         if isPeerConnection { loop.budgets.peerInput.spend(units) } else { loop.budgets.input.spend(units) }
     }
 
-    /// libuv stops watching the socket meanwhile. With more than a thousand readable sockets, it would ask the kernel
-    /// for all of them dozens of times in each turn.
+    /// Queues the socket to be read in a later turn, and stops watching it until then. Otherwise, with over a thousand
+    /// readable sockets, libuv would poll them all dozens of times per turn.
     private func deferRead() {
         // A heartbeat must not queue behind clients. libuv reports the socket again in the next turn.
         if isPeerConnection, postponed == nil { return }
@@ -277,7 +278,7 @@ package final class Socket: HandleOwner {
         deferRead()
     }
 
-    /// Reads a socket that an earlier turn has left out.
+    /// Resumes what an earlier turn deferred: the handler's postponed input if there is any, or else a read.
     func catchUp() {
         isReadDeferred = false
         if let resume = postponed.take() {
@@ -288,6 +289,7 @@ package final class Socket: HandleOwner {
         guard isReading, !isClosing else { return }
         awaitInput()
 
+        // Read right away, ahead of the sockets that libuv will report, and translate the result to libuv's convention.
         let count = receive()
         if count == 0 {
             finishRead(Int(SystemError.endOfFile))
@@ -296,12 +298,13 @@ package final class Socket: HandleOwner {
         }
     }
 
+    /// Handles the result of a read: a byte count, 0 if there was no data, or a negative libuv error (including EOF).
     private func finishRead(_ count: Int) {
         guard !isClosing, count != 0 else { return }
         loop.updateTime()
         spend(count > 0 ? Cost.systemCall : 2 * Cost.request)
         if count > 0 {
-            // The bytes count afterwards, so that they do not make the handler stop in the middle of them.
+            // Charge for the bytes afterwards, or the handler might find the budget spent before it has parsed them.
             defer { spend(Cost.parsing(bytes: count)) }
             if isFinishing {
                 discard(count)

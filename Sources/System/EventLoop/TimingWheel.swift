@@ -57,10 +57,12 @@ package final class TimingWheel {
     static let tick: UInt64 = 8_000_000
     /// Longer timeouts are clamped to this (146 years), so adding the current time can't overflow.
     private static let maxTimeoutNanoseconds: UInt64 = 1 << 62
+    /// How many deadlines may fire in one event loop iteration, counting each as one request.
     private static let maxFiredPerTurn = WorkLimits().turn / Cost.request
     private let slotCount: UInt64
     private var slots: [Deadline?]
     private unowned let loop: EventLoop
+    /// The last tick whose slot has been processed.
     private var currentTick: UInt64
     private var timer: Timer!
     /// The time for which the timer is set, in units of `tick`. `.max` if it is stopped.
@@ -138,6 +140,7 @@ package final class TimingWheel {
     /// before their slot.
     private func takeDue() -> [Deadline] {
         let now = loop.now / Self.tick
+        // One round visits every slot, so there's no need to go back further than that.
         currentTick = max(currentTick, now - min(now, slotCount))
         var due: [Deadline] = []
         while currentTick < now {
@@ -155,6 +158,7 @@ package final class TimingWheel {
         return due
     }
 
+    /// Fires the deadlines that are due, and sets the timer for the next nonempty slot.
     private func advance() {
         wakeupTick = .max
         let due = takeDue()

@@ -88,7 +88,7 @@ package final class Faults: Sendable {
     /// The active faults by their numbers.
     package var active: [Int: Fault] { table.withLock { $0.active } }
 
-    /// Returns the number of the fault.
+    /// Activates a fault, and returns a number that identifies it.
     package func begin(_ fault: Fault) -> Int {
         table.withLock { table in
             table.lastNumber += 1
@@ -97,7 +97,7 @@ package final class Faults: Sendable {
         }
     }
 
-    /// Returns nil if no such fault is active.
+    /// Removes a fault and returns it, or nil if it isn't active.
     package func end(_ number: Int) -> Fault? { table.withLock { $0.active.removeValue(forKey: number) } }
 
     /// Gives an active fault's number to a new one. Returns the old fault, or nil if it has already ended.
@@ -133,6 +133,7 @@ package final class Faults: Sendable {
     /// Blocks until the next fsync may start. Throws if it should fail instead.
     package func waitBeforeSync() throws(SyncFailure) {
         let begin = SystemClock.monotonicNanoseconds
+        // Nobody signals this. We only use its timeout to sleep.
         let alarm = BinarySemaphore()
         while true {
             let faults = active.values

@@ -1,12 +1,10 @@
-// ChildProcess.swift: starting, finding and ending other programs.
+// ChildProcess.swift: starting, finding and stopping other processes.
 //
-// A program that starts servers for an experiment must not leave them running when it ends, even if it is killed. It
-// cannot clean up in that case, so the system does: it kills the children of a thread that has ended
-// (`endsWithCaller`).
+// A tool that starts servers for an experiment mustn't leave them running, even if it's killed and can't clean up. With
+// `endsWithCaller`, the kernel kills a child when the thread that started it exits.
 //
-// A process ID alone does not identify a program, because the system reuses the IDs of processes that have ended.
-// Programs are found by their command lines instead. That needs no stored IDs, and also finds programs that were
-// started in another terminal.
+// The kernel reuses process IDs, so a stored ID may refer to an unrelated process later. We find processes by their
+// command lines instead, which also works for those started in another terminal.
 //
 // READ NEXT  SystemClock.swift
 
@@ -17,9 +15,9 @@ import Glibc
 
 package enum ChildProcess {
     package enum Signal: Sendable {
-        /// Requests the program to end (SIGTERM).
+        /// Asks the process to shut down (SIGTERM).
         case terminate
-        /// Ends the program at once, as a crash would (SIGKILL).
+        /// Kills the process immediately, like a crash (SIGKILL).
         case kill
     }
 
@@ -36,9 +34,9 @@ package enum ChildProcess {
         return try retrying(.open, arguments[0]) { unsafe files_start_program(&copies, output, endsWithCaller) }
     }
 
-    /// Starts a program that writes to the terminal or the pipes of this process, with additional variables in its
-    /// environment. The program is searched for in PATH. Its input is empty: it must not read the lines that a script
-    /// has for others, such as the rest of a list in a `while read` loop.
+    /// Starts a program from PATH with extra environment variables, and returns its process ID. It shares our stdout
+    /// and stderr. Its stdin is empty, so it can't consume input meant for others, such as a script's `while read`
+    /// loop.
     package static func start(_ arguments: [String], adding variables: [String: String]) throws(DiskError) -> Int32 {
         let inherited = ThisProcess.environment.filter { variables[$0.name] == nil }.map { "\($0.name)=\($0.value)" }
         let added = variables.map { "\($0.key)=\($0.value)" }
@@ -47,7 +45,7 @@ package enum ChildProcess {
         let copies = unsafe arguments.map { unsafe strdup($0) } + [nil]
         defer { unsafe (copies + environment).forEach { unsafe free($0) } }
 
-        // Programs expect that writing to a closed pipe ends them, but this process may ignore the signal.
+        // Restore the default for SIGPIPE. We may be ignoring it, but programs expect a closed pipe to kill them.
         var attributes = posix_spawnattr_t()
         var signals = sigset_t()
         var id = pid_t()
@@ -72,13 +70,14 @@ package enum ChildProcess {
         return id
     }
 
-    /// Waits until a program that this process has started ends. Returns its exit code, or 128 and the number of the
-    /// signal that has ended it, as shells do.
+    /// Waits for a child to exit and returns its exit code. If a signal killed it, returns 128 plus the signal number,
+    /// as shells do.
     package static func wait(for process: Int32) -> Int32 {
         var status: Int32 = 0
         // SAFETY: waitpid writes only the status.
         while unsafe waitpid(process, &status, 0) < 0, errno == EINTR {}
 
+        // Swift can't call the WTERMSIG and WEXITSTATUS macros, so extract the fields by hand.
         let signal = status & 0x7F
         let exitCode = (status >> 8) & 0xFF
         return signal == 0 ? exitCode : 128 + signal
@@ -91,7 +90,7 @@ package enum ChildProcess {
         return processes.first { commandLine(of: $0)?.contains(wanted) == true }
     }
 
-    /// Each argument ends with a zero byte. Nil if the process has ended or belongs to the kernel.
+    /// A process's arguments, each followed by a zero byte. Nil if it has exited or is a kernel thread.
     private static func commandLine(of process: Int32) -> String? {
         guard let file = try? FileSystem().open("/proc/\(process)/cmdline", .reading) else { return nil }
         // The command line is also briefly empty during `exec`. We can tell because the process has an executable, and
@@ -108,8 +107,8 @@ package enum ChildProcess {
         return nil
     }
 
-    /// Whether a process has closed its files and ports. `find` misses it earlier: the command line disappears with the
-    /// first thread, but the files stay open until the last one has ended.
+    /// Whether a process has fully exited and released its files and ports. `find` can't tell: the command line
+    /// disappears with the main thread, but the files stay open until the last thread exits.
     package static func hasEnded(_ process: Int32) -> Bool {
         let disk = FileSystem()
         guard let threads = try? disk.list("/proc/\(process)/task"),

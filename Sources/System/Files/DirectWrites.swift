@@ -1,9 +1,9 @@
-// DirectWrites.swift: makes it cheap to add a few pages to a log and sync them.
+// DirectWrites.swift: makes small appends to the write-ahead log (WAL) cheap to fsync.
 //
-// With one client, each put has a sync of its own, and most of that sync is bookkeeping. The kernel looks for the
-// changed pages in its cache, and the file system notes in its journal that reserved blocks now contain data, which is
-// a second write to the device. A small write avoids both. It bypasses the cache (O_DIRECT), and when it reaches blocks
-// that were never written, it takes 256 KiB of zeroes along, so that the next hundreds of syncs need no journal:
+// With a single client, each put needs its own fsync, and most of that fsync is bookkeeping. The kernel searches the
+// page cache for dirty pages, and the file system journals that preallocated blocks now hold data, which takes a second
+// write to the device. Our small writes avoid both. They bypass the cache (O_DIRECT), and on reaching unwritten blocks
+// they also write 256 KiB of zeroes, so the next few hundred fsyncs don't touch the journal:
 //
 //     | records ...... | this write | zeroes, written ............ | zeroes, only reserved ............ |
 //                                                                  zeroesDueAt
@@ -12,7 +12,7 @@
 // if the file system refuses O_DIRECT. Zeroes double the bytes that the disk has to write, so a small write adds none
 // either if it follows a large one within 256 KiB.
 //
-// NOTHING ACKNOWLEDGED CAN BE LOST, because a crash leaves only what it could leave after ordinary writes (Disk.swift):
+// This can't lose acknowledged data, because a crash has the same possible outcomes as with normal writes (Disk.swift):
 //
 //     1. A direct write may still be in the device's cache, so it does not replace the sync. The log calls fdatasync as
 //        before, which empties that cache and saves the journal if it has changed.
@@ -29,19 +29,21 @@ import CFiles
 import Disk
 import Glibc
 
-/// How the last pages of one file are written.
+/// Appends pages to one file, choosing between direct and cached writes.
 ///
 /// SAFETY (`@safe`): `block` is allocated and freed only here, and no view of it outlives a write.
 @safe
 struct DirectWrites: ~Copyable {
     /// Devices require that the memory, the offset and the length of a direct write are multiples of their sector size.
     private static let alignment = 4096
+    /// Larger writes go through the page cache.
     private static let maxDirectBytes = 32 << 10
-    /// A disk with 125 MB per second needs 2 ms for them, which one put in some hundreds has to wait.
+    /// How far ahead we write zeroes. This takes 2 ms at 125 MB/s, which delays one put in several hundred.
     private static let zeroBytes = 256 << 10
 
     /// Whether the descriptor has the flag O_DIRECT.
     private var isDirect = false
+    /// Whether the file system has rejected a direct write. If so, we don't try again.
     private var isUnsupported = false
     /// A write that ends after this offset adds zeroes.
     private var zeroesDueAt = 0
@@ -57,6 +59,7 @@ struct DirectWrites: ~Copyable {
             isUnsupported = true
         }
 
+        // Write through the page cache instead.
         if isDirect {
             _ = try retrying(.write, file.path) { files_set_direct(file.descriptor, false) }
             isDirect = false
@@ -71,6 +74,7 @@ struct DirectWrites: ~Copyable {
         guard isDirect || files_set_direct(file.descriptor, true) == 0 else { return false }
         isDirect = true
 
+        // If we've used up the zeroed blocks, extend the write with more zeroes, but not past the end of the file.
         var end = offset + pages.count
         if end > zeroesDueAt {
             let alignedFileSize = try file.size() / Self.alignment * Self.alignment
@@ -78,6 +82,7 @@ struct DirectWrites: ~Copyable {
             zeroesDueAt = end
         }
 
+        // Copy the pages to aligned memory, and clear whatever an earlier write left after them.
         let memory = unsafe alignedMemory()
         // SAFETY: `pages` has at most `maxDirectBytes`, and at most `zeroBytes` follow it.
         unsafe pages.withUnsafeBytes { unsafe memory.copyMemory(from: $0) }

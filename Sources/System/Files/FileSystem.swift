@@ -1,7 +1,7 @@
-// FileSystem.swift: operations on file names.
+// FileSystem.swift: opening, listing, renaming and removing real files and directories.
 //
-// The storage code uses the file system through the protocols of module Disk. This file and the next two implement
-// them with system calls. In addition, they handle what every caller would otherwise have to handle:
+// The storage code accesses files through the Disk module's protocols. This file, OpenFile.swift and MappedFile.swift
+// implement them with system calls, and take care of the usual pitfalls:
 //
 //     interrupted calls (EINTR)     are repeated
 //     partial reads and writes      are continued until everything is done
@@ -13,9 +13,9 @@
 // The calls are plain pwrite and fdatasync. On a preallocated file we measured a better median and better tail latency
 // for them than for io_uring, and the code is easier to read.
 //
-// PORTING. This module builds only on Linux. macOS differs in three calls. `fdatasync` does not reach the disk itself,
-// so it would have to be fcntl with F_FULLFSYNC. `fallocate` would be fcntl with F_PREALLOCATE, followed by
-// `ftruncate`. Open-file-description locks do not exist; etcd uses `flock` there.
+// This module only builds on Linux. A macOS port would need three changes: fcntl with F_FULLFSYNC instead of
+// `fdatasync`, which doesn't reach the disk there; fcntl with F_PREALLOCATE and `ftruncate` instead of `fallocate`; and
+// `flock` instead of open file description locks, as in etcd.
 //
 // READ NEXT  OpenFile.swift
 

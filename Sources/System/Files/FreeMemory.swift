@@ -1,8 +1,8 @@
 // FreeMemory.swift: returns free memory to the system without stopping the main thread.
 //
-// When the end of its heap is free, glibc gives all of it back, in the call of `free` that happens to complete it. The
-// kernel needs 0.1 ms per megabyte for that. After a burst of large reads, one `free` can thus stop the event loop for
-// a third of a second. Once the heap is large, this process therefore forbids that, and does the work in three steps:
+// When a call to `free` leaves the top of the heap unused, glibc returns all of that memory to the kernel right away,
+// at 0.1 ms per megabyte. After a burst of large reads, one `free` can stall the event loop for a third of a second. So
+// once the heap is large, we turn this trimming off and do it ourselves in three steps:
 //
 //     main thread      take        allocate all large free parts of the heap, which touches no page
 //     other thread     discard     tell the kernel to drop their pages: this takes the time
@@ -18,29 +18,32 @@ import Glibc
 
 /// Large parts of the heap that the program does not use. Call `discard`, and then `release`, once.
 package struct FreeMemory: Sendable {
-    /// A smaller heap is left to glibc, because even all of it is returned in 15 ms.
+    /// We leave smaller heaps to glibc, since returning even this much only takes 15 ms.
     private static let largeHeapBytes = 128 << 20
-    /// A smaller heap has too few blocks for a long merge.
+    /// Below this heap size, there are too few blocks for merging them to cause a long pause.
     private static let smallHeapBytes = 8 << 20
     /// Smaller free parts are kept for later allocations.
     private static let blockBytes = 32 << 20
-    /// While the kernel drops pages, other threads of this process may have to wait with their own mappings.
+    /// How much to discard per system call. Other threads' memory mapping operations may block during each call.
     private static let chunkBytes = 4 << 20
 
-    /// Their addresses. They are allocated from `take` until `release`, so nothing else uses them.
+    /// The address ranges to discard. They stay allocated from `take` until `release`, so nothing else uses them.
     private var blocks: [Range<Int>] = []
 
-    /// Call this on the main thread every few milliseconds while it works. glibc collects small freed blocks and merges
-    /// them at the next large allocation, which takes 40 ms after ten thousand connections have ended.
+    /// Merges freed blocks before they pile up. Call it on the main thread every few milliseconds while busy. Otherwise
+    /// glibc merges them all at the next large allocation, which takes 40 ms after ten thousand connections close.
     package static func mergeSmallBlocks() {
         if files_heap_bytes() >= smallHeapBytes { files_merge_free_blocks() }
     }
 
-    /// Call this regularly on the main thread. Returns nil if there is nothing to do.
+    /// Claims the heap's large free regions, or returns nil if there's nothing to do. Call it regularly on the main
+    /// thread.
     package static func take() -> FreeMemory? {
         guard files_heap_bytes() >= largeHeapBytes else { return nil }
         files_set_heap_shrinks(false, CInt(blockBytes))
 
+        // Find the free regions by allocating them, largest first. If malloc returns memory outside the heap, no region
+        // of that size is left, so try half the size.
         var memory = FreeMemory()
         var size = blockBytes
         while size * 2 <= files_heap_bytes() { size *= 2 }
@@ -57,20 +60,20 @@ package struct FreeMemory: Sendable {
         return memory.blocks.isEmpty ? nil : memory
     }
 
-    /// Any thread may call this.
+    /// Returns the blocks' pages to the kernel. This is the slow step, and any thread may run it.
     package func discard() {
         let page = Int(getpagesize())
         for block in blocks {
             let first = (block.lowerBound + page - 1) / page * page
             let end = block.upperBound / page * page
             for start in stride(from: first, to: end, by: Self.chunkBytes) {
-                // SAFETY: these are whole pages inside the block, without the allocator's notes before and after it.
+                // SAFETY: these are whole pages inside the block, which excludes the allocator's metadata.
                 unsafe madvise(.init(bitPattern: start), min(Self.chunkBytes, end - start), MADV_DONTNEED)
             }
         }
     }
 
-    /// Call this on the main thread.
+    /// Frees the discarded blocks and lets the heap shrink. Call it on the main thread.
     package func release() {
         // Memory freed since `take` still has its pages, so trimming it would be slow. Hold it while the heap shrinks.
         let recentlyFreed = Self.take()
@@ -79,6 +82,7 @@ package struct FreeMemory: Sendable {
         files_set_heap_shrinks(false, CInt(Self.blockBytes))
         recentlyFreed?.freeBlocks()
 
+        // If the heap is small again, hand trimming back to glibc.
         files_set_heap_shrinks(files_heap_bytes() < Self.largeHeapBytes, CInt(Self.blockBytes))
     }
 

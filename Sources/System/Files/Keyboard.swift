@@ -1,12 +1,12 @@
 // Keyboard.swift: reading what the user types, and noticing Ctrl-C.
 //
-// Normally, a terminal collects a line, lets the user correct it, and delivers it when Enter is pressed. A program that
-// offers a history or completes words needs every key at once instead. It also has to show the typed text itself. This
-// is the raw mode. It must be left before the program ends, otherwise the shell remains in it.
+// A terminal normally buffers a line and delivers it when the user presses Enter. To offer history or tab completion, a
+// program switches to raw mode, where it gets each key immediately and echoes the text itself. It has to switch back
+// before exiting, or the shell is left in raw mode.
 //
-// CTRL-C ends a program. If it should end only a command, or if the program has to clean up first, it calls
-// `catchInterrupts`. A signal then only interrupts `read`, and the program checks `isInterrupted`. If it does not react
-// to a request to end (SIGTERM, SIGHUP) within a second, it is ended after all.
+// Ctrl-C normally kills a program. To cancel just the current command, or to clean up first, call `catchInterrupts`. A
+// signal then only interrupts `read` and sets `isInterrupted`. SIGTERM and SIGHUP still kill the process if it doesn't
+// react within a second.
 //
 // READ NEXT  ThisProcess.swift
 
@@ -44,6 +44,7 @@ package enum Keyboard {
         // SAFETY: these calls use the structures only until they return.
         guard unsafe tcgetattr(STDIN_FILENO, &settings) == 0 else { return body() }
         var raw = settings
+        // Turn off line buffering, echo, special control keys, newline translation and Ctrl-S/Ctrl-Q flow control.
         raw.c_lflag &= ~tcflag_t(ICANON | ECHO | ISIG | IEXTEN)
         raw.c_iflag &= ~tcflag_t(ICRNL | IXON)
         unsafe _ = tcsetattr(STDIN_FILENO, TCSADRAIN, &raw)
@@ -51,10 +52,10 @@ package enum Keyboard {
         return body()
     }
 
-    /// From now on, Ctrl-C does not end the process, and requests to end do so only after a second.
+    /// Stops Ctrl-C from killing the process, and gives it a second to react to SIGTERM and SIGHUP.
     package static func catchInterrupts() { files_catch_interrupts() }
 
-    /// Whether one of these signals has arrived and was not forgotten.
+    /// Whether one of these signals has arrived since the last `forgetInterrupt`.
     package static var isInterrupted: Bool { files_last_interrupt() != 0 }
 
     /// Whether the last signal was Ctrl-C, which ends only the current command.

@@ -6,8 +6,8 @@
 // several parts share it: the log keeps the files that it has locked, a mapping keeps its file, and one thread syncs
 // what another wrote.
 //
-// THREADS. Any thread may use an OpenFile, because the little that changes in it has a lock, and `pread` and `pwrite`
-// take an explicit offset. Callers must still not write to the same bytes from two threads at once.
+// Any thread may use an OpenFile, because its mutable state is behind a lock, and `pread` and `pwrite` take an explicit
+// offset. Two threads still mustn't write the same bytes at once.
 //
 // READ NEXT  DirectWrites.swift
 
@@ -107,11 +107,7 @@ package final class OpenFile: DiskFile, Sendable {
         }
     }
 
-    /// `pwritev(2)`: several pieces of memory with one call. If the system writes only a part, the rest is written
-    /// piece by piece.
-    ///
-    /// A call ends with the piece that reaches 32 KiB. Linux caches a longer write in larger units (folios), of up to
-    /// 2 MiB. When one page of such a unit is reused, the kernel examines the whole unit and counts it as written.
+    /// Writes `pieces` back to back, several per system call (`pwritev(2)`).
     package func write(gathering pieces: [ByteView], at offset: Int) throws(DiskError) {
         precondition(offset >= 0, "Files-S3: writing at \(offset)")
         var position = offset

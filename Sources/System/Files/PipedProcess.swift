@@ -1,8 +1,8 @@
-// PipedProcess.swift: a program that answers each line of its input with a line of output.
+// PipedProcess.swift: talks to a child process that responds to each line of input with a line of output.
 //
-// The program is not trusted to behave. It may end, hang, stop reading or print without end, so all three pipes are
-// served by one `poll` with a deadline, and what is kept of its output is limited. It may also start other
-// processes, and a keeper ends them all when this object or this process ends (keeper.c).
+// We can't trust the child to behave. It may exit, hang, stop reading or print forever, so we poll its stdin, stdout
+// and stderr together, with a deadline, and limit how much output we buffer. It may also start processes of its own. A
+// supervisor process (keeper.c) kills them all when this object is released or we exit.
 //
 // READ NEXT  SystemClock.swift
 
@@ -11,6 +11,7 @@ internal import CFiles
 package import Disk
 import Glibc
 
+/// A running child process and the pipes to it.
 package final class PipedProcess {
     package enum Failure: Error {
         /// The child closed its stdout, usually by exiting.
@@ -36,7 +37,7 @@ package final class PipedProcess {
     private static let pollMilliseconds: Int32 = 200
 
     private let supervisor: pid_t
-    /// Our ends of its standard input, output and error, and of the keeper's lifeline.
+    /// Our ends of the pipes, all non-blocking.
     private var pipes: [pollfd] = []
     /// What we've read from stdout but not returned yet.
     private var output: [UInt8] = []
@@ -50,7 +51,7 @@ package final class PipedProcess {
         defer { for end in childEnds { close(end) } }
         for index in Pipe.input...Pipe.lifeline {
             var ends: [Int32] = [0, 0]
-            // SAFETY: pipe writes two numbers.
+            // SAFETY: pipe writes two descriptors: the read end, then the write end.
             _ = try retrying(.open, path) { unsafe pipe(&ends) }
             for end in ends { _ = fcntl(end, F_SETFD, FD_CLOEXEC) }
 
@@ -71,12 +72,13 @@ package final class PipedProcess {
         _ = ChildProcess.wait(for: supervisor)
     }
 
-    /// Writes a line, and returns the next line of the output. Neither includes its newline.
+    /// Writes a line, and waits up to `seconds` for the next line of output. Neither includes its newline.
     package func ask(_ line: String, seconds: Int) throws(Failure) -> String {
         let newline = UInt8(ascii: "\n")
         var unsent = ArraySlice(Array(line.utf8) + [newline])
         let deadline = SystemClock.monotonicNanoseconds + UInt64(seconds) * 1_000_000_000
         while true {
+            // Send as much as the pipe accepts. If the write fails, we'll try again on the next iteration.
             if !unsent.isEmpty {
                 // SAFETY: write uses the bytes only until it returns.
                 let written = unsafe unsent.withUnsafeBytes {
@@ -111,7 +113,7 @@ package final class PipedProcess {
         }
     }
 
-    /// Returns the last 8 KiB that the program has written to standard error since the last call.
+    /// Returns the last 8 KiB that the child has written to stderr since the previous call.
     package func takeErrors() -> String {
         defer { errors = [] }
         return String(decoding: errors, as: UTF8.self)

@@ -26,7 +26,7 @@ package enum SystemClock {
         return UInt64(time.tv_sec) * 1_000_000_000 + UInt64(time.tv_nsec)
     }
 
-    /// How long this thread has used a processor, in nanoseconds.
+    /// The CPU time that this thread has used, in nanoseconds.
     package static var threadNanoseconds: UInt64 {
         let time = read(CLOCK_THREAD_CPUTIME_ID)
         return UInt64(time.tv_sec) * 1_000_000_000 + UInt64(time.tv_nsec)
@@ -38,7 +38,7 @@ package enum SystemClock {
         return Int64(time.tv_sec) * 1_000_000_000 + Int64(time.tv_nsec)
     }
 
-    /// By how many nanoseconds the local time is ahead of UTC at this time.
+    /// The local time zone's offset from UTC at the given time, in nanoseconds.
     package static func localOffset(at wallNanoseconds: Int64) -> Int64 {
         var seconds = time_t(wallNanoseconds / 1_000_000_000)
         // SAFETY: localtime_r reads the first value, and fills the second one or leaves it at zero.

@@ -1,4 +1,4 @@
-// SystemErrors.swift: from error numbers to causes.
+// SystemErrors.swift: maps errno values to the kinds of `DiskError`.
 //
 // Linux has more than a hundred error numbers, but a program that stores data can react sensibly to only about a
 // dozen. The original number is kept in the error for operators and bug reports.

@@ -1,8 +1,7 @@
 // ThisProcess.swift: environment, signals and exit codes.
 //
-// When a process ends, its parent (a shell or a supervisor) sees either an exit code or the signal that ended it. A
-// server that receives SIGTERM cleans up first. Then it ends itself with the same signal, so that the parent sees the
-// signal as the reason:
+// When a process terminates, its parent (a shell or a supervisor) sees either an exit code or the signal that killed
+// it. A server that receives SIGTERM cleans up first, then raises the signal again so the parent sees the real cause:
 //
 //     kill -TERM  -->  clean up  -->  signal(TERM, default)  -->  kill(self, TERM)         status 143
 //
@@ -103,8 +102,8 @@ package enum ThisProcess {
     /// if the system does not allow it.
     package static func lockMemory() -> Bool { mlockall(MCL_CURRENT | MCL_FUTURE | Int32(MCL_ONFAULT)) == 0 }
 
-    /// Raises the number of files that the process may open at once to the highest value that the system permits, and
-    /// returns it. Many systems begin with 1024, because some old programs cannot use more.
+    /// Raises the open file limit as far as the system allows, and returns it. Many systems default to 1024, because
+    /// some old programs can't handle more.
     package static func raiseFileLimit() -> Int {
         let resource = __rlimit_resource_t(RLIMIT_NOFILE.rawValue)
         var limit = rlimit()
@@ -127,7 +126,7 @@ package enum ThisProcess {
         package var fileLimit = 0
     }
 
-    /// A value that the system does not tell is 0.
+    /// The current resource usage. Values that aren't available are 0.
     package static var usage: Usage {
         var usage = Usage()
         var time = timespec()
@@ -148,6 +147,7 @@ package enum ThisProcess {
             usage.openFiles = descriptors.count - 1
         }
 
+        // The first two numbers in statm are the virtual and resident sizes, in pages.
         var text = ByteBuffer()
         if let file = try? disk.open("/proc/self/statm", .reading) { _ = try? file.read(200, at: 0, into: &text) }
         let pages = text.view.lossyText.split(separator: " ").prefix(2).compactMap { Int($0) }

@@ -1,8 +1,8 @@
 // WorkerThread.swift: threads for blocking operations.
 //
-// A sync blocks its thread for 100 microseconds, or sometimes for a second, so each component that blocks (syncing the
-// log, writing pages, writing trace files) has a thread of its own. Swift's tasks are not suitable, because they share
-// a small pool of threads. If two tasks block in `fdatasync` and the pool has two threads, no other task can run.
+// An fsync blocks its thread for anywhere from 100 microseconds to a second, so each component that blocks (WAL fsyncs,
+// page writes, trace files) gets its own thread. Swift's tasks aren't suitable, because they share a small thread pool.
+// If the pool has two threads and two tasks block in `fdatasync`, nothing else can run.
 //
 //     owner                                  worker
 //     adds work to a shared queue            semaphore.wait(upTo: ...)
@@ -41,7 +41,7 @@ package final class WorkerThread: Sendable {
         self.thread = thread
     }
 
-    /// Starts a thread that the process can do without, and never joins. Returns false if the system refuses.
+    /// Starts a nonessential thread that's never joined. Returns false if it couldn't be created.
     package static func detach(named name: String, _ body: @escaping @Sendable () -> Void) -> Bool {
         guard let thread = start(name, body) else { return false }
         pthread_detach(thread)
@@ -89,7 +89,7 @@ package final class WorkerThread: Sendable {
 @safe
 package final class BinarySemaphore: @unchecked Sendable {
     private let semaphore: UnsafeMutablePointer<sem_t>
-    /// Set from a signal until the end of the wait that it ends, so the semaphore never counts higher than 1.
+    /// Set by `signal` and cleared by the `wait` that consumes it, so the semaphore never counts higher than 1.
     private let isSignaled = Atomic(false)
 
     package init() {

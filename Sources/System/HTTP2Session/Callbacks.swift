@@ -178,6 +178,7 @@ extension HTTP2Session {
 
     private func finishHead(_ stream: HTTP2Stream, _ list: HeaderList, isEnd: Bool) {
         if !isClient, !validateRequest(stream, list, isEnd: isEnd) { return reset(stream, .protocolError) }
+        // Skip interim (1xx) responses. The final head is still to come.
         if isClient, let status = list[":status"], status.count == 3, status[0] == UInt8(ascii: "1") { return }
         stream.sawHead = true
         stream.head = list

@@ -161,8 +161,10 @@ package final class HTTP2Session {
     var output = ByteBuffer()
     var outputLimit = 0
     var isOutputFull: Bool { output.count >= outputLimit || producedFrames >= Self.maxFramesPerFlush }
+    /// Scratch space for passing a header list to nghttp2.
     private var fields: UnsafeMutablePointer<nghttp2_nv>
     private var fieldCapacity = 16
+    /// Whether we've told the delegate about pending output since the last `produce`.
     private var hasReportedOutput = false
 
     /// Creates a session, which first sends our settings. All sessions of an event loop can share one `memory`.
@@ -548,7 +550,7 @@ package final class HTTP2Session {
 
     /// How many streams the peer allows us to open at once.
     package var peerMaxConcurrentStreams: Int {
-        // SAFETY: `raw` is valid until `deinit`. Both properties return plain numbers.
+        // SAFETY: `raw` is valid until `deinit`.
         Int(unsafe nghttp2_session_get_remote_settings(raw, NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS))
     }
 

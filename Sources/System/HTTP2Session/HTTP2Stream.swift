@@ -3,14 +3,13 @@
 //     server:   opened --> head --> body ... --> end of request
 //               respond(head) --> send ... --> finish(trailers) --> closed
 //
-// SENDING. Bytes to send wait in a buffer until flow control allows them out. Only the stream's handler adds to this
-// buffer, so only the handler can limit it: it checks `outgoingBytes` before it writes more, and continues when
-// `streamDrained` reports that the buffer is empty. For example, the server stops producing events for a watch whose
-// client does not read, and its memory does not grow.
+// Outgoing bytes are buffered until flow control lets them out. It's up to the stream's handler to bound this buffer:
+// it checks `outgoingBytes` before writing more, and resumes on `streamDrained`. For example, the server stops
+// producing events for a watch whose client isn't reading, so its memory use doesn't grow.
 //
-// RECEIVING. The peer may send as many bytes as the stream's flow-control window allows. Normally, the window opens
-// again as soon as the handler has received the bytes. A handler that needs more time sets `holdsWindow`: then the peer
-// must stop after one window, until the handler calls `consume`.
+// The peer may send as many bytes as the stream's flow-control window allows. Normally the window reopens as soon as
+// the handler has received them. A handler that needs more time sets `holdsWindow`, which stops the peer after one
+// window until the handler calls `consume`.
 //
 // READ NEXT  Callbacks.swift
 

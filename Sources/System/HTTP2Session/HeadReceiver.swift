@@ -1,10 +1,9 @@
-// HeadReceiver.swift: recognizes a head that a client has sent before.
+// HeadReceiver.swift: builds HTTP/2 header lists, with a cache for those that a client sends repeatedly.
 //
-// A client sends thousands of requests with nearly the same head: the same method, host and content type. HPACK
-// compresses such a field to one byte. Without this file, we would still copy eight fields for each request, validate
-// every byte and parse them again, which took a seventh of the time of a small read. Therefore a session caches the
-// heads of its latest valid requests. It assumes that the next head equals one of them, and compares each field that
-// arrives with the cached field at the same position:
+// A client sends thousands of requests with nearly the same header list (the head): the same method, host and content
+// type. HPACK compresses each such field to one byte, but copying, validating and parsing eight fields per request
+// still took a seventh of a small read's time. So a session caches its latest valid heads. It guesses that the next
+// head is one of them, and compares each arriving field with the cached field at the same position:
 //
 //     cached      :method POST | :scheme http | :path /a | te trailers
 //     arriving    :method POST | :scheme http | :path /a | te trailers       equal to the end: use the cached list
@@ -13,9 +12,8 @@
 //                                                 fields up to and including this one. Without such a head, copy the
 //                                                 equal part in one piece, and the remaining fields one by one.
 //
-// SHARING A HEAD IS SAFE, because everything cached with a head (the verdict of HeadRules, the values that gRPC parsed)
-// depends only on its bytes, and all bytes are compared. Requests with the same head share one list, so the list must
-// not change. `HeaderList.append` traps if it would.
+// Sharing a head is safe, because everything cached with it (its validity, and the values that gRPC parsed) depends
+// only on its bytes, and we compare them all. A shared list mustn't change, so `HeaderList.append` traps on one.
 //
 // COST     A cached head: about twelve instructions per field. A session caches four heads with lists of at most 1 KiB
 //          each, and none while its connection is idle (`trim`).
@@ -27,9 +25,10 @@ internal import CNGHTTP2
 
 /// A head as a `HeaderList`, together with the nghttp2 objects that contain its fields.
 ///
-/// SAFETY (`@safe`): `references` has capacity for `maxCachedHeads` entries, of which `count` are initialized. Each entry holds one
-/// reference to each of its objects, retained in `reference` and released in `releaseFields`. Releasing may free an object
-/// with nghttp2's allocator, so the allocator must outlive this object. The session ensures this in its `deinit`.
+/// SAFETY (`@safe`): `references` has capacity for `maxFields` entries, of which `count` are initialized. Each entry
+/// holds one reference to each of its objects, retained in `retainField` and released in `releaseFields`. Releasing may
+/// free an object with nghttp2's allocator, so the allocator must outlive this object. The session ensures this in its
+/// `deinit`.
 @safe
 final class ReceivedHead {
     /// The objects of one field, and the offset in the list at which the field ends.
@@ -60,7 +59,7 @@ final class ReceivedHead {
         unsafe references.deallocate()
     }
 
-    /// Whether the head can be cached: all its fields have a mark, and its list is small.
+    /// Whether the head can be cached: we've retained all its fields, and its list is small.
     var isCacheable: Bool { count == list.count && list.isSmall }
 
     /// The size of the first `fields` fields in the list, in bytes.
@@ -128,8 +127,9 @@ private func bytes(of object: OpaquePointer) -> ByteView {
 
 /// Builds the header lists of a session, one header block at a time.
 ///
-/// SAFETY (`@safe`): `latest` and `guess` refer to elements of `cache`, which retains them. `references` are the entries of
-/// `guess`, of which `expected` are initialized. `cache` changes only between header blocks, when there is no guess.
+/// SAFETY (`@safe`): `latest` and `guess` refer to elements of `cache`, which retains them. `references` are the
+/// entries of `guess`, of which `expected` are initialized. `cache` changes only between header blocks, when there is
+/// no guess.
 @safe
 struct HeadReceiver {
     /// The number of cached heads. Most clients use only a few kinds of requests.
@@ -147,12 +147,15 @@ struct HeadReceiver {
 
     /// The cached head that equals the current header block so far, in the first `fields` fields.
     private var guess: Unmanaged<ReceivedHead>?
+    /// The guess's fields and their number, copied here for the fast path in `add`.
     private var references: UnsafeMutablePointer<ReceivedHead.FieldReference>?
     private var expected = 0
+    /// How many of the current block's fields have matched so far.
     private var fields = 0
     /// The current head if it differs from all cached ones. Reused if it does not become a cached head itself.
     private var newHead = ReceivedHead()
-    /// Whether fields are added to `newHead`. If this is false and there is no guess, the rest of the block is discarded.
+    /// Whether fields are added to `newHead`. If this is false and there is no guess, the rest of the block is
+    /// discarded.
     private var isBuilding = false
     private var spares: [HeaderList] = []
 

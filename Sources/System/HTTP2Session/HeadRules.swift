@@ -43,6 +43,7 @@ enum HeadRules {
         static var required: UInt8 { method | scheme | path }
     }
 
+    /// Checks a request's header fields against the rules above.
     static func validate(_ list: HeaderList) -> HeadValidity {
         var seen: UInt8 = 0
         var length: Int?
@@ -74,8 +75,9 @@ enum HeadRules {
         return true
     }
 
-    /// Returns one bit per pseudo-header field. The first three are required. Nil for unknown names and invalid values.
+    /// Returns a pseudo-header field's bit, or nil if its name is unknown or its value is invalid.
     private static func pseudoHeaderBit(_ field: HeaderList.Field) -> UInt8? {
+        // Switching on the name's length avoids most comparisons.
         switch field.name.count {
         case 7 where field.name.equals(":method"): return isOneWord(field.value) ? PseudoHeader.method : nil
         case 7 where field.name.equals(":scheme"): return isOneWord(field.value) ? PseudoHeader.scheme : nil

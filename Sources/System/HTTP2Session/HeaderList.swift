@@ -9,9 +9,9 @@
 //
 // A lookup walks the list. It compares the lengths of about ten names, and usually the bytes of only one.
 //
-// NAMES are in lower case, as HTTP/2 requires. The HTTP/1.1 parser converts them. It also adds the pseudo-header fields
-// of HTTP/2 (`:method`, `:path`, `:authority`, `:scheme`, `:status`), so that the other modules need not know which
-// version a client uses.
+// Names are lowercase, as HTTP/2 requires. The HTTP/1.1 parser converts them, and also adds HTTP/2's pseudo-header
+// fields (`:method`, `:path`, `:authority`, `:scheme`, `:status`), so other modules needn't know which version a client
+// uses.
 //
 // RULES    HTTP2Session-L1  A list that was validated as a request's head may be shared with later requests that have
 //              the same head (HeadReceiver.swift), and must not change until `removeAll` has emptied it for reuse.
@@ -238,7 +238,7 @@ extension ByteView {
         return true
     }
 
-    /// The value of a decimal number. Nil if there are other characters than digits, or if it exceeds `Int.max`.
+    /// Parses a decimal number. Nil if there's anything but digits, or if it exceeds `Int.max`.
     package var decimal: Int? {
         let digitsInIntMax = 19
         guard count > 0, count <= digitsInIntMax else { return nil }

@@ -33,6 +33,7 @@ package final class SessionMemory {
     private static let headerBytes = 16
     /// Where a free block's header stores the pointer to the next one.
     private static let nextPointerOffset = 8
+    /// The difference in size between consecutive classes.
     private static let stepBytes = 64
     private static let classCount = 8
     /// The maximum number of free blocks per class.
@@ -83,8 +84,8 @@ package final class SessionMemory {
     @unsafe
     func allocate(_ bytes: Int) -> UnsafeMutableRawPointer {
         let sizeClass = bytes <= 0 ? 0 : min((bytes &- 1) / Self.stepBytes, Self.classCount)
-        // SAFETY: `sizeClass` is a valid index of `freeLists`. A free block is removed from its list; its header already
-        // contains its size.
+        // SAFETY: `sizeClass` is a valid index of `freeLists`. A free block is removed from its list; its header
+        // already contains its size.
         if let block = unsafe freeLists[sizeClass].first {
             unsafe freeLists[sizeClass].first = block.load(
                 fromByteOffset: Self.nextPointerOffset, as: UnsafeMutableRawPointer?.self)

@@ -1,4 +1,4 @@
-// EpochFile.swift: counts how often a member has started with a trace.
+// EpochFile.swift: names a member's trace files, and counts how many times it has started with tracing enabled.
 //
 // An event is identified by its member, the member's boot epoch (the number of this start), and a sequence number. An
 // identifier must never be used twice, so the epoch is incremented and synced before the first event of each run.
@@ -48,6 +48,7 @@ package struct TraceFileNames: Sendable {
         return (BootEpoch(rawValue: epoch), number)
     }
 
+    /// The paths of this member's trace files, oldest first.
     package func traceFiles(on disk: some Disk) throws(DiskError) -> [String] {
         var positions: [(epoch: BootEpoch, number: Int)] = []
         for name in try disk.list(directory) {
@@ -61,6 +62,7 @@ package struct TraceFileNames: Sendable {
     package func startEpoch(on disk: some Disk) throws(DiskError) -> BootEpoch {
         try disk.createDirectories(directory)
 
+        // Find the highest epoch used so far, according to either the file names or the epoch file.
         var last = BootEpoch(rawValue: 0)
         for name in try disk.list(directory) {
             if let position = position(ofFileNamed: name) { last = max(last, position.epoch) }

@@ -1,14 +1,14 @@
-// IdleFiles.swift: keeps the trace of an idle member small, if `--trace-thin-idle` asks for it.
+// IdleFiles.swift: shrinks an idle member's old trace files (`--trace-thin-idle`).
 //
-// Members that have nothing to do still exchange heartbeats, and tell tools their status. For a cluster of three, that is
-// more than 100 MB of events in an hour. Deleting old files would also delete the write that a teacher wants to draw
-// after the break, so only the routine is removed from them:
+// Idle members still exchange heartbeats and answer status requests. In a cluster of three, these routine events add up
+// to over 100 MB per hour. Deleting old files would also lose the occasional write that someone may want to see later.
+// Instead we thin them, keeping only the notable events and the lines around them:
 //
 //     before   s...........w..............................e.e.......      . routine
 //     after    s..      i..w..                         i..e.e..    i      i `idle-removed`
 //
-// An `idle-removed` event stands in for each stretch that was cut. Without it, the timeline couldn't tell a quiet cluster from
-// a lost file, and would have to draw every break as unknown.
+// An `idle-removed` event replaces each stretch that was cut. Without it, the timeline couldn't tell a quiet cluster
+// from a lost file, and would have to draw every gap as unknown.
 
 import Bytes
 import Disk
@@ -41,10 +41,10 @@ enum IdleFiles {
         return (fields + names).map { ByteSlice(utf8: $0) }
     }()
 
-    /// Leaves a file alone if more than a tenth of it is not routine, because then the member was not idle.
+    /// Rewrites a file without its stretches of routine events, unless the member was busy.
     ///
-    /// If the whole file is routine, returns where that idle stretch began. Pass this as `idleSince` for the next file. If
-    /// that one is all routine too, its `idle-removed` covers both, and the caller can delete the earlier file.
+    /// If the whole file is routine, returns where that idle stretch began. Pass this as `idleSince` for the next file.
+    /// If that one is all routine too, its `idle-removed` covers both, and the caller can delete the earlier file.
     static func thin(_ path: String, idleSince: EventSequence?, on disk: some Disk) throws(DiskError) -> EventSequence?
     {
         let text = try disk.contents(of: path, limit: maxFileBytes)

@@ -50,6 +50,7 @@ package struct TraceFileWriter<D: Disk> {
             if settings.thinsIdleFiles, number > IdleFiles.completeFiles { thin(number - IdleFiles.completeFiles) }
         }
 
+        // On the first write, save the first line so later files can repeat it.
         if headerLine.isEmpty {
             var end = 0
             while end < lines.count, lines[end] != UInt8(ascii: "\n") { end += 1 }
@@ -58,10 +59,11 @@ package struct TraceFileWriter<D: Disk> {
         try append(lines)
     }
 
-    /// If this fails, the file stays complete, or has been deleted already.
+    /// Removes routine events from an old file. Errors are harmless: the file stays complete, or was already deleted.
     private mutating func thin(_ oldNumber: Int) {
         let wasIdle = idleSince != nil
         idleSince = try? IdleFiles.thin(names.traceFile(epoch, oldNumber), idleSince: idleSince, on: disk)
+        // If two files in a row were entirely idle, this one's marker covers the previous one too.
         if wasIdle, idleSince != nil { try? disk.remove(names.traceFile(epoch, oldNumber - 1)) }
     }
 

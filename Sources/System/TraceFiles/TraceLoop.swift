@@ -41,6 +41,7 @@ struct TraceLoop<D: Disk>: ~Copyable {
             // Wall-clock time minus monotonic time.
             let wallDifference = SystemClock.wallNanoseconds &- Int64(bitPattern: SystemClock.nanosecondsSinceBoot)
 
+            // Convert a batch, preceded by a `gap` event if earlier writes failed.
             var first = EventSequence.none
             var last = EventSequence.none
             if let lost { appendGap(lost, TraceTime(now: wallDifference)) }
@@ -50,6 +51,7 @@ struct TraceLoop<D: Disk>: ~Copyable {
             }
             guard last != .none else { continue }
 
+            // If the write fails, add this batch to the lost range and carry on.
             do {
                 try writer.write(lines.buffer.view)
                 lost = nil

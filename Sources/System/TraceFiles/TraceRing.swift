@@ -11,9 +11,8 @@
 //
 //     frame:  length (4)  kind (4)  monotonic time (8)  record (length)  padding to a multiple of 8
 //
-// IF THE RING IS FULL, the event is dropped, because the member must never wait for the disk of a trace. As soon
-// as there is space again, a `gap` frame with the sequence numbers of the dropped events is written before the next
-// event.
+// If the ring is full we drop the event, because the member must never wait for tracing. Once there's space again, we
+// write a `gap` frame with the dropped events' sequence numbers before the next event.
 //
 // RULES    TraceFiles-G1  tail <= head <= tail + capacity. The bytes between them belong to the reader, all others to
 //                         the writer.
@@ -112,6 +111,7 @@ final class TraceRing: @unchecked Sendable {
         guard written + needed - cachedTail <= capacity else { return nil }
         if rest < Self.reservationBytes { skip(rest) }
 
+        // Offer all the contiguous free space, and work out how far `commit` can go without coming back here.
         let position = written & (capacity - 1)
         let freeBytes = capacity - (written - cachedTail)
         let end = min(capacity, position + freeBytes)
@@ -186,6 +186,7 @@ final class TraceRing: @unchecked Sendable {
         memory.write(littleEndian: SystemClock.nanosecondsSinceBoot, at: position &+ Self.timeOffset)
     }
 
+    /// Makes the frame that was just written visible to the reader (TraceFiles-G2).
     @inline(__always)
     private func publishFrame(_ length: Int) {
         written &+= Self.frameBytes(length)

@@ -99,8 +99,9 @@ private struct YAMLReader: ~Copyable {
         var anchor = ""
     }
 
-    /// The nodes that have been read.
+    /// What we've parsed so far, for resolving aliases and enforcing the node limit.
     struct ParseState {
+        /// The nodes that have an anchor, each with the number of nodes it expands to.
         var anchors: [String: (node: YAMLNode, size: Int)] = [:]
         /// The number of nodes so far, with aliases expanded.
         var count = 0
@@ -171,6 +172,7 @@ private struct YAMLReader: ~Copyable {
         return root
     }
 
+    /// Parses the node that starts with `item`, including its children.
     private func node(_ item: Item, depth: Int, _ state: inout ParseState) throws(YAMLError) -> YAMLNode {
         let line = item.line
         guard depth < YAML.depthLimit else {
@@ -204,6 +206,7 @@ private struct YAMLReader: ~Copyable {
         return node
     }
 
+    /// Parses a map's entries, up to and including its end event.
     private func entries(_ depth: Int, _ state: inout ParseState) throws(YAMLError) -> [YAMLNode.Entry] {
         var entries: [YAMLNode.Entry] = []
         var merged: [YAMLNode.Entry] = []
