@@ -7,12 +7,12 @@
 import Evidence
 
 struct ClusterOverview {
-    /// The ID that most sources have. Nil if none tells it, or if two are equally frequent.
-    let cluster: String?
-    /// The IDs of the voters in the newest configuration. Empty if no source lists them.
-    let voters: [String]
-    /// The last run of each member that has a leader, belongs to this cluster, and can be reached.
-    let healthy: [String: ProcessRun]
+    /// The cluster ID that the most sources report. Nil if none reports one, or if there's a tie.
+    let clusterID: String?
+    /// The IDs of the voters in the latest configuration. Empty if no source lists them.
+    let voterIDs: [String]
+    /// The last run of each member that has a leader, belongs to this cluster and is reachable, by member name.
+    let healthyRuns: [String: ProcessRun]
     /// The members that belong to the cluster, as far as the sources mention them.
     let members: [String]
     let membersWithoutLogs: [String]
@@ -20,43 +20,71 @@ struct ClusterOverview {
     let hasMemberList: Bool
 
     init(_ evidence: Evidence) {
-        let runs = Dictionary(evidence.runs.map { ($0.member, $0) }) { $1 }
+        let lastRuns = evidence.lastRunByMember
         let stores = evidence.stores.filter { !$0.cluster.isEmpty }
-        let ids = runs.values.compactMap { $0.setting("cluster-id") } + stores.map(\.cluster)
-        let counts = Dictionary(grouping: ids) { $0 }.mapValues(\.count)
-        let most = counts.filter { $0.value == counts.values.max() }
-        let cluster = most.count == 1 ? most.first?.key : nil
-        let own = runs.values.filter { [nil, cluster].contains($0.setting("cluster-id")) }
 
-        // A start replays old configurations, so only a member that has caught up knows the newest one.
-        let informed = own.filter { !$0[.leaderSeen].isEmpty || !$0[.status].isEmpty }
-        let configuration = informed.flatMap { $0[.configuration] }.sortedByTime.last
-        voters = configuration?.ids("voters") ?? stores.last { $0.cluster == cluster }?.voters ?? []
-        let removed = evidence[.memberRemoved].map { evidence.name(of: $0.peer) }
-        let peers = [.peerActive, .peerFailed, .leaderSeen, .voteRequested].flatMap { evidence[$0].map(\.peer) }
-        let mentioned = Set(peers).map(evidence.name(of:)) + evidence.members + evidence.peerURLs.keys
-        members =
-            voters.isEmpty
-            ? Set(mentioned).subtracting(removed + [""]).sorted() : voters.map(evidence.name(of:)).sorted()
-        membersWithoutLogs = members.filter { runs[$0] == nil }
-        hasMemberList = !voters.isEmpty || (!runs.isEmpty && runs.values.allSatisfy { !$0[.launched].isEmpty })
-        // A removed member loses all its connections, which is no evidence about the others.
-        let witnesses = own.filter { [members] in $0.isRunning && members.contains($0.member) }
-        let working = own.filter { run in run.hasLeader && !witnesses.contains { $0.hasLost(run) } }
-        self.cluster = cluster
-        healthy = Dictionary(uniqueKeysWithValues: working.map { ($0.member, $0) })
+        // A misconfigured member may belong to another cluster. Go with the most common ID and ignore such members.
+        let reportedIDs = lastRuns.values.compactMap { $0.setting("cluster-id") } + stores.map(\.cluster)
+        let clusterID = Self.mostCommon(of: reportedIDs)
+        let clusterRuns = lastRuns.values.filter { run in
+            let reportedID = run.setting("cluster-id")
+            return reportedID == nil || reportedID == clusterID
+        }
+        self.clusterID = clusterID
+
+        // A member replays old configurations at startup, so only one that has caught up knows the latest.
+        let caughtUpRuns = clusterRuns.filter { !$0[.leaderSeen].isEmpty || !$0[.status].isEmpty }
+        if let configuration = caughtUpRuns.flatMap({ $0[.configuration] }).sortedByTime.last {
+            voterIDs = configuration.memberIDs(in: "voters")
+        } else {
+            voterIDs = stores.last { $0.cluster == clusterID }?.voters ?? []
+        }
+        members = voterIDs.isEmpty ? Self.mentionedMembers(in: evidence) : voterIDs.map(evidence.name(of:)).sorted()
+        membersWithoutLogs = members.filter { lastRuns[$0] == nil }
+
+        // etcd logs the member list at startup, so logs that go back that far mention everyone.
+        let logsIncludeStartup = !lastRuns.isEmpty && lastRuns.values.allSatisfy { !$0[.launched].isEmpty }
+        hasMemberList = !voterIDs.isEmpty || logsIncludeStartup
+
+        // A killed member's log looks healthy to the last line, so also check that its peers can still reach it. Only
+        // current members count as witnesses, because a removed one loses all its connections.
+        let witnesses = clusterRuns.filter { [members] in $0.isRunning && members.contains($0.member) }
+        let healthy = clusterRuns.filter { run in
+            run.hasLeader && !witnesses.contains { $0.hasLostContact(with: run) }
+        }
+        healthyRuns = Dictionary(uniqueKeysWithValues: healthy.map { ($0.member, $0) })
     }
 
-    var isHealthy: Bool { hasMemberList && members.allSatisfy { healthy[$0] != nil } }
+    /// Whether we know all the members, and all of them are healthy.
+    var isHealthy: Bool { hasMemberList && members.allSatisfy { healthyRuns[$0] != nil } }
 
     /// What is missing to compare all members.
     var missingEvidence: [String] {
-        (membersWithoutLogs.isEmpty ? [] : ["logs from \(membersWithoutLogs.asEnglishList)"])
-            + (hasMemberList ? [] : ["the member list"])
+        var missing: [String] = []
+        if !membersWithoutLogs.isEmpty { missing.append("logs from \(membersWithoutLogs.asEnglishList)") }
+        if !hasMemberList { missing.append("the member list") }
+        return missing
+    }
+
+    /// Returns nil if `ids` is empty or there's a tie.
+    private static func mostCommon(of ids: [String]) -> String? {
+        let counts = Dictionary(grouping: ids) { $0 }.mapValues(\.count)
+        let winners = counts.filter { $0.value == counts.values.max() }
+        return winners.count == 1 ? winners.first?.key : nil
+    }
+
+    private static func mentionedMembers(in evidence: Evidence) -> [String] {
+        let removed = evidence[.memberRemoved].map { evidence.name(of: $0.peer) }
+        let peerIDs = [.peerActive, .peerFailed, .leaderSeen, .voteRequested].flatMap { evidence[$0].map(\.peer) }
+        let mentioned = Set(peerIDs).map(evidence.name(of:)) + evidence.members + evidence.peerURLs.keys
+        return Set(mentioned).subtracting(removed + [""]).sorted()
     }
 }
 
 extension ProcessRun {
+    /// etcd's peer health check repeats its last error once after a reconnect. We ignore it for this many seconds.
+    private static let staleProbeSeconds = 5.0
+
     fileprivate var isRunning: Bool { exitError == nil && facts(of: [.stopping, .wasRemoved]).isEmpty }
 
     /// Whether it was running and had a leader when its record ends.
@@ -66,20 +94,32 @@ extension ProcessRun {
         return last.kind == .leaderSeen || (last.kind == .status && !last.lacksLeader)
     }
 
-    /// A member that is cut off misses all others. Its report counts only if the other one has been silent since.
-    fileprivate func hasLost(_ other: ProcessRun) -> Bool {
-        let reports = facts(of: [.peerActive, .peerFailed]).filter { $0.peer == other.id && $0.time >= other.start }
-        guard let since = reports.reversed().prefix(while: { $0.kind == .peerFailed }).last else { return false }
-        // The prober repeats an old error once more after the connection is back.
-        let back = reports.last { $0.kind == .peerActive }?.time ?? 0
-        if since.mentions(["prober", "health check"]), reports[reports.count - 1].time < back + 5 { return false }
-        return hasLeader || other.end < since.time + 1
+    /// Whether this process's log ends with credible reports that `peer` is unreachable.
+    fileprivate func hasLostContact(with peer: ProcessRun) -> Bool {
+        let reports = facts(of: [.peerActive, .peerFailed]).filter { $0.peer == peer.id && $0.time >= peer.start }
+        let trailingFailures = reports.reversed().prefix { $0.kind == .peerFailed }
+        guard let earliest = trailingFailures.last, let latest = trailingFailures.first else { return false }
+
+        let reconnectTime = reports.last { $0.kind == .peerActive }?.time ?? 0
+        let isFromHealthCheck = earliest.mentions(["prober", "health check"])
+        if isFromHealthCheck, latest.time < reconnectTime + Self.staleProbeSeconds { return false }
+
+        // Without a leader, this member may be the partitioned one, to which every peer looks unreachable. In that case
+        // we only believe it if the peer's log had ended by then, give or take a second.
+        return hasLeader || peer.end < earliest.time + 1
+    }
+}
+
+extension Evidence {
+    var lastRunByMember: [String: ProcessRun] {
+        Dictionary(runs.map { ($0.member, $0) }) { _, later in later }
     }
 }
 
 extension Fact {
-    /// The IDs in one list of a configuration. Raft prints them as decimal numbers.
-    func ids(_ list: String) -> [String] {
-        (self[list] ?? "").split(separator: " ").compactMap { UInt64($0) }.map { String($0, radix: 16) }
+    /// Parses a logged configuration's voter or learner list. Raft prints IDs in decimal, and we return them in hex.
+    func memberIDs(in field: String) -> [String] {
+        let decimalIDs = (self[field] ?? "").split(separator: " ")
+        return decimalIDs.compactMap { UInt64($0) }.map { String($0, radix: 16) }
     }
 }

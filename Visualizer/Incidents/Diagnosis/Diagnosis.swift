@@ -27,17 +27,25 @@ package import Evidence
 package final class Diagnosis {
     package enum Outcome { case cause, healthy, cannotTell }
 
+    /// etcd's default election timeout, in seconds. A leader that's blocked for this long can be replaced.
+    static let electionTimeout = 1.0
+    /// The latency at which we consider a request slow, in seconds. etcd already warns at 100 ms, but a shared machine
+    /// exceeds that now and then. At 300 ms it also logs the client's call.
+    static let slowRequestThreshold = 0.3
+
     let evidence: Evidence
     let clusterOverview: ClusterOverview
     /// The most fundamental one first.
     package private(set) var findings: [Finding] = []
-    /// For each member, when it started, lost a leader, campaigned and found a leader.
-    let leadership: [String: [Fact]]
+    /// For each member, when it started, lost a leader, campaigned and found a leader, in time order.
+    let leadershipHistory: [String: [Fact]]
     let leaderlessIntervals: [LeaderlessInterval]
     let elections: [Election]
-    private var explainedSlots: Set<Int> = []
+    /// The Unix timestamps, in whole seconds, that the findings so far account for.
+    private var explainedSeconds: Set<Int> = []
     /// The entries of the catalogue whose lines a finding cites.
     private var reportedEntries: Set<String> = []
+    private lazy var connectionFailuresByPeer = Dictionary(grouping: evidence[.peerFailed]) { self.peer(of: $0) }
 
     package init(_ evidence: Evidence) {
         self.evidence = evidence
@@ -45,82 +53,149 @@ package final class Diagnosis {
         leaderlessIntervals = LeaderlessInterval.all(in: evidence)
         elections = Election.all(in: evidence)
         let changes = evidence[.launched] + evidence[.leaderLost] + evidence[.campaign] + evidence[.leaderSeen]
-        leadership = Dictionary(uniqueKeysWithValues: changes.sortedByTime.grouped { $0.member }.map { ($0, $1) })
-        let checks = [
-            findInjectedFaults, findLastCopy, findCopiedDirectory, findDemotedVoters, findDivergedData,
-            findBadCertificates, findFailedStarts, findClusterIDMismatch, findSeveralClusters, findRestore,
-            findFullDatabase,
-            findRejectedMemberAdd, findLaggingLearner, findClockDrift, findStatedCauses, findLostQuorum,
-            findKilledProcesses, findTracedFaults, findSlowWatchers, findLeakedLeases, findSlowDisks,
-            findBlockingMaintenance,
-            findHeavyRequests, findStalledLeaders, findIsolatedMembers, findSlowNetwork,
-            findLeaderChanges, findExpiredLeases, findUnreachableMembers, findHints, findFailingElections,
-            findStuckMembers, findSymptoms, findUnexplainedOutages,
-        ]
-        for check in checks { check() }
+        leadershipHistory = Dictionary(grouping: changes.sortedByTime) { $0.member }
+        runChecks()
+    }
+
+    /// Runs the checks from causes to symptoms. The order matters, because each sees the findings of those before it.
+    private func runChecks() {
+        findInjectedFaults()
+        findLastCopy()
+
+        // Problems with a member's data, identity or configuration.
+        findCopiedDirectory()
+        findDemotedVoters()
+        findDivergedData()
+        findBadCertificates()
+        findFailedStarts()
+        findClusterIDMismatch()
+        findSeveralClusters()
+        findRestore()
+        findFullDatabase()
+        findRejectedMemberAdd()
+        findLaggingLearner()
+        findClockDrift()
+        findStatedCauses()
+
+        // Members that went down, and faults that a trace recorded.
+        findLostQuorum()
+        findKilledProcesses()
+        findTracedFaults()
+
+        // Load and latency.
+        findSlowWatchers()
+        findLeakedLeases()
+        findSlowDisks()
+        findBlockingMaintenance()
+        findHeavyRequests()
+        findStalledLeaders()
+
+        // Lost contact, which most of the faults above can also cause.
+        findIsolatedMembers()
+        findSlowNetwork()
+        findLeaderChanges()
+        findExpiredLeases()
+        findUnreachableMembers()
+
+        // Fallbacks, for when we haven't found a cause.
+        findHints()
+        findFailingElections()
+        findStuckMembers()
+        findSymptoms()
+        findUnexplainedOutages()
     }
 
     package var outcome: Outcome {
         if findings.contains(where: \.isCause) { return .cause }
-        let isQuiet =
-            findings.isEmpty && clusterOverview.isHealthy && evidence.areTracesComplete != false
-            && !unexplainedWarnings.contains { $0.isSevere && $0.entry == nil }
-        return isQuiet ? .healthy : .cannotTell
+        guard findings.isEmpty, clusterOverview.isHealthy, !hasIncompleteTraces else { return .cannotTell }
+        let hasUnknownErrors = unexplainedWarnings.contains { $0.isSevere && $0.entry == nil }
+        return hasUnknownErrors ? .cannotTell : .healthy
     }
 
-    /// The consequences of an event follow within this many seconds: an election takes up to 2, and a request gives up
-    /// after 7.
-    private static let aftermath = 10.0
 
     func report(_ finding: Finding) {
         var finding = finding
-        let unseen = finding.members.filter { name in
-            clusterOverview.membersWithoutLogs.contains(name) && !evidence.stores.contains { $0.member == name }
+
+        // Blaming a member without having seen its logs or its data lowers our confidence.
+        let unseenMembers = finding.members.filter { member in
+            clusterOverview.membersWithoutLogs.contains(member) && !evidence.stores.contains { $0.member == member }
         }
-        if finding.missingEvidence.isEmpty, !unseen.isEmpty {
-            finding.missingEvidence = ["logs from \(unseen.asEnglishList)"]
+        if finding.missingEvidence.isEmpty, !unseenMembers.isEmpty {
+            finding.missingEvidence = ["logs from \(unseenMembers.asEnglishList)"]
         }
-        if !clusterOverview.missingEvidence.isEmpty || finding.confidence == .possible
-            || evidence.areTracesComplete == false
-        {
-            finding.notAtFault = ""
+
+        // Only rule out other suspects if we've seen the whole cluster and are fairly sure of the cause.
+        let hasPartialView = !clusterOverview.missingEvidence.isEmpty || hasIncompleteTraces
+        if hasPartialView || finding.confidence == .possible { finding.notAtFault = "" }
+
+        addOrMerge(finding)
+        markExplained(by: finding)
+    }
+
+    private func addOrMerge(_ finding: Finding) {
+        for index in findings.indices {
+            if let merged = findings[index].merged(with: finding) {
+                findings[index] = merged
+                return
+            }
         }
-        if let index = findings.firstIndex(where: { $0.merged(with: finding) != nil }) {
-            findings[index] = findings[index].merged(with: finding) ?? finding
-        } else {
-            findings.append(finding)
-        }
+        findings.append(finding)
+    }
+
+    /// Marks the finding's messages, and the time around the facts it cites, so that later checks skip them.
+    private func markExplained(by finding: Finding) {
         reportedEntries.formUnion(finding.citations.joined().compactMap { $0.entry?.name })
         if let entry = finding.entry { reportedEntries.insert(entry.name) }
-        for burst in finding.citations.flatMap({ $0.bursts(gap: Self.aftermath) }) {
+
+        // Consequences trail a fault: an election takes up to 2 seconds, and a request times out after 7. Wider margins
+        // would risk hiding a second, unrelated fault.
+        let secondsAfter = 10.0
+        let secondsBefore = 2.0
+        // A log line can claim any duration, so we cap it to bound the size of the set.
+        let maxDuration = 3600.0
+
+        for burst in finding.citations.flatMap({ $0.bursts(gap: secondsAfter) }) {
             guard let first = burst.first, let last = burst.last, first.time > 0 else { continue }
-            let start = first.time - min(first.seconds, 3600) - 2
-            explainedSlots.formUnion(stride(from: Int(start), through: Int(last.time + Self.aftermath), by: 1))
+            let start = first.time - min(first.seconds, maxDuration) - secondsBefore
+            explainedSeconds.formUnion(stride(from: Int(start), through: Int(last.time + secondsAfter), by: 1))
         }
     }
 
-    /// Whether this fact happened during or just after something that is already reported.
-    func isExplained(_ fact: Fact) -> Bool { explainedSlots.contains(Int(fact.time)) }
+    // MARK: - What's already accounted for
+
+    /// Whether this fact happened around the time of something that's already been reported.
+    func isExplained(_ fact: Fact) -> Bool { explainedSeconds.contains(Int(fact.time)) }
     func isReported(_ entry: KnownMessage) -> Bool { reportedEntries.contains(entry.name) }
     func isBlamed(_ member: String) -> Bool { findings.contains { $0.members.contains(member) } }
     func unexplained(_ facts: [Fact]) -> [Fact] { facts.filter { !isExplained($0) } }
 
     /// Whether an operator stopped, started or removed a member, or moved the leadership, just before this time.
     func isPlanned(_ time: Double) -> Bool {
-        // Five seconds cover a failed transfer and the election after it.
-        let near = { (kind: Fact.Kind) in self.evidence[kind].between(time - 5, time + 1) }
+        // Looking back five seconds covers a failed transfer and the election after it.
+        func nearbyFacts(_ kind: Fact.Kind) -> [Fact] { evidence[kind].between(time - 5, time + 1) }
+
+        let operations: [Fact.Kind] = [.stopping, .launched, .raftStarted, .transfer, .memberRemoved]
+        if operations.contains(where: { !nearbyFacts($0).isEmpty }) { return true }
+
         // A member that is shutting down no longer knows its peers, and rejects them with this error.
-        return [.stopping, .launched, .raftStarted, .transfer, .memberRemoved].contains { !near($0).isEmpty }
-            || !near(.peerFailed).mentioning("failed to find local node").isEmpty
+        return !nearbyFacts(.peerFailed).mentioning("failed to find local node").isEmpty
     }
+
+    // MARK: - Looking up evidence
+
+    // Both are false if the evidence has no traces at all.
+    var hasCompleteTraces: Bool { evidence.areTracesComplete == true }
+    var hasIncompleteTraces: Bool { evidence.areTracesComplete == false }
 
     func peer(of fact: Fact) -> String { evidence.name(of: fact.peer) }
 
-    /// The reports of other members that they could not reach this one.
-    func connectionFailures(toReach member: String) -> [Fact] { unreachable[member] ?? [] }
+    /// The lines in which other members report that they couldn't reach this one.
+    func connectionFailures(toReach member: String) -> [Fact] { connectionFailuresByPeer[member] ?? [] }
 
-    private lazy var unreachable = Dictionary(
-        uniqueKeysWithValues: evidence[.peerFailed].grouped { self.peer(of: $0) }.map { ($0, $1) })
+    /// The data directories whose databases could be read in full. Excludes snapshots.
+    var intactDataDirectories: [StoredData] {
+        evidence.stores.filter { !$0.isSnapshot && $0.databaseCorruption == nil }
+    }
 
     /// Each member's latest /metrics scrape.
     var newestMetrics: [MetricsScrape] {
@@ -129,8 +204,8 @@ package final class Diagnosis {
 
     /// How much a member's counters grew between its first and last scrapes, or since it started.
     func recentMetrics(of member: String) -> MetricsScrape? {
-        let pages = evidence.metrics.filter { $0.member == member }
-        return pages.last?.since(pages[0])
+        let scrapes = evidence.metrics.filter { $0.member == member }
+        return scrapes.last?.since(scrapes[0])
     }
 
     /// The flag that sends a command of etcdctl to this member.
@@ -145,7 +220,9 @@ package final class Diagnosis {
             return evidence.clientURLs.values.sorted().joined(separator: ",")
         }
         let urls = clusterOverview.members.compactMap { evidence.clientURLs[$0] }
-        return clusterOverview.hasMemberList && !urls.isEmpty && urls.count == clusterOverview.members.count
-            ? urls.joined(separator: ",") : nil
+        guard clusterOverview.hasMemberList, !urls.isEmpty, urls.count == clusterOverview.members.count else {
+            return nil
+        }
+        return urls.joined(separator: ",")
     }
 }

@@ -12,7 +12,6 @@
 
 import Catalogue
 import Evidence
-import GoText
 
 /// One step of what to do about a finding.
 enum Advice {
@@ -37,7 +36,25 @@ package struct Finding {
         case symptom(String)
     }
 
-    enum Confidence: Int { case certain, likely, possible }
+    enum Confidence: Int {
+        case certain, likely, possible
+
+        fileprivate var lowered: Confidence { self == .certain ? .likely : .possible }
+    }
+
+    /// Identifies a fault that has no catalogue entry and can be reported more than once. Equal faults are merged.
+    enum Fault: Equatable {
+        case slowDisk, unreachable, applyBacklog, tracedStall, tracedPartition
+        case copiedDirectory(owner: String)
+        case killed(isOutOfMemory: Bool, recoveredMember: String?)
+        case cpuStarvation(ofLeader: Bool, mayBeDisk: Bool)
+        case pause(roundedDuration: String)
+        case partition(ofLeader: Bool, forcedElection: Bool)
+        case flappingLink(forcedElection: Bool)
+    }
+
+    /// Merging stops adding citations at this count, because a thousand clients can have the same fault.
+    private static let maxMergedCitations = 8
 
     let title: String
     /// The members that have the fault.
@@ -57,88 +74,93 @@ package struct Finding {
     let remedy: Remedy?
     /// The entry of the catalogue that describes this fault, if there is one.
     let entry: KnownMessage?
+    private let fault: Fault?
     /// The titles of the findings that were joined to this one.
     private(set) var mergedTitles: [String] = []
 
     init(
-        _ title: String, about members: [String] = [], story: String, innocent: String = "", clues: [[Fact]],
-        _ basis: Basis, against: [Fact] = [], missing: [String] = [], steps: [Advice] = [], remedy: Remedy? = nil,
-        entry: KnownMessage? = nil
+        _ title: String, about members: [String] = [], explanation: String, notAtFault: String = "",
+        citations: [[Fact]], basis: Basis, counterevidence: [Fact] = [], missingEvidence: [String] = [],
+        steps: [Advice] = [], remedy: Remedy? = nil, entry: KnownMessage? = nil, fault: Fault? = nil
     ) {
-        // The member of a paste has no name.
-        self.title =
-            title.hasPrefix(ProcessRun.unnamedMember) ? title.prefix(1).uppercased() + title.dropFirst() : title
+        // A real member name keeps its case at the start of a title, but our stand-in for a name is ordinary English.
+        let needsCapital = title.hasPrefix(ProcessRun.unnamedMember)
+        self.title = needsCapital ? title.prefix(1).uppercased() + title.dropFirst() : title
         self.members = members
-        self.explanation = story
-        self.notAtFault = innocent
-        self.citations = clues.filter { !$0.isEmpty }
+        self.explanation = explanation
+        self.notAtFault = notAtFault
+        self.citations = citations.filter { !$0.isEmpty }
         self.basis = basis
-        self.counterevidence = against
-        self.missingEvidence = missing
+        self.counterevidence = counterevidence
+        self.missingEvidence = missingEvidence
         self.steps = steps
         self.remedy = remedy
         self.entry = entry
+        self.fault = fault
     }
 
-    /// What is wrong, without who has it.
-    private var fault: String {
-        entry?.name ?? title.split(separator: " ").filter { !members.contains(String($0)) }.joined(separator: " ")
-    }
+    // MARK: - Confidence
 
-    /// Both as one finding, in the words of the one that says more. Nil if they have different faults.
-    func merged(with other: Finding) -> Finding? {
-        let isOrigin = entry?.rootCauses.contains(other.fault) == true
-        guard fault == other.fault || isOrigin || other.entry?.rootCauses.contains(fault) == true else { return nil }
-        let isSurer = fault == other.fault && other.confidence.rawValue < confidence.rawValue && !other.members.isEmpty
-        var (main, sign) = isOrigin || isSurer ? (other, self) : (self, other)
-        main.members += sign.members.filter { !main.members.contains($0) }
-        main.mergedTitles += ([sign.title] + sign.mergedTitles).filter {
-            $0 != main.title && !main.mergedTitles.contains($0)
+    var isCause: Bool {
+        switch basis {
+        case .stated, .inferred: true
+        case .symptom: false
         }
-        // A thousand clients can have the same fault.
-        if main.citations.count < 8 { main.citations += sign.citations.prefix(1) }
-        return main
     }
-
-    var isCause: Bool { if case .symptom = basis { false } else { true } }
 
     var confidence: Confidence {
-        let start = if case .stated = basis { 0 } else { isCause ? 1 : 2 }
-        return Confidence(rawValue: start + (missingEvidence.isEmpty ? 0 : 1) + (counterevidence.isEmpty ? 0 : 1))
-            ?? .possible
+        var confidence: Confidence =
+            switch basis {
+            case .stated: .certain
+            case .inferred: .likely
+            case .symptom: .possible
+            }
+        if !missingEvidence.isEmpty { confidence = confidence.lowered }
+        if !counterevidence.isEmpty { confidence = confidence.lowered }
+        return confidence
     }
 
-    var reason: String {
+    var confidenceReason: String {
         switch basis {
         case .stated(let reason), .inferred(let reason), .symptom(let reason): reason
         }
+    }
+
+    // MARK: - Merging
+
+    /// Combines two findings, keeping the text of the more informative one. Returns nil if they're unrelated.
+    func merged(with other: Finding) -> Finding? {
+        if isConsequence(of: other) { return other.absorbing(self) }
+        if hasSameFault(as: other) {
+            let isOtherBetter = other.confidence.rawValue < confidence.rawValue && !other.members.isEmpty
+            return isOtherBetter ? other.absorbing(self) : absorbing(other)
+        }
+        return other.isConsequence(of: self) ? absorbing(other) : nil
+    }
+
+    /// Whether the catalogue lists the other finding's entry as a root cause of this one's.
+    private func isConsequence(of other: Finding) -> Bool {
+        guard let entry, let otherEntry = other.entry else { return false }
+        return entry.rootCauses.contains(otherEntry.name)
+    }
+
+    private func hasSameFault(as other: Finding) -> Bool {
+        if let entry { return entry.name == other.entry?.name }
+        return fault != nil && fault == other.fault && isAboutUnnamedMember == other.isAboutUnnamedMember
+    }
+
+    private var isAboutUnnamedMember: Bool { members.contains(ProcessRun.unnamedMember) }
+
+    /// Returns this finding with the other's members, titles and first citation added.
+    private func absorbing(_ other: Finding) -> Finding {
+        var result = self
+        result.members += other.members.filter { !members.contains($0) }
+        let otherTitles = [other.title] + other.mergedTitles
+        result.mergedTitles += otherTitles.filter { $0 != title && !mergedTitles.contains($0) }
+        if citations.count < Self.maxMergedCitations { result.citations += other.citations.prefix(1) }
+        return result
     }
 }
 
 /// An optional fact as a group of clues.
 func citation(_ fact: Fact?) -> [Fact] { fact.map { [$0] } ?? [] }
-
-func pluralized(_ count: Int, _ noun: String) -> String { "\(count) \(noun)\(count == 1 ? "" : "s")" }
-
-extension Fact {
-    /// When the operation or interval that it reports began.
-    var start: Double { time - seconds }
-    var timeOfDay: String { time > 0 ? Timestamp(seconds: time).timeOfDay : "an unknown time" }
-}
-
-extension Double {
-    /// A number of seconds, such as `320 ms` or `2.5 s`.
-    var asDuration: String {
-        let tenths = Int((self * 10).rounded())
-        return self < 1 ? "\(Int(self * 1000)) ms" : self < 20 ? "\(tenths / 10).\(tenths % 10) s" : "\(tenths / 10) s"
-    }
-}
-
-extension Int {
-    var asSize: String { GoText.size(Int64(Swift.max(0, self))) }
-}
-
-extension [String] {
-    /// Such as `a, b and c`.
-    var asEnglishList: String { count < 2 ? joined() : dropLast().joined(separator: ", ") + " and " + self[count - 1] }
-}

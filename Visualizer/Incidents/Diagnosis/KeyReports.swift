@@ -8,124 +8,176 @@
 
 import Evidence
 
+// MARK: - Matching revisions to requests
+
+extension StoredData {
+    /// Maps each revision of `key` to the request that caused it, if the WAL still has that request.
+    func requestsByRevision(ofKey key: String) -> [Int: Request] {
+        let keyChanges = changes.filter { $0.key == key }
+        var matches: [Int: Request] = [:]
+
+        // The database and the WAL discard old history independently, but they line up at the last applied entry. So we
+        // match puts backward from there, using each request at most once.
+        var candidates = requests.prefix { $0.index <= applied }
+        for put in keyChanges.reversed() where put.value != nil {
+            guard let position = candidates.lastIndex(where: { $0.writes(put) }) else { continue }
+            matches[put.revision] = candidates[position]
+            candidates = candidates[..<position]
+        }
+
+        // A deletion came from the first request after the preceding put that would have removed the key.
+        for (put, deletion) in zip(keyChanges, keyChanges.dropFirst()) where deletion.value == nil {
+            let putIndex = matches[put.revision]?.index ?? 0
+            matches[deletion.revision] = requests.first { $0.index > putIndex && $0.deletes(put) }
+        }
+        return matches
+    }
+}
+
+extension StoredData.Request {
+    fileprivate func writes(_ change: StoredData.Change) -> Bool {
+        effects.contains { effect in
+            guard case .put(let key, let value) = effect else { return false }
+            return key == change.key && value == change.value
+        }
+    }
+
+    fileprivate func deletes(_ put: StoredData.Change) -> Bool {
+        effects.contains { effect in
+            switch effect {
+            case .put: return false
+            case .revoke(let lease): return lease == put.lease
+            case .delete(let start, let end):
+                // In etcd's API, an empty range end means a single key, and a zero byte means no upper bound.
+                if end.isEmpty { return start == put.key }
+                return put.key >= start && (end == "\0" || put.key < end)
+            }
+        }
+    }
+}
+
 extension Diagnosis {
-    /// The entry of the log that explains each revision of a key, if the log still has it.
-    func requests(behind key: String, in store: StoredData) -> [Int: StoredData.Request] {
-        let changes = store.changes.filter { $0.key == key }
-        var found: [Int: StoredData.Request] = [:]
-        // Both files have lost their beginning, so puts are matched from the end.
-        var earlier = store.requests.prefix { $0.index <= store.applied }
-        for change in changes.reversed() where change.value != nil {
-            let index = earlier.lastIndex { request in
-                request.effects.contains { if case .put(key, change.value) = $0 { true } else { false } }
-            }
-            guard let index else { continue }
-            found[change.revision] = earlier[index]
-            earlier = earlier[..<index]
-        }
-        for (put, deletion) in zip(changes, changes.dropFirst()) where deletion.value == nil {
-            found[deletion.revision] = store.requests.first { request in
-                request.index > found[put.revision]?.index ?? 0 && request.effects.contains { deletes(put, $0) }
-            }
-        }
-        return found
-    }
+    // MARK: - One key
 
-    private func deletes(_ put: StoredData.Change, _ effect: StoredData.Request.Effect) -> Bool {
-        switch effect {
-        case .put: false
-        case .revoke(let lease): lease == put.lease
-        case .delete(let start, let end):
-            end.isEmpty ? start == put.key : put.key >= start && (end == "\0" || put.key < end)
-        }
-    }
-
+    /// Lists the changes to `key`, based on the most recent database that has it and on any logs that mention it.
     package func keyReport(ofKey key: String) -> IncidentReport {
-        var page = IncidentReport()
-        let traced = evidence[.keyChanged].filter { $0["key"] == key }
-        let store = evidence.stores.filter { $0.changes.contains { $0.key == key } }.max { $0.revision < $1.revision }
-        page.heading("THE KEY \(key)")
+        let tracedChanges = evidence[.keyChanged].filter { $0["key"] == key }
+        let storesWithKey = evidence.stores.filter { store in store.changes.contains { $0.key == key } }
+        let store = storesWithKey.max { $0.revision < $1.revision }
+
+        var report = IncidentReport()
+        report.heading("THE KEY \(key)")
+        var timedChanges = loggedWrites(toKey: key)
         if let store {
-            let changes = store.changes.filter { $0.key == key }
-            let requests = requests(behind: key, in: store)
-            let state = changes[changes.count - 1].value == nil ? "no longer exists" : "exists"
-            page.paragraph("At revision \(store.revision) of \(store.file), it \(state).")
-            for (before, change) in zip([nil] + changes, changes) {
-                let verb =
-                    change.value == nil
-                    ? "deleted"
-                    : before?.value != nil ? "changed" : change.revision > store.compacted ? "created" : "written"
-                let size = change.value == nil ? "" : ", \((change.bytes - key.utf8.count).asSize)"
-                let time = traced.first { $0.number("revision") == change.revision }.map { " at \($0.timeOfDay)" } ?? ""
-                page.item(
-                    "revision \(change.revision): "
-                        + "\(verb)\(time)\(size)\(change.lease.map { ", with lease \($0)" } ?? "")",
-                    requests[change.revision].map(describe) ?? "")
-            }
+            addRevisions(ofKey: key, in: store, tracedChanges: tracedChanges, to: &report)
+        } else {
+            // Every member traces the same change, so keep one per revision.
+            let distinctChanges = tracedChanges.grouped { $0["revision"] }.map { $0.facts[0] }
+            timedChanges = distinctChanges + timedChanges
+            if timedChanges.isEmpty { report.paragraph("No source shows a change to this key.") }
         }
-        let mentions = (evidence[.slowRequest] + evidence[.slowCall]).mentioning("key:\\\"\(key)\\\"").mentioning(
-            "put:", "delete_range:", "KV/Put", "KV/Txn", "KV/Delete")
-        let typed = evidence[.command].filter {
+
+        if !timedChanges.isEmpty { report.heading("TIMESTAMPED CHANGES") }
+        for fact in timedChanges.sortedByTime { report.cite([fact]) }
+
+        report.heading("NOT SEEN")
+        if let store {
+            report.paragraph(
+                "A data directory doesn't record timestamps or client addresses, and it records users only when "
+                    + "authentication is enabled.")
+            if store.compacted > 0 {
+                report.paragraph("The changes before revision \(store.compacted) were compacted.")
+            }
+        } else {
+            report.paragraph(
+                "None of the sources is a database with this key, and server logs mention only slow requests.")
+        }
+        for error in evidence.sourceErrors { report.paragraph(error) }
+        return report
+    }
+
+    /// The slow request warnings and shell commands that wrote or deleted `key`.
+    private func loggedWrites(toKey key: String) -> [Fact] {
+        let slowRequests = (evidence[.slowRequest] + evidence[.slowCall]).mentioning("key:\\\"\(key)\\\"")
+        let slowWrites = slowRequests.mentioning("put:", "delete_range:", "KV/Put", "KV/Txn", "KV/Delete")
+        let commands = evidence[.command].filter {
             $0.message.split(separator: " ").contains(key[...]) && $0.mentions([" put ", " del "])
         }
-        let others = (store == nil ? traced.grouped { $0["revision"] }.map { $0.facts[0] } : []) + mentions + typed
-        if store == nil, others.isEmpty { page.paragraph("No source shows a change to this key.") }
-        if !others.isEmpty { page.heading("TIMESTAMPED CHANGES") }
-        for fact in others.sortedByTime { page.cite([fact]) }
-        page.heading("NOT SEEN")
-        page.paragraph(
-            store == nil
-                ? "None of the sources is a database with this key, and server logs mention only slow requests."
-                : "A data directory doesn't record timestamps or client addresses, and it records users only when "
-                    + "authentication is enabled."
-        )
-        if let store, store.compacted > 0 {
-            page.paragraph("The changes before revision \(store.compacted) were compacted.")
+        return slowWrites + commands
+    }
+
+    private func addRevisions(
+        ofKey key: String, in store: StoredData, tracedChanges: [Fact], to report: inout IncidentReport
+    ) {
+        let changes = store.changes.filter { $0.key == key }
+        let requests = store.requestsByRevision(ofKey: key)
+        let state = changes[changes.count - 1].value == nil ? "no longer exists" : "exists"
+        report.paragraph("At revision \(store.revision) of \(store.file), it \(state).")
+
+        for (previous, change) in zip([nil] + changes, changes) {
+            var line = "revision \(change.revision): \(verb(for: change, after: previous, in: store))"
+            if let traced = tracedChanges.first(where: { $0.number("revision") == change.revision }) {
+                line += " at \(traced.timeOfDay)"
+            }
+            if change.value != nil { line += ", \((change.bytes - key.utf8.count).asSize)" }
+            if let lease = change.lease { line += ", with lease \(lease)" }
+            report.item(line, details: requests[change.revision].map(describe) ?? "")
         }
-        for problem in evidence.sourceErrors { page.paragraph(problem) }
-        return page
+    }
+
+    private func verb(for change: StoredData.Change, after previous: StoredData.Change?, in store: StoredData) -> String
+    {
+        if change.value == nil { return "deleted" }
+        if previous?.value != nil { return "changed" }
+
+        // If compaction may have discarded an earlier revision, we can't tell whether this one created the key.
+        return change.revision > store.compacted ? "created" : "written"
     }
 
     private func describe(_ request: StoredData.Request) -> String {
+        var description = "entry \(request.index) of term \(request.term): \(request.summary)"
+        if !request.user.isEmpty { description += ", by user \(request.user)" }
+
         let receiver = evidence.members.first { evidence.id(of: $0)?.hasSuffix(request.receiver) == true }
-        return "entry \(request.index) of term \(request.term): \(request.summary)"
-            + (request.user.isEmpty ? "" : ", by user \(request.user)")
-            + (receiver.map { ", through \($0)" } ?? "")
+        if let receiver { description += ", through \(receiver)" }
+        return description
     }
+
+    // MARK: - Two snapshots
 
     /// Nil unless the sources are two intact snapshots and nothing else.
     package var snapshotDiff: IncidentReport? {
-        guard evidence.runs.isEmpty, evidence.metrics.isEmpty, evidence.warnings.isEmpty, evidence.stores.count == 2,
-            evidence.stores.allSatisfy({ $0.isSnapshot && $0.databaseCorruption == nil })
-        else { return nil }
+        let hasOnlyStores = evidence.runs.isEmpty && evidence.metrics.isEmpty && evidence.warnings.isEmpty
+        let areIntactSnapshots = evidence.stores.allSatisfy { $0.isSnapshot && $0.databaseCorruption == nil }
+        guard hasOnlyStores, areIntactSnapshots, evidence.stores.count == 2 else { return nil }
+
         let old = evidence.stores[0]
         let new = evidence.stores[1]
-        let before = old.liveKeys
-        let after = new.liveKeys
-        let groups = [
-            ("ONLY IN \(new.file)", after.values.filter { before[$0.key] == nil }),
-            ("ONLY IN \(old.file)", before.values.filter { after[$0.key] == nil }),
-            ("CHANGED", after.values.filter { before[$0.key] != nil && before[$0.key]?.value != $0.value }),
-        ]
-        var page = IncidentReport()
-        page.heading("THE DIFFERENCE")
-        page.paragraph(
-            "\(old.file) has \(pluralized(before.count, "key")) at revision \(old.revision), and \(new.file) has "
-                + "\(after.count) at revision \(new.revision): \(groups[0].1.count) added, \(groups[1].1.count) "
-                + "deleted, \(groups[2].1.count) changed."
-        )
-        if let fork = firstDifference(old, new) {
-            page.paragraph(
+        let oldKeys = old.liveKeys
+        let newKeys = new.liveKeys
+        let added = newKeys.values.filter { oldKeys[$0.key] == nil }
+        let deleted = oldKeys.values.filter { newKeys[$0.key] == nil }
+        let changed = newKeys.values.filter { oldKeys[$0.key] != nil && oldKeys[$0.key]?.value != $0.value }
+
+        var report = IncidentReport()
+        report.heading("THE DIFFERENCE")
+        report.paragraph(
+            "\(old.file) has \(pluralized(oldKeys.count, "key")) at revision \(old.revision), and \(new.file) has "
+                + "\(newKeys.count) at revision \(new.revision): \(added.count) added, \(deleted.count) "
+                + "deleted, \(changed.count) changed.")
+        if let fork = old.firstDifference(from: new) {
+            report.paragraph(
                 "Their histories diverge at revision \(fork.revision), so either they come from different clusters or "
-                    + "one was restored."
-            )
+                    + "one was restored.")
         }
-        for (title, changes) in groups where !changes.isEmpty {
-            page.heading(title)
+
+        let sections = [("ONLY IN \(new.file)", added), ("ONLY IN \(old.file)", deleted), ("CHANGED", changed)]
+        for (heading, changes) in sections where !changes.isEmpty {
+            report.heading(heading)
             for change in changes.sorted(by: { $0.key < $1.key }) {
-                page.item("\(change.key), revision \(change.revision)", "")
+                report.item("\(change.key), revision \(change.revision)")
             }
         }
-        return page
+        return report
     }
 }

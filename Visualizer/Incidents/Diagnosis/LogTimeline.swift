@@ -14,55 +14,60 @@ import Identifiers
 import Trace
 package import TraceModel
 
-/// Log lines can carry any date, but moments must fit in 64 bits.
-private func moment(_ seconds: Double) -> Int64 { Int64(min(max(0, seconds), 4e9) * 1e9) }
+/// Converts seconds since 1970 to a timeline moment in nanoseconds. Logs can contain any date, so we clamp it to fit.
+private func moment(_ seconds: Double) -> Int64 {
+    let maxSeconds = 4e9
+    return Int64(min(max(0, seconds), maxSeconds) * 1e9)
+}
+
+/// A member entering a new state, at a time in seconds since 1970.
+private struct StateChange {
+    let time: Double
+    let member: MemberID
+    let state: MemberState
+}
 
 extension Evidence {
-    private var timedRuns: [ProcessRun] { runs.filter { $0.start > 0 } }
+    private static let nanosecondsPerDay: Int64 = 86_400_000_000_000
+    /// Connection losses that are at most this many seconds apart share one flag on the timeline.
+    private static let flagMergeSeconds = 2.0
+    /// How many seconds after a shutdown begins we still attribute closed connections to it.
+    private static let shutdownSeconds = 10.0
+    /// How many seconds apart two members can log the same election before we distrust their clocks.
+    private static let maxClockSkew = 0.5
+
+    /// Whether any log has timestamps to draw a timeline from.
     package var hasTimeline: Bool { !timedRuns.isEmpty }
+    private var timedRuns: [ProcessRun] { runs.filter { $0.start > 0 } }
 
-    /// Includes leaders that only appear in other members' logs.
-    private var laneNames: [String] {
-        Set(members + self[.leaderSeen].map { name(of: $0.peer) }).subtracting([""]).sorted()
-    }
-
-    /// Connections also close when either end shuts down, which is no sign of trouble.
-    private var lostContacts: [Fact] {
-        let departures = (self[.stopping] + self[.wasRemoved]).sortedByTime
-        return self[.peerFailed].filter { fact in
-            !departures.between(fact.time - 10, fact.time + 1).contains {
-                [fact.member, name(of: fact.peer)].contains($0.member)
-            }
-        }
-    }
-
-    /// Whether every member logged some election at the same time as its first witness did.
-    private var doClocksAgree: Bool {
-        let elections = self[.leaderSeen].grouped { $0["term"] }.map(\.facts).filter { $0.members.count > 1 }
-        let punctual = elections.flatMap { $0.between($0[0].time, $0[0].time + 0.5) }
-        return punctual.members == self[.leaderSeen].members
-    }
-
-    /// Covers all logs, unless `window` limits it to these seconds since 1970.
+    /// Builds a timeline that covers all the logs, or only `window` (in seconds since 1970).
     package func timeline(_ filter: Filter, window: ClosedRange<Double>? = nil) throws(DiagramError) -> Timeline {
-        let ids = Dictionary(
-            uniqueKeysWithValues: laneNames.enumerated().map { ($1, MemberID(rawValue: UInt64($0 + 1))) })
+        // The logs may not have the members' real IDs, so we number them ourselves.
+        var ids: [String: MemberID] = [:]
+        var names: [MemberID: String] = [:]
+        for (index, name) in laneNames.enumerated() {
+            let id = MemberID(rawValue: UInt64(index + 1))
+            ids[name] = id
+            names[id] = name
+        }
+
         let start = window?.lowerBound ?? timedRuns.map(\.start).min() ?? 0
         let end = window?.upperBound ?? timedRuns.map(\.end).max() ?? 0
-        let day: Int64 = 86_400_000_000_000
-        var timeline = try Timeline(
-            start > 0 ? phases(ids, from: start, to: end) : [],
-            MemberNames(Dictionary(uniqueKeysWithValues: ids.map { ($1, $0) })),
-            filter, midnight: moment(start) / day * day)
-        for (peer, losses) in lostContacts.mentioning("became inactive").grouped(by: { name(of: $0.peer) })
-        where ids[peer] != nil {
-            for burst in losses.bursts(gap: 2) {
-                timeline.addFlag(
-                    "\(burst.members.joined(separator: ", ")) lost contact with \(peer)", at: moment(burst[0].time))
+        let hasTimestamps = start > 0
+        let phases = hasTimestamps ? phases(from: start, to: end, ids: ids) : []
+        let midnight = moment(start) / Self.nanosecondsPerDay * Self.nanosecondsPerDay
+        var timeline = try Timeline(phases, MemberNames(names), filter, midnight: midnight)
+
+        let lossesByPeer = unexpectedDisconnects.mentioning("became inactive").grouped { name(of: $0.peer) }
+        for (peer, losses) in lossesByPeer where ids[peer] != nil {
+            for burst in losses.bursts(gap: Self.flagMergeSeconds) {
+                let witnesses = burst.members.joined(separator: ", ")
+                timeline.addFlag("\(witnesses) lost contact with \(peer)", at: moment(burst[0].time))
             }
         }
+
         timeline.footnotes = [
-            start > 0
+            hasTimestamps
                 ? "Times are in UTC if the logs have a time zone, starting on \(Timestamp(seconds: start).day)."
                 : "The sources have no timestamps.",
             "Logs don't show requests, leases or keys, and can't tell a crash from a pause or a partition. "
@@ -72,57 +77,114 @@ extension Evidence {
         return timeline
     }
 
-    private func phases(_ ids: [String: MemberID], from start: Double, to end: Double) -> [Interval<Phase>] {
-        let lostContacts = lostContacts
-        let doClocksAgree = doClocksAgree
-        let changes = timedRuns.flatMap { run in
-            states(of: run, ids, lostContacts).map { (time: $0, member: ids[run.member] ?? .none, state: $1) }
+    /// The members that get a lane, including leaders that only appear in other members' logs.
+    private var laneNames: [String] {
+        Set(members + self[.leaderSeen].map { name(of: $0.peer) }).subtracting([""]).sorted()
+    }
+
+    /// The peer connection failures, except those around the time that either end shut down.
+    private var unexpectedDisconnects: [Fact] {
+        let shutdowns = (self[.stopping] + self[.wasRemoved]).sortedByTime
+        return self[.peerFailed].filter { failure in
+            let nearbyShutdowns = shutdowns.between(failure.time - Self.shutdownSeconds, failure.time + 1)
+            return !nearbyShutdowns.contains { $0.member == failure.member || $0.member == name(of: failure.peer) }
         }
-        let silent = Set(ids.values).subtracting(changes.map(\.member))
+    }
+
+    /// Whether every member that saw a leader logged some election at about the same time as its first witness.
+    private var doClocksAgree: Bool {
+        let reportsByTerm = self[.leaderSeen].grouped { $0["term"] }.map(\.facts)
+        let sharedElections = reportsByTerm.filter { $0.members.count > 1 }
+        let timelyReports = sharedElections.flatMap { reports in
+            reports.between(reports[0].time, reports[0].time + Self.maxClockSkew)
+        }
+        return timelyReports.members == self[.leaderSeen].members
+    }
+
+    /// Divides the time from `start` to `end` into phases: intervals in which no member's state changes.
+    private func phases(from start: Double, to end: Double, ids: [String: MemberID]) -> [Interval<Phase>] {
+        let disconnects = unexpectedDisconnects
+        let doClocksAgree = doClocksAgree
+        let changes = timedRuns.flatMap { stateChanges(of: $0, ids: ids, disconnects: disconnects) }
+        let membersWithoutLogs = Set(ids.values).subtracting(changes.map(\.member))
+
         var current = Phase()
         for member in ids.values { current.members[member] = MemberState(.unknown) }
         var phases = [Interval(moment(start), moment(end), current)]
         for change in changes.sorted(by: { $0.time < $1.time }) where change.time <= end {
             current.members[change.member] = change.state
+
             var phase = current
             if phase.lacksLeader(comparingLogs: doClocksAgree) { phase.outage = .noQuorum }
-            phase.inferLeader(among: Array(silent))
-            if change.time <= start { phases.removeAll() } else { phases[phases.count - 1].end = moment(change.time) }
+            phase.inferLeader(among: Array(membersWithoutLogs))
+
+            // A change before the window replaces the initial phase. A later one ends the previous phase.
+            if change.time <= start {
+                phases.removeAll()
+            } else {
+                phases[phases.count - 1].end = moment(change.time)
+            }
             phases.append(Interval(moment(max(start, change.time)), moment(end), phase))
         }
+
         return phases.joined { $0 }
     }
 
-    /// The states of one process, each with the time it began.
-    private func states(of run: ProcessRun, _ ids: [String: MemberID], _ lostContacts: [Fact]) -> [(
-        Double, MemberState
-    )] {
+    /// The states that one process went through, in time order.
+    private func stateChanges(of run: ProcessRun, ids: [String: MemberID], disconnects: [Fact]) -> [StateChange] {
+        var changes: [StateChange] = []
+        func record(_ state: MemberState, at time: Double) {
+            changes.append(StateChange(time: time, member: ids[run.member] ?? .none, state: state))
+        }
+
         // If the log's beginning was rotated away, we don't know the role until it next changes.
         var state = MemberState(run[.launched].isEmpty ? .unknown : .running)
-        var states = [(run.start, state)]
+        record(state, at: run.start)
         for fact in run.facts(of: [.leaderSeen, .leaderLost, .campaign, .steppedDown]) {
             state.presence = .running
-            state.term = fact.number("term").map { Term(rawValue: UInt64(clamping: $0)) } ?? state.term
-            state.leader =
-                fact.kind != .leaderSeen ? .none : ids[fact.peer == run.id ? run.member : name(of: fact.peer)] ?? .none
-            state.role = state.leader == ids[run.member] ? .leader : .follower
-            states.append((fact.time, state))
-        }
-        if !run[.wasRemoved].isEmpty { return states + [(run.end, MemberState(.removed))] }
-        if run.exitError != nil { return states + [(run.end, MemberState(.crashed))] }
-        if !run[.stopping].isEmpty { return states + [(run.end, MemberState(.stopped))] }
-
-        // A running member would have logged a new leader, and a member that starts again must have been down.
-        let restart = timedRuns.first { $0.member == run.member && $0.start > run.start }?.start
-        let after = { (kind: Fact.Kind) in self[kind].between(run.end, restart ?? .infinity) }
-        let doubts =
-            (lostContacts.between(run.end, restart ?? .infinity) + after(.leaderLost)).filter {
-                name(of: $0.peer) == run.member && $0.member != run.member
+            if let term = fact.number("term") { state.term = Term(rawValue: UInt64(clamping: term)) }
+            if fact.kind == .leaderSeen {
+                let leaderName = fact.peer == run.id ? run.member : name(of: fact.peer)
+                state.leader = ids[leaderName] ?? .none
+            } else {
+                state.leader = .none
             }
-            + after(.leaderSeen).filter { $0.number("term") ?? 0 > state.term.rawValue }
-        let doubt = doubts.map(\.time).min() ?? restart.map { _ in run.end }
-        state.isInferred = state.isUp
-        return states + [(run.end, state)] + (doubt.map { [($0, MemberState(.unknown))] } ?? [])
+            state.role = state.leader == ids[run.member] ? .leader : .follower
+            record(state, at: fact.time)
+        }
+
+        if !run[.wasRemoved].isEmpty {
+            record(MemberState(.removed), at: run.end)
+        } else if run.exitError != nil {
+            record(MemberState(.crashed), at: run.end)
+        } else if !run[.stopping].isEmpty {
+            record(MemberState(.stopped), at: run.end)
+        } else {
+            // The log just ends, so assume that the process carried on until something suggests otherwise.
+            state.isInferred = state.isUp
+            record(state, at: run.end)
+            if let time = endOfInferredState(of: run, lastTerm: state.term, disconnects: disconnects) {
+                record(MemberState(.unknown), at: time)
+            }
+        }
+        return changes
+    }
+
+    /// When we can no longer assume that a process kept running after its last log line. Nil if nothing contradicts it.
+    private func endOfInferredState(of run: ProcessRun, lastTerm: Term, disconnects: [Fact]) -> Double? {
+        let restartTime = timedRuns.first { $0.member == run.member && $0.start > run.start }?.start
+        let limit = restartTime ?? .infinity
+
+        // Look for peers that lost contact with it, and for new leaders, which a running member would have logged.
+        let losses = disconnects.between(run.end, limit) + self[.leaderLost].between(run.end, limit)
+        let peerReports = losses.filter { name(of: $0.peer) == run.member && $0.member != run.member }
+        let missedElections = self[.leaderSeen].between(run.end, limit).filter {
+            ($0.number("term") ?? 0) > lastTerm.rawValue
+        }
+        if let earliest = (peerReports + missedElections).map(\.time).min() { return earliest }
+
+        // A member that restarted must have gone down, and that could have been right after its last line.
+        return restartTime == nil ? nil : run.end
     }
 }
 
@@ -142,26 +204,44 @@ extension Phase {
 }
 
 extension Diagnosis {
+    /// How many seconds the diagram shows before and after the cited facts, so that a long log doesn't dwarf them.
+    private static let diagramMargin = 60.0
+    /// Cited facts are drawn as one mark if they're closer together than the diagram's time span divided by this.
+    private static let diagramResolution = 200.0
+    private static let diagramColumns = 80
+    private static let maxQuoteLength = 140
+
     /// The timeline of the incident, with the evidence numbered as in the text.
     package func diagram() throws(DiagramError) -> Canvas {
-        let clues = findings.flatMap(\.citations)
-        let cited = clues.flatMap { [$0[0].time, $0[$0.count - 1].time] }.filter { $0 > 0 }
-        let logged = evidence.runs.flatMap { [$0.start, $0.end] }.filter { $0 > 0 }
-        // In a long log, only the minute before and after the evidence is drawn.
-        let start = max(cited.min().map { $0 - 60 } ?? 0, (logged + cited).min() ?? 0)
-        let end = max(start + 1, min(cited.max().map { $0 + 60 } ?? .infinity, (logged + cited).max() ?? 0))
-        var timeline = try evidence.timeline(Filter(), window: start...end)
-        (timeline.title, timeline.summary) = (
-            title, Typography.printable(findings.first?.explanation ?? summaryWithoutFindings)
-        )
+        let citations = findings.flatMap(\.citations)
+        let window = diagramWindow(around: citations)
+        var timeline = try evidence.timeline(Filter(), window: window)
+        timeline.title = title
+        timeline.summary = Typography.printable(findings.first?.explanation ?? summaryWithoutFindings)
+
         timeline.footnotes.removeLast()
-        for (index, facts) in clues.enumerated() {
-            let bursts = facts.filter { $0.time > 0 }.sortedByTime.bursts(gap: (end - start) / 200)
-            timeline.addEvidenceLane(
-                Typography.printable(facts[0].quote.abbreviated(to: 140)), as: index + 1,
-                from: facts.members.map { $0.isEmpty ? "client" : $0 }.joined(separator: " "),
-                during: bursts.map { moment($0[0].time)...moment($0[$0.count - 1].time) })
+
+        let mergeGap = (window.upperBound - window.lowerBound) / Self.diagramResolution
+        for (index, facts) in citations.enumerated() {
+            let quote = Typography.printable(facts[0].quote.abbreviated(to: Self.maxQuoteLength))
+            let sources = facts.members.map { $0.isEmpty ? "client" : $0 }.joined(separator: " ")
+            let bursts = facts.filter { $0.time > 0 }.sortedByTime.bursts(gap: mergeGap)
+            let marks = bursts.map { burst in moment(burst[0].time)...moment(burst[burst.count - 1].time) }
+            timeline.addEvidenceLane(quote, as: index + 1, from: sources, during: marks)
         }
-        return timeline.diagram(width: 80).canvas
+        return timeline.diagram(width: Self.diagramColumns).canvas
+    }
+
+    /// The time range to draw, in seconds since 1970. It's at least a second long.
+    private func diagramWindow(around citations: [[Fact]]) -> ClosedRange<Double> {
+        let citedTimes = citations.flatMap { facts in [facts[0].time, facts[facts.count - 1].time] }.filter { $0 > 0 }
+        let loggedTimes = evidence.runs.flatMap { [$0.start, $0.end] }.filter { $0 > 0 }
+        var start = (loggedTimes + citedTimes).min() ?? 0
+        var end = (loggedTimes + citedTimes).max() ?? 0
+        if let firstCited = citedTimes.min(), let lastCited = citedTimes.max() {
+            start = max(start, firstCited - Self.diagramMargin)
+            end = min(end, lastCited + Self.diagramMargin)
+        }
+        return start...max(start + 1, end)
     }
 }

@@ -11,153 +11,206 @@
 import Catalogue
 import Evidence
 
-extension String {
-    var shellQuoted: String {
-        let isPlain = allSatisfy { $0.isASCII && ($0.isLetter || $0.isNumber || "-_./:,=@+".contains($0)) }
-        return isPlain ? self : "'" + map { $0 == "'" ? #"'\''"# : String($0) }.joined() + "'"
-    }
+/// Looks up the placeholder values for one finding.
+struct Placeholders {
+    private static let defaultClientPort = "2379"
+    private static let defaultPeerPort = "2380"
+    private static let leaseIDHexDigits = 16
 
-    /// Replaces the placeholders in a command. A value never becomes a flag.
-    func fillingPlaceholders(with value: (String) -> String?) -> String {
-        var done = ""
-        var rest = self[...]
-        while let start = rest.firstIndex(where: \.isUppercase) {
-            var name = rest[start...].prefix { $0.isUppercase || $0 == "-" }
-            // The port belongs to the address.
-            let port = rest[name.endIndex...].prefix(5)
-            if name == "HOST", [":2379", " 2379", " 2380"].contains(port) { name = rest[start..<port.endIndex] }
-            done += rest[..<start]
-            let isWord = done.isEmpty || [" ", "=", "://"].contains(where: done.hasSuffix)
-            let found = isWord ? value(String(name)).flatMap { $0.isEmpty || $0.hasPrefix("-") ? nil : $0 } : nil
-            let words = name.contains(" ") ? found?.split(separator: " ").map(String.init) : found.map { [$0] }
-            done += words?.map(\.shellQuoted).joined(separator: " ") ?? String(name)
-            rest = rest[name.endIndex...]
-        }
-        return done + rest
-    }
+    let diagnosis: Diagnosis
+    let finding: Finding
 
-    fileprivate var words: [String] { split { $0.isWhitespace || "\"'\\(),;=".contains($0) }.map(String.init) }
-
-    /// The value of a flag in this command, or in a member's list of arguments.
-    func value(ofFlag flag: String) -> String? { words.drop { $0 != flag }.dropFirst().first }
-
-    fileprivate var isKey: Bool { !hasPrefix("-") && Int(self) == nil && !containsAny("://") }
-
-    fileprivate var paths: [String] {
-        words.map { $0.hasSuffix(":") ? String($0.dropLast()) : $0 }.filter { word in
-            !word.containsAny("://")
-                && (word.hasPrefix("/") || word.containsAny("/member/")
-                    || [".crt", ".pem", ".key", ".db"].contains(where: word.hasSuffix))
+    /// Returns the unquoted value for a placeholder, or nil if the evidence doesn't have one.
+    func value(of placeholder: String) -> String? {
+        switch placeholder {
+        case "HOST": host
+        case "HOST:2379": hostAndPort(separator: ":", forPeers: false)
+        case "HOST 2379": hostAndPort(separator: " ", forPeers: false)
+        case "HOST 2380": hostAndPort(separator: " ", forPeers: true)
+        case "URL": baseURL
+        case "PEER-URL": otherPeerURL ?? baseURL
+        case "EVERY-MEMBER": diagnosis.allEndpoints
+        case "DATA-DIR": dataDirectory
+        case "PATH": citedPaths.first ?? dataDirectory
+        case "FILE": faultyFile
+        case "CERT": finding.entry?.name == "tls-files" ? tlsFile("cert", suffix: ".crt") : faultyFile
+        case "KEY": tlsFile("key", suffix: ".key")
+        case "CA": flag("--cacert")
+        case "USER": userName
+        case "LEASE": citedWords.first { $0.count == Self.leaseIDHexDigits && UInt64($0, radix: 16) != nil }
+        case "PREFIX": requestedKey
+        case "ID": otherHealthyMemberID
+        case "TRACES": traceFile
+        default: nil
         }
     }
 
-    /// The part of a path before the directory `member`.
-    fileprivate var dataDirectory: String? {
-        let parts = split(separator: "/", omittingEmptySubsequences: false)
-        return parts.lastIndex(of: "member").map { parts[..<$0].joined(separator: "/") }
+    // MARK: - Searching the cited lines
+
+    private var evidence: Evidence { diagnosis.evidence }
+    private var citedFacts: [Fact] { finding.citations.map { $0[0] } }
+    /// The member at fault, or else the one that logged the first cited line.
+    private var member: String { finding.members.first ?? citedFacts.first?.member ?? "" }
+
+    /// The text of the cited lines, and of the shell commands that produced them.
+    private var citedTexts: [String] {
+        citedFacts.flatMap { fact in [fact["error"], fact["path"], fact.message, fact["command"]].compactMap { $0 } }
+    }
+    private var citedWords: [String] { citedTexts.flatMap(\.words) }
+    private var citedPaths: [String] { citedWords.map(\.withoutTrailingColon).filter(\.looksLikePath) }
+
+    private func flag(_ name: String) -> String? { citedTexts.lazy.compactMap { $0.argument(after: name) }.first }
+
+    private func field(_ names: String...) -> String? {
+        citedFacts.flatMap { fact in names.compactMap { fact[$0] } }.first
+    }
+
+    private func text(after phrase: String, until terminators: String) -> String? {
+        citedTexts.lazy.compactMap { $0.text(after: phrase, until: terminators) }.first
+    }
+
+    // MARK: - Addresses
+
+    private var host: String? {
+        if let unresolvedName = text(after: "lookup ", until: " :") { return unresolvedName }
+        return field("host")?.host ?? address(forPeers: true)?.host
+    }
+
+    private var citedURL: String? {
+        // A live status has the queried endpoint in place of a file name.
+        if let status = citedFacts.first(where: { $0.kind == .status }) { return status.file }
+        return citedWords.first { $0.hasPrefix("http://") || $0.hasPrefix("https://") } ?? flag("--endpoints")
+    }
+
+    /// The cited URL, with a scheme and without a path.
+    private var baseURL: String? {
+        guard let url = citedURL else { return nil }
+        let scheme = url.hasPrefix("https") ? "https://" : "http://"
+        return scheme + url.withoutSchemeAndPath
+    }
+
+    private var otherPeerURL: String? { evidence.peerURLs.filter { $0.key != member }.values.min() }
+
+    /// The host and port that couldn't be reached. Falls back to the member's configured peer or client URL.
+    private func address(forPeers: Bool) -> String? {
+        if let dialed = text(after: "dial tcp ", until: " \"") {
+            return dialed.withoutTrailingColon.withoutSchemeAndPath
+        }
+
+        // The Go client logs a target such as etcd-endpoints://0xc000124000/10.0.0.1:2379.
+        if let target = field("target")?.split(separator: "/").last { return String(target) }
+
+        let configuredURL = forPeers ? evidence.peerURLs[member] : evidence.clientURLs[member]
+        return (citedURL ?? configuredURL)?.withoutSchemeAndPath
+    }
+
+    private func hostAndPort(separator: Character, forPeers: Bool) -> String? {
+        guard let address = address(forPeers: forPeers) else { return nil }
+        var port = forPeers ? Self.defaultPeerPort : Self.defaultClientPort
+        if let suffix = address.split(separator: ":").dropFirst().last, let number = Int(suffix) {
+            port = String(number)
+        }
+
+        // An IPv6 address needs its brackets when a colon follows.
+        let needsBrackets = separator == ":" && address.hasPrefix("[")
+        let host = needsBrackets ? "[\(address.host)]" : address.host
+        return "\(host)\(separator)\(port)"
+    }
+
+    // MARK: - Files
+
+    private var dataDirectory: String? {
+        if let configured = evidence.dataDirectory(of: member) { return configured }
+        if let cited = field("data-dir", "dir") ?? flag("--data-dir") { return cited }
+        if let enclosing = citedPaths.lazy.compactMap(\.enclosingDataDirectory).first { return enclosing }
+        return text(after: "mkdir ", until: ":")
+    }
+
+    /// The snapshot or client certificate that the finding is about.
+    private var faultyFile: String? {
+        if finding.entry?.name.hasPrefix("snapshot-") == true { return snapshotFile }
+
+        // The client's own certificate is only at fault if the other side rejected it.
+        return citedFacts.contains(where: \.isRemoteTLSError) ? flag("--cert") : nil
+    }
+
+    private var snapshotFile: String? {
+        if let inspected = citedFacts.first(where: { $0.kind == .measured }) { return inspected.file }
+        if let path = citedPaths.first(where: { $0.hasSuffix(".db") }) { return path }
+        return citedTexts.lazy.compactMap { $0.argument(after: "restore") ?? $0.argument(after: "status") }.first
+    }
+
+    /// Finds a TLS file by its suffix, by the flag called `name`, or in the member's configuration.
+    private func tlsFile(_ name: String, suffix: String) -> String? {
+        if let path = citedPaths.first(where: { $0.hasSuffix(suffix) }) { return path }
+        if let path = flag("--\(name)") { return path }
+        return evidence.certificateFile(name, of: member, forPeers: true)
+            ?? evidence.certificateFile(name, of: member, forPeers: false)
+    }
+
+    /// A fact from a trace gives its location as "FILE, event N".
+    private var traceFile: String? { citedFacts.first?.file.split(separator: ",").first.map(String.init) }
+
+    // MARK: - Users, keys and members
+
+    private var userName: String? {
+        if let name = field("user-name") { return name }
+
+        // The flag may have a password after a colon.
+        return flag("--user")?.split(separator: ":").first.map(String.init)
+    }
+
+    /// The key in a cited get or watch command: the first argument that isn't a flag, a number or a URL.
+    private var requestedKey: String? {
+        guard let command = field("command") else { return nil }
+        let arguments = command.words.drop { $0 != "watch" && $0 != "get" }.dropFirst()
+        return arguments.first { !$0.hasPrefix("-") && Int($0) == nil && !$0.containsAny("://") }
+    }
+
+    private var otherHealthyMemberID: String? {
+        diagnosis.clusterOverview.healthyRuns.filter { $0.key != member }.values.map(\.id).min()
     }
 }
 
 extension Evidence {
     /// Where the member keeps its data, or else where the sources have a copy that is no archive.
     func dataDirectory(of member: String) -> String? {
-        let own = runs.filter { $0.member == member }.reversed()
-        let copy = stores.last { $0.member == member && !$0.isSnapshot && !$0.file.containsAny(".tar", ".tgz") }?.file
-        return own.lazy.compactMap { $0.setting("data-dir") ?? $0[.flags].first?["args"]?.value(ofFlag: "--data-dir") }
-            .first
-            ?? copy.map { $0.dataDirectory ?? $0 }
+        for run in runs.reversed() where run.member == member {
+            if let path = run.setting("data-dir") { return path }
+            if let path = run[.flags].first?["args"]?.argument(after: "--data-dir") { return path }
+        }
+        let store = stores.last { $0.member == member && !$0.isSnapshot && !$0.file.containsAny(".tar", ".tgz") }
+        guard let path = store?.file else { return nil }
+        return path.enclosingDataDirectory ?? path
     }
 
     /// A file that the member uses for TLS: its `cert`, `key` or `trusted-ca`.
     func certificateFile(_ name: String, of member: String, forPeers: Bool) -> String? {
         let line = self[.certificates].of(member).last { $0.message.containsAny("peer") == forPeers }
-        return line?["tls-info"].flatMap { " \($0)".text(after: " \(name) = ", until: ",") }
+        guard let settings = line?["tls-info"] else { return nil }
+
+        // Include the space before the name, so that we don't match the end of a longer one.
+        return " \(settings)".text(after: " \(name) = ", until: ",")
     }
 }
 
-/// The values that the sources give to the placeholders of one finding.
-struct Placeholders {
-    let diagnosis: Diagnosis
-    let finding: Finding
+extension String {
+    /// The word that follows a flag or subcommand in this command line or logged argument list.
+    func argument(after word: String) -> String? { words.drop { $0 != word }.dropFirst().first }
 
-    private var evidence: Evidence { diagnosis.evidence }
-    private var facts: [Fact] { finding.citations.map { $0[0] } }
-    private var member: String { finding.members.first ?? facts.first?.member ?? "" }
-    /// What the cited lines say, and the commands that led to them.
-    private var texts: [String] {
-        facts.flatMap { [$0["error"], $0["path"], $0.message, $0["command"]].compactMap { $0 } }
+    fileprivate var words: [String] { split { $0.isWhitespace || "\"'\\(),;=".contains($0) }.map(String.init) }
+    fileprivate var withoutTrailingColon: String { hasSuffix(":") ? String(dropLast()) : self }
+    fileprivate var withoutSchemeAndPath: String { text(after: "://", until: "/") ?? self }
+
+    fileprivate var looksLikePath: Bool {
+        if containsAny("://") { return false }
+        return hasPrefix("/") || containsAny("/member/") || [".crt", ".pem", ".key", ".db"].contains(where: hasSuffix)
     }
 
-    private func flag(_ name: String) -> String? { texts.lazy.compactMap { $0.value(ofFlag: name) }.first }
-    private func field(_ names: String...) -> String? { facts.flatMap { fact in names.compactMap { fact[$0] } }.first }
-    private func text(after phrase: String, until ends: String) -> String? {
-        texts.lazy.compactMap { $0.text(after: phrase, until: ends) }.first
-    }
-
-    private func path(ending ends: String...) -> String? {
-        texts.flatMap(\.paths).first { ends.contains(where: $0.hasSuffix) }
-    }
-
-    private var url: String? {
-        let asked = facts.first { $0.kind == .status }?.file
-        let mentioned = texts.flatMap(\.words).first { $0.hasPrefix("http://") || $0.hasPrefix("https://") }
-        return asked ?? mentioned ?? flag("--endpoints")
-    }
-
-    /// The host and the port that could not be reached.
-    private func address(forPeers: Bool) -> String? {
-        let dialed = text(after: "dial tcp ", until: " \"").map { $0.hasSuffix(":") ? String($0.dropLast()) : $0 }
-        // The target of the Go client looks like etcd-endpoints://0xc000124000/10.0.0.1:2379.
-        let target = field("target")?.split(separator: "/").last.map(String.init)
-        let known = forPeers ? evidence.peerURLs[member] : evidence.clientURLs[member]
-        return (dialed ?? target ?? url ?? known).map { $0.text(after: "://", until: "/") ?? $0 }
-    }
-
-    private func hostAndPort(_ separator: Character, usualPort: String) -> String? {
-        guard let address = address(forPeers: usualPort == "2380") else { return nil }
-        let port = address.split(separator: ":").dropFirst().last.flatMap { Int($0) }.map(String.init) ?? usualPort
-        let isBracketed = separator == ":" && address.hasPrefix("[")
-        return (isBracketed ? "[\(address.host)]" : address.host) + "\(separator)\(port)"
-    }
-
-    private var file: String? {
-        guard finding.entry?.name.hasPrefix("snapshot-") == true else {
-            // The client's own certificate is the one at fault only if the other side has complained.
-            return facts.contains { $0.mentions(["remote error"]) } ? flag("--cert") : nil
-        }
-        let typed = texts.lazy.compactMap { $0.value(ofFlag: "restore") ?? $0.value(ofFlag: "status") }.first
-        return facts.first { $0.kind == .measured }?.file ?? path(ending: ".db") ?? typed
-    }
-
-    private func tlsFile(_ name: String) -> String? {
-        [true, false].lazy.compactMap { evidence.certificateFile(name, of: member, forPeers: $0) }.first
-    }
-
-    func value(of name: String) -> String? {
-        switch name {
-        case "HOST": text(after: "lookup ", until: " :") ?? field("host")?.host ?? address(forPeers: true)?.host
-        case "HOST:2379": hostAndPort(":", usualPort: "2379")
-        case "HOST 2379", "HOST 2380": hostAndPort(" ", usualPort: String(name.suffix(4)))
-        case "URL":
-            url.map { ($0.hasPrefix("https") ? "https://" : "http://") + ($0.text(after: "://", until: "/") ?? $0) }
-        case "PEER-URL": evidence.peerURLs.filter { $0.key != member }.values.min() ?? value(of: "URL")
-        case "EVERY-MEMBER": diagnosis.allEndpoints
-        case "DATA-DIR":
-            evidence.dataDirectory(of: member) ?? field("data-dir", "dir") ?? flag("--data-dir")
-                ?? texts.flatMap(\.paths).lazy.compactMap(\.dataDirectory).first
-                ?? text(after: "mkdir ", until: ":")
-        case "PATH": path(ending: "") ?? value(of: "DATA-DIR")
-        case "FILE": file
-        case "CERT":
-            finding.entry?.name == "tls-files" ? path(ending: ".crt") ?? flag("--cert") ?? tlsFile("cert") : file
-        case "KEY": path(ending: ".key") ?? flag("--key") ?? tlsFile("key")
-        case "CA": flag("--cacert")
-        case "USER": field("user-name") ?? flag("--user")?.split(separator: ":").first.map(String.init)
-        case "LEASE": texts.flatMap(\.words).first { $0.count == 16 && UInt64($0, radix: 16) != nil }
-        case "PREFIX": field("command")?.words.drop { $0 != "watch" && $0 != "get" }.dropFirst().first(where: \.isKey)
-        case "ID": diagnosis.clusterOverview.healthy.filter { $0.key != member }.values.map(\.id).min()
-        case "TRACES": facts.first?.file.split(separator: ",").first.map(String.init)
-        default: nil
-        }
+    /// The part of this path before "member", the subdirectory where etcd keeps its files. Nil if there is none.
+    fileprivate var enclosingDataDirectory: String? {
+        let components = split(separator: "/", omittingEmptySubsequences: false)
+        guard let position = components.lastIndex(of: "member") else { return nil }
+        return components[..<position].joined(separator: "/")
     }
 }

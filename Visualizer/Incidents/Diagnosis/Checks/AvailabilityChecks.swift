@@ -9,134 +9,165 @@ import Catalogue
 import Evidence
 
 extension Diagnosis {
+    /// Large reads up to this many seconds before a process died suggest that it ran out of memory.
+    private static let memoryPressureSeconds = 10.0
+    /// A member that's unreachable for less than this many seconds may just be restarting.
+    private static let maxRestartSeconds = 30.0
+    /// etcd rejects new writes when more than this many committed entries are waiting to be applied.
+    private static let maxApplyBacklog = 5000
+
+    // MARK: - Killed processes
+
     /// A process that is killed writes nothing. Its log just ends, and its connections break in the middle of a reply.
     func findKilledProcesses() {
-        let kernel = evidence[.output].mentioning("(etcd)", "task=etcd", "oom-kill'", "OOMKilled")
-            .mentioning("ut of memory", "oom-kill", "OOMKilled").filter { $0.context != .otherProgram }
+        let oomKills = evidence[.output]
+            .mentioning("(etcd)", "task=etcd", "oom-kill'", "OOMKilled")
+            .mentioning("ut of memory", "oom-kill", "OOMKilled")  // Matches both "Out" and "out".
+            .filter { $0.context != .otherProgram }
+
         for member in evidence.members where !isBlamed(member) {
             let runs = evidence.runs.filter { $0.member == member }
-            let restarts = zip(runs, runs.dropFirst()).filter { old, new in
-                old[.stopping].isEmpty && old[.wasRemoved].isEmpty && old.exitError == nil && !old[.ready].isEmpty
-                    && !new[.launched].isEmpty
-                    && new.start >= old.end
-            }
-            let broken = connectionFailures(toReach: member).mentioning("unexpected EOF").filter {
-                !isPlanned($0.time - 1)
-            }
-            let restart = restarts.first.map { $0.1[.launched] } ?? []
-            guard runs.last?.exitError == nil, let sign = broken.first ?? restart.first,
-                !isExplained(sign) || !kernel.isEmpty
+            guard runs.last?.exitError == nil else { continue }
+
+            let restart = firstUncleanRestart(in: runs)
+            let startupLines = restart?.newRun[.launched] ?? []
+            let brokenConnections = connectionFailures(toReach: member)
+                .mentioning("unexpected EOF")
+                .filter { !isPlanned($0.time - 1) }
+            guard let firstSign = brokenConnections.first ?? startupLines.first,
+                let deathTime = brokenConnections.first?.time ?? restart?.oldRun.end
             else { continue }
-            let end = broken.first?.time ?? restarts[0].0.end
-            let reads = largeReads(in: evidence[.slowRequest].between(end - 10, end + 1).of(member))
-            let (election, clue) = replacementElection(of: member, during: [sign], since: end - 1)
+
+            // If the kernel recorded a kill, report it even though an earlier finding covers that time.
+            if isExplained(firstSign), oomKills.isEmpty { continue }
+
+            let lastRequests = evidence[.slowRequest].between(deathTime - Self.memoryPressureSeconds, deathTime + 1)
+            let largeReads = lastRequests.of(member).filter(\.isLargeRead)
+            let election = replacementElection(of: member, during: [firstSign], since: deathTime - Self.electionTimeout)
             reportKill(
-                of: member, clues: [kernel, reads, broken, clue, restart], reads: reads, isProven: !kernel.isEmpty,
-                then: election)
+                of: member,
+                citations: [oomKills, largeReads, brokenConnections, citation(election?.fact), startupLines],
+                largeRead: largeReads.first,
+                isConfirmedByKernel: !oomKills.isEmpty,
+                electionNote: note(about: election))
         }
     }
 
+    /// Finds a process that came up and was later succeeded by another, without having logged a reason to exit.
+    private func firstUncleanRestart(in runs: [ProcessRun]) -> (oldRun: ProcessRun, newRun: ProcessRun)? {
+        for (oldRun, newRun) in zip(runs, runs.dropFirst()) {
+            let endedSilently = oldRun[.stopping].isEmpty && oldRun[.wasRemoved].isEmpty && oldRun.exitError == nil
+            guard endedSilently, !oldRun[.ready].isEmpty else { continue }
+            if !newRun[.launched].isEmpty, newRun.start >= oldRun.end { return (oldRun, newRun) }
+        }
+        return nil
+    }
+
     func reportKill(
-        of member: String, clues: [[Fact]], reads: [Fact], isProven: Bool, then election: String
+        of member: String, citations: [[Fact]], largeRead: Fact? = nil, isConfirmedByKernel: Bool = false,
+        electionNote: String
     ) {
-        let isMemory = isProven || !reads.isEmpty
-        let load = reads.first.map { " Just before that, it was serving large reads: \(describe(read: $0))." } ?? ""
-        let advice = "Give etcd more memory, and have clients paginate large reads (--limit)."
+        let isOutOfMemory = isConfirmedByKernel || largeRead != nil
+        var explanation = "The etcd process on \(member) died without logging an error or shutting down."
+        if let largeRead { explanation += " Just before that, it was serving large reads: \(largeRead.readSummary)." }
+        if isOutOfMemory {
+            explanation += " This is what happens when the kernel kills a process for exceeding its memory limit."
+        }
+        let advice =
+            isOutOfMemory
+            ? "Give etcd more memory, and have clients paginate large reads (--limit)."
+            : "If it isn't running, restart it. It will recover from its WAL."
+
+        // Later checks skip blamed members. Don't blame one that came back, since it can still have other faults.
+        let hasRecovered = evidence[.ready].of(member).count > 1
         report(
             Finding(
-                isMemory ? "\(member) ran out of memory and was killed" : "\(member) was killed or crashed",
-                // A member that came back can have other faults later.
-                about: evidence[.ready].of(member).count > 1 ? [] : [member],
-                story: "The etcd process on \(member) died without logging an error or shutting down." + load
-                    + (isMemory
-                        ? " This is what happens when the kernel kills a process for exceeding its memory limit." : "")
-                    + election,
-                innocent: "The other members. Lost connections and elections are only symptoms.", clues: clues,
-                isProven
+                isOutOfMemory ? "\(member) ran out of memory and was killed" : "\(member) was killed or crashed",
+                about: hasRecovered ? [] : [member],
+                explanation: explanation + electionNote,
+                notAtFault: "The other members. Lost connections and elections are only symptoms.",
+                citations: citations,
+                basis: isConfirmedByKernel
                     ? .stated("The kernel recorded it.")
                     : .inferred("Its connections broke or it restarted. Only the kernel log can say why."),
                 steps: [
-                    .text("On the machine running \(member):"), .command("journalctl -k | grep -i 'out of memory'"),
-                ]
-                    + [
-                        isMemory
-                            ? .text(advice) : .text("If it isn't running, restart it. It will recover from its WAL.")
-                    ]))
+                    .text("On the machine running \(member):"),
+                    .command("journalctl -k | grep -i 'out of memory'"),
+                    .text(advice),
+                ],
+                fault: .killed(isOutOfMemory: isOutOfMemory, recoveredMember: hasRecovered ? member : nil)))
     }
+
 
     /// A member that the others still cannot reach when their logs end.
     func findUnreachableMembers() {
         for member in evidence.members where !isBlamed(member) {
-            let back = evidence[.peerActive].last { peer(of: $0) == member }?.time ?? 0
-            let facts = connectionFailures(toReach: member).between(back, .infinity)
-            // A restart takes less than half a minute.
-            // Its own last words, or the error of the others, say more.
-            guard facts.timeSpan >= 30, !isExplained(facts[0]), fatalErrors.of(member).isEmpty,
-                clusterOverview.hasMemberList
-            else {
-                continue
-            }
-            reportUnreachable(of: member, facts)
+            let lastConnectTime = evidence[.peerActive].last { peer(of: $0) == member }?.time ?? 0
+            let failures = connectionFailures(toReach: member).between(lastConnectTime, .infinity)
+            guard failures.timeSpan >= Self.maxRestartSeconds, !isExplained(failures[0]) else { continue }
+
+            // If the member logged a fatal error, or we only have a log excerpt, the error messages tell the user more.
+            guard fatalErrors.of(member).isEmpty, clusterOverview.hasMemberList else { continue }
+            reportUnreachable(member, citing: failures)
         }
-        for fact in evidence[.status] where fact["error"] != nil && fact.entry?.rank != .cause {
-            if fact.entry?.name == "wrong-protocol" { continue }
-            reportUnreachable(of: fact.member, [fact])
+
+        for status in evidence[.status] where status["error"] != nil {
+            let hasSpecificError = status.entry?.rank == .cause || status.entry?.name == "wrong-protocol"
+            if !hasSpecificError { reportUnreachable(status.member, citing: [status]) }
         }
     }
 
-    func reportUnreachable(of member: String, _ facts: [Fact]) {
-        let since = facts[0].seconds > 0 ? Timestamp(seconds: facts[0].start).timeOfDay : facts[0].timeOfDay
+    func reportUnreachable(_ member: String, citing facts: [Fact]) {
+        let first = facts[0]
+        let since = first.seconds > 0 ? Timestamp(seconds: first.start).timeOfDay : first.timeOfDay
         report(
             Finding(
-                "\(member) is not responding", about: [member],
-                story: "\(member) has been unreachable since \(since) or earlier. Either it isn't running or "
+                "\(member) is not responding",
+                about: [member],
+                explanation: "\(member) has been unreachable since \(since) or earlier. Either it isn't running or "
                     + "its network is down. Until it's back, the cluster can tolerate one fewer failure.",
-                clues: [facts], .inferred("Nothing from \(member) itself says why."),
-                steps: [.text("On its machine:"), .command("systemctl status etcd; journalctl -u etcd -n 50")]))
+                citations: [facts],
+                basis: .inferred("Nothing from \(member) itself says why."),
+                steps: [.text("On its machine:"), .command("systemctl status etcd; journalctl -u etcd -n 50")],
+                fault: .unreachable))
     }
+
 
     /// Members that answer, but do not take part. One status cannot show whether that lasts.
     func findStuckMembers() {
         guard outcome != .cause else { return }
-        let missing = ["a later status to show whether this persists"]
+        let missingEvidence = ["a later status to show whether this persists"]
+
         let leaderless = evidence.statuses.filter(\.lacksLeader)
         if !leaderless.isEmpty {
             report(
                 Finding(
                     "No leader is reported by \(leaderless.map(\.member).asEnglishList)",
-                    story: "A member can't accept writes without a leader. A brief gap is normal during an election.",
-                    clues: leaderless.map { [$0.fact] }, .inferred("The status shows no leader."), missing: missing,
-                    steps: steps(of: Catalogue["no-majority"])))
+                    explanation:
+                        "A member can't accept writes without a leader. A brief gap is normal during an election.",
+                    citations: leaderless.map { [$0.fact] },
+                    basis: .inferred("The status shows no leader."),
+                    missingEvidence: missingEvidence,
+                    steps: Catalogue["no-majority"].advice))
         }
+
         for status in evidence.statuses {
-            // At this distance, etcd refuses new writes.
-            guard let index = status.index, let applied = status.applied, applied > 0, index > applied,
-                index - applied > 5000
-            else { continue }
+            guard let committed = status.index, let applied = status.applied, applied > 0 else { continue }
+            guard committed > applied, committed - applied > Self.maxApplyBacklog else { continue }
             report(
                 Finding(
-                    "\(status.member) is far behind in applying its log", about: [status.member],
-                    story: "It has applied \(applied) of \(index) committed entries. It's either catching up or "
-                        + "blocked by a request or its disk.",
-                    clues: [[status.fact]], .inferred("The two indexes are normally close."), missing: missing,
+                    "\(status.member) is far behind in applying its log",
+                    about: [status.member],
+                    explanation: "It has applied \(applied) of \(committed) committed entries. It's either catching up "
+                        + "or blocked by a request or its disk.",
+                    citations: [[status.fact]],
+                    basis: .inferred("The two indexes are normally close."),
+                    missingEvidence: missingEvidence,
                     steps: [
                         .text("Check whether its applied index is rising:"),
                         .command("etcdctl endpoint status --cluster -w table"),
-                    ]))
+                    ],
+                    fault: .applyBacklog))
         }
-    }
-
-    func findInjectedFaults() {
-        let facts = evidence[.injected]
-        guard !facts.isEmpty else { return }
-        report(
-            Finding(
-                "Faults were injected into \(facts.members.asEnglishList)", about: facts.members,
-                story: "A test, the playground or the simulator disturbed the cluster on purpose.",
-                clues: facts.grouped { $0.member + $0.message }.map(\.facts), .stated("The faults were recorded."),
-                steps: [
-                    .text("If you have traces, the timeline shows all the effects:"),
-                    .command("visualizer timeline --from TRACES"),
-                ]))
     }
 }

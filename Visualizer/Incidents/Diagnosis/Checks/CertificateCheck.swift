@@ -25,100 +25,114 @@ private struct Certificate: Hashable, Comparable {
 
 extension Diagnosis {
     func findBadCertificates() {
-        let told = evidence[.output].mentioning("x509: ").filter {
+        // Terminal output can come from any program. Keep what's from etcdctl or the Go client, which logs a target.
+        let clientErrors = evidence[.output].mentioning("x509: ").filter {
             $0["command"]?.containsAny("etcdctl") == true || $0["target"] != nil
         }
-        let facts = (evidence[.rejected] + evidence[.peerFailed]).sortedByTime
+        let memberErrors = (evidence[.rejected] + evidence[.peerFailed]).sortedByTime
             .mentioning("x509: ", " certificate", "does not match any of")
-        let groups = (facts + told).grouped(by: rejectedCertificate(in:))
-        // A member that trusts the wrong authority rejects all others, but each of them has only this one accuser.
-        let accusers = { (facts: [Fact]) in facts.filter { !$0.mentions(["remote error"]) }.members.count }
-        let peers = groups.filter { $0.key.kind == .peer }
-        let most = peers.map { accusers($0.facts) }.max() ?? 0
-        for (certificate, facts) in groups where facts.count > 1 {
-            if certificate.kind == .peer, accusers(facts) < most { continue }
-            // A client that gives up on a member with a bad certificate is part of the same story.
-            if certificate.kind == .server, isExplained(facts[0]) { continue }
-            reportCertificate(certificate.kind, of: certificate.holder, facts)
+        let errorsByCertificate = (memberErrors + clientErrors).grouped(by: rejectedCertificate(in:))
+
+        // A member that trusts the wrong CA rejects all its peers' certificates, but nobody else does. To avoid blaming
+        // those, we only report the peer certificates that the most members rejected.
+        let peerGroups = errorsByCertificate.filter { $0.key.kind == .peer }
+        let maxVerifierCount = peerGroups.map { verifiers(in: $0.facts).count }.max() ?? 0
+
+        for (certificate, errors) in errorsByCertificate where errors.count > 1 {
+            if certificate.kind == .peer, verifiers(in: errors).count < maxVerifierCount { continue }
+
+            // Clients that reject a member during a fault we've already reported are part of the same incident.
+            if certificate.kind == .server, isExplained(errors[0]) { continue }
+            reportRejection(of: certificate, errors: errors)
         }
     }
 
-    private func rejectedCertificate(in fact: Fact) -> Certificate? {
-        let isOwn = fact.mentions(["remote error"])
-        if fact.kind == .output { return isOwn ? nil : Certificate(kind: .server, holder: "the members") }
-        if fact.kind == .peerFailed { return Certificate(kind: .peer, holder: isOwn ? fact.member : peer(of: fact)) }
-        let remote = evidence.name(of: (fact["remote-addr"] ?? "").host)
-        // 3.4 does not say on which port it rejected the connection.
-        let isPeer =
-            fact.mentions(["on peer endpoint"])
-            || (!fact.mentions(["on client endpoint"]) && evidence.members.contains(remote))
-        if isOwn { return Certificate(kind: isPeer ? .peer : .server, holder: fact.member) }
-        return remote.isEmpty ? nil : Certificate(kind: isPeer ? .peer : .client, holder: remote)
+    /// The members that rejected someone else's certificate in these errors.
+    private func verifiers(in errors: [Fact]) -> [String] {
+        errors.filter { $0.kind != .output && !$0.isRemoteTLSError }.members
     }
 
-    private func reportCertificate(_ kind: Certificate.Kind, of holder: String, _ facts: [Fact]) {
+    /// The certificate that a handshake error is about, or nil if we can't tell who holds it.
+    private func rejectedCertificate(in error: Fact) -> Certificate? {
+        let isLoggedByHolder = error.isRemoteTLSError
+
+        // An outgoing connection failed, from a client or from a member to its peer.
+        if error.kind == .output { return isLoggedByHolder ? nil : Certificate(kind: .server, holder: "the members") }
+        if error.kind == .peerFailed {
+            return Certificate(kind: .peer, holder: isLoggedByHolder ? error.member : peer(of: error))
+        }
+
+        // An incoming connection failed. etcd 3.4 doesn't log on which port, so then we go by the remote address.
+        let remote = evidence.name(of: (error["remote-addr"] ?? "").host)
+        let isFromPeer =
+            error.mentions(["on peer endpoint"])
+            || (!error.mentions(["on client endpoint"]) && evidence.members.contains(remote))
+        if isLoggedByHolder { return Certificate(kind: isFromPeer ? .peer : .server, holder: error.member) }
+        guard !remote.isEmpty else { return nil }
+        return Certificate(kind: isFromPeer ? .peer : .client, holder: remote)
+    }
+
+    private func reportRejection(of certificate: Certificate, errors: [Fact]) {
         // Of the entries that match, the first one is the most specific.
         let entries = Catalogue.ranked.filter { $0.name.hasPrefix("certificate-") }
-        guard let entry = entries.first(where: { entry in facts.contains { $0.entry === entry } }),
-            entry.subjectPlaceholder == "certificate"
-        else { return }
-        let reasons = facts.filter { $0.entry === entry }
-        let others = facts.filter { $0.entry !== entry }
-        let checkers = facts.filter { $0.kind != .output && !$0.mentions(["remote error"]) }.members
-        let rejecting = !checkers.isEmpty ? checkers.asEnglishList : kind == .peer ? "the other members" : "its clients"
-        let detail = reasons.lazy.compactMap { $0.error.text(after: "x509: ", until: "\")") }.first.map { ": \($0)" }
-        let files = files(kind, of: holder, checkedBy: checkers.first)
-        let since = evidence[.peerActive].between(facts[facts.count - 1].time, .infinity)
+        let bestEntry = entries.first { entry in errors.contains { $0.entry === entry } }
+        guard let entry = bestEntry, entry.subjectPlaceholder == "certificate" else { return }
+        let specificErrors = errors.filter { $0.entry === entry }
+        let otherErrors = errors.filter { $0.entry !== entry }
+
+        let verifiers = verifiers(in: errors)
+        let presumedVerifiers = certificate.kind == .peer ? "the other members" : "its clients"
+        let rejectedBy = verifiers.isEmpty ? presumedVerifiers : verifiers.asEnglishList
+        var summary = "Since \(errors[0].timeOfDay), it has been rejected by \(rejectedBy)"
+        let reasons = specificErrors.lazy.compactMap { $0.error.text(after: "x509: ", until: "\")") }
+        if let reason = reasons.first { summary += ": \(reason)" }
+
+        let paths = placeholderPaths(for: certificate, verifier: verifiers.first)
+        let laterConnections = evidence[.peerActive].between(errors[errors.count - 1].time, .infinity)
         report(
             Finding(
-                entry.title(["certificate": "The \(kind.rawValue) certificate of \(holder)"]), about: [holder],
-                story:
-                    "Since \(facts[0].timeOfDay), it has been rejected by \(rejecting)\(detail ?? ""). \(entry.meaning)",
-                innocent: "The network.", clues: [reasons, others],
-                .stated("The failed handshakes give this reason."),
-                against: since.filter { peer(of: $0) == holder },
-                missing: kind == .peer ? clusterOverview.missingEvidence : [],
-                steps: steps(of: entry).map { $0.fillingPlaceholders { files[$0] } }, entry: entry))
+                entry.title(["certificate": "The \(certificate.kind.rawValue) certificate of \(certificate.holder)"]),
+                about: [certificate.holder],
+                explanation: "\(summary). \(entry.meaning)",
+                notAtFault: "The network.",
+                citations: [specificErrors, otherErrors],
+                basis: .stated("The failed handshakes give this reason."),
+                counterevidence: laterConnections.filter { peer(of: $0) == certificate.holder },
+                missingEvidence: certificate.kind == .peer ? clusterOverview.missingEvidence : [],
+                steps: entry.advice.map { step in step.fillingPlaceholders { paths[$0] } },
+                entry: entry))
     }
 
-    /// The values for the placeholders of a command that checks this certificate.
-    private func files(_ kind: Certificate.Kind, of holder: String, checkedBy checker: String?) -> [String: String] {
-        let typed = { (flag: String) in
-            self.evidence[.command].reversed().lazy.compactMap { $0.message.value(ofFlag: flag) }.first
+    /// The paths of the certificate and of the CA it was verified against, by their placeholders in the advice.
+    private func placeholderPaths(for certificate: Certificate, verifier: String?) -> [String: String] {
+        let isPeer = certificate.kind == .peer
+        var paths: [String: String] = [:]
+
+        if certificate.kind == .client {
+            paths["CERT"] = lastCommandArgument(after: "--cert")
+        } else {
+            // If we don't know which member a client rejected, use the first one's path.
+            let isHolderKnown = isPeer || evidence.members.contains(certificate.holder)
+            let member = isHolderKnown ? certificate.holder : (evidence.members.first ?? "")
+            paths["CERT"] = evidence.certificateFile("cert", of: member, forPeers: isPeer)
         }
-        let owner = evidence.members.contains(holder) || kind == .peer ? holder : evidence.members.first ?? ""
-        let own =
-            kind == .client ? typed("--cert") : evidence.certificateFile("cert", of: owner, forPeers: kind == .peer)
-        let authority = checker.map { evidence.certificateFile("trusted-ca", of: $0, forPeers: kind == .peer) }
-        return ["FILE": own, "CERT": own, "CA": authority ?? typed("--cacert")].compactMapValues { $0 }
+        paths["FILE"] = paths["CERT"]
+
+        if let verifier {
+            paths["CA"] = evidence.certificateFile("trusted-ca", of: verifier, forPeers: isPeer)
+        } else {
+            paths["CA"] = lastCommandArgument(after: "--cacert")
+        }
+        return paths
     }
 
-    /// A member reports a drift only if its own clock is ahead. The member that complains about all others
-    /// is therefore the one that is wrong.
-    func findClockDrift() {
-        let facts = evidence[.clockDrift]
-        guard let first = facts.first else { return }
-        let ahead = facts.members
-        let behind = Set(facts.map(peer(of:))).sorted()
-        let isAhead = ahead.count <= behind.count
-        let (odd, direction) = isAhead ? (ahead, "ahead") : (behind, "behind")
-        // Early releases of 3.4 exchange these two fields.
-        let drift = (first.duration("clock-drift") > 1 ? first.duration("clock-drift") : first.duration("rtt"))
-            .asDuration
-        report(
-            Finding(
-                "The clock on \(odd.asEnglishList) is \(drift) \(direction)", about: odd,
-                story:
-                    "The clock on \(ahead.asEnglishList) is \(drift) ahead of \(behind.asEnglishList). Only the member that is "
-                    + "ahead logs the warning, which names its peer. Allow for the offset when you compare their logs.",
-                innocent:
-                    "\((isAhead ? behind : ahead).asEnglishList). Clock drift doesn't affect elections or data.",
-                clues: [facts],
-                .inferred("This explanation requires the fewest clocks to be wrong."),
-                missing: ahead.count == behind.count ? ["a third clock to break the tie"] : [],
-                steps: [
-                    .text("Fix time synchronization (NTP) on \(odd.asEnglishList):"),
-                    .command("timedatectl; chronyc tracking"),
-                ]))
+    /// The value that the operator most recently passed for this flag in a terminal.
+    private func lastCommandArgument(after flag: String) -> String? {
+        evidence[.command].reversed().lazy.compactMap { $0.message.argument(after: flag) }.first
     }
+}
+
+extension Fact {
+    /// Whether the line says that the other side aborted the TLS handshake.
+    var isRemoteTLSError: Bool { mentions(["remote error"]) }
 }

@@ -17,113 +17,57 @@ import Evidence
 /// Two members whose data differ. Each pair occurs in both orders.
 struct DataDivergence {
     let member: String
-    let other: String
+    let otherMember: String
     let explanation: String
     let citations: [[Fact]]
     /// What is missing to rule out that one of them only lags.
     var missingEvidence: [String] = []
+
+    var isConclusive: Bool { missingEvidence.isEmpty }
 }
 
 extension Diagnosis {
-    /// The first change in which two copies differ, among the revisions that both must have.
-    func firstDifference(_ one: StoredData, _ other: StoredData) -> StoredData.Change? {
-        let compacted = max(one.compacted, other.compacted)
-        let newest = min(one.revision, other.revision)
-        // Up to a compaction, only the last change of each key is certain to be there.
-        func comparable(_ store: StoredData) -> [StoredData.Change] {
-            var last: [String: StoredData.Change] = [:]
-            for change in store.changes where change.revision <= compacted {
-                last[change.key] = change.value == nil ? nil : change
-            }
-            return store.changes.filter { $0.revision <= compacted ? last[$0.key] == $0 : $0.revision <= newest }
-        }
-        guard compacted <= newest else { return nil }
-        let left = comparable(one)
-        let right = comparable(other)
-        if let (a, b) = zip(left, right).first(where: { $0 != $1 }) { return a.revision <= b.revision ? a : b }
-        return left.dropFirst(right.count).first ?? right.dropFirst(left.count).first
+    /// A busy member can apply a few entries between reading its revision and its index for a status. So a mismatch of
+    /// fewer than this many revisions is inconclusive.
+    private static let conclusiveRevisionGap = 10
+
+    /// Reports diverged data, whether we detected it by comparing members or etcd's own corruption check did.
+    func findDivergedData() {
+        let divergences = self.divergences
+        let mismatches = hashMismatches
+        let outlier = divergedMember
+        guard !divergences.isEmpty || !mismatches.isEmpty, !isReported(Catalogue["different-data"]) else { return }
+
+        // If etcd itself logged a hash mismatch, we don't need any more evidence.
+        let divergence = divergences.first { $0.member == outlier } ?? divergences.first
+        let missingEvidence = mismatches.isEmpty ? (divergence?.missingEvidence ?? []) : []
+
+        let suspect = outlier ?? mismatches.first.map { evidence.name(of: $0["from"] ?? $0.peer) }
+        let suspectName = evidence.members.first { $0 == suspect } ?? "a member"
+        let hashExplanation = "The key-value hash on \(suspectName) differs from another member's."
+        report(
+            Finding(
+                outlier.map { "\($0) has different data than the other members" } ?? "The members have different data",
+                about: outlier.map { [$0] } ?? [],
+                explanation: divergence?.explanation ?? hashExplanation,
+                notAtFault: outlier == nil ? "" : "The members that agree with each other.",
+                citations: [mismatches] + (divergence?.citations ?? []),
+                basis: missingEvidence.isEmpty
+                    ? .stated("The copies were compared.")
+                    : .inferred("A busy member can look the same."),
+                missingEvidence: missingEvidence,
+                steps: [.command("etcdctl endpoint hashkv --cluster -w json")],
+                remedy: .replaceDiverged(outlier ?? ""),
+                entry: Catalogue["different-data"]))
     }
 
-    private func difference(_ one: StoredData, _ other: StoredData) -> DataDivergence? {
-        guard one.cluster == other.cluster, one.member != other.member, let change = firstDifference(one, other) else {
-            return nil
-        }
-        var story =
-            "The databases on \(one.member) and \(other.member) first differ at revision \(change.revision), in the "
-            + "key \(change.key)."
-        var clues: [[Fact]] = []
-        if let request = requests(behind: change.key, in: other)[change.revision] {
-            clues.append(other.cite("entry \(request.index) of term \(request.term) wrote it: \(request.summary)"))
-            if one.requests.contains(where: { $0.index == request.index && $0.summary == request.summary }) {
-                story += " Both WALs have entry \(request.index), which wrote it, so the fault is in the database."
-            }
-        }
-        let hasChange = one.changes.contains { $0.revision == change.revision && $0.key == change.key }
-        clues.append(
-            one.cite("revision \(change.revision) " + (hasChange ? "has different contents" : "lacks this change")))
-        return DataDivergence(member: one.member, other: other.member, explanation: story, citations: clues)
-    }
-
-    private func difference(_ one: MemberStatus, _ other: MemberStatus) -> DataDivergence? {
-        // A restore may lie between two different terms.
-        guard one.cluster == other.cluster, one.term == other.term, one.id != other.id else { return nil }
-        let clues = [[one.fact], [other.fact]]
-        if let own = one.hash, let theirs = other.hash {
-            guard own.revisions == theirs.revisions, own.value != theirs.value else { return nil }
-            let story = "\(one.member) and \(other.member) have different hashes for the same revisions."
-            return DataDivergence(member: one.member, other: other.member, explanation: story, citations: clues)
-        }
-        guard let own = one.revision, let ownIndex = one.applied ?? one.index,
-            let theirs = other.revision, let theirIndex = other.applied ?? other.index
-        else { return nil }
-        let revisions = own - theirs
-        let entries = ownIndex - theirIndex
-        let excess = max(revisions - max(entries, 0), min(entries, 0) - revisions)
-        // A busy member applies a few entries between reading the two numbers. A live one also tells its hash.
-        let isClear = excess >= 10
-        guard isClear || (excess > 0 && !one.isLive) else { return nil }
-        return DataDivergence(
-            member: one.member, other: other.member,
-            explanation:
-                "\(one.member) has revision \(own) at entry \(ownIndex) of the Raft log, but \(other.member) has "
-                + "revision \(theirs) at entry \(theirIndex). Applying the same entries must produce the same "
-                + "revision.",
-            citations: clues,
-            missingEvidence: (isClear ? [] : ["a second status", "the hashes"])
-                + (one.applied == nil || other.applied == nil ? ["the applied index"] : []))
-    }
-
-    private func differences(among statuses: [MemberStatus]) -> [DataDivergence] {
-        statuses.flatMap { one in statuses.compactMap { difference(one, $0) } }
-    }
-
-    /// The last statuses. If they neither show nor refute a difference that an earlier round has shown, that round.
-    var statusesToCompare: [MemberStatus] {
-        let last = evidence.statuses
-        guard !last.contains(where: \.isLive), !differences(among: last).contains(where: \.missingEvidence.isEmpty)
-        else {
-            return last
-        }
-        let earlier = evidence.statusRounds.last { round in
-            differences(among: round).contains { difference in
-                let pair = last.filter {
-                    $0.kind == round[0].kind && [difference.member, difference.other].contains($0.member)
-                }
-                let states = pair.map { $0.hash.map { [$0.value, $0.revisions] } ?? ["\($0.revision ?? 0)"] }
-                return difference.missingEvidence.isEmpty && Set(states).count > 1
-            }
-        }
-        return earlier ?? last
-    }
-
-    /// The doubtful ones count only if there is no clear one.
-    var differences: [DataDivergence] {
-        let stores = evidence.stores.filter { !$0.isSnapshot && $0.databaseCorruption == nil }
-        let all =
-            stores.flatMap { one in stores.compactMap { difference(one, $0) } }
-            + differences(among: statusesToCompare)
-        let clear = all.filter(\.missingEvidence.isEmpty)
-        return clear.isEmpty ? all : clear
+    /// The conclusive differences between members, or else the inconclusive ones. Each pair appears in both orders.
+    var divergences: [DataDivergence] {
+        let stores = intactDataDirectories
+        let amongStores = stores.flatMap { store in stores.compactMap { compareDatabases(store, $0) } }
+        let all = amongStores + divergences(among: statusesToCompare)
+        let conclusive = all.filter(\.isConclusive)
+        return conclusive.isEmpty ? all : conclusive
     }
 
     /// The lines in which members report different hashes.
@@ -131,34 +75,140 @@ extension Diagnosis {
 
     /// The member that differs from all others, while they agree with each other.
     var divergedMember: String? {
-        let opponents = Dictionary(grouping: differences, by: \.member).mapValues { Set($0.map(\.other)).count }
-        let compared = opponents.filter { $0.value > 1 }.keys
-        // A member that fails its check at a start, or has no majority for its hash, is the odd one. A periodic check
-        // only says that the leader and another member differ.
-        let odd =
-            compared.isEmpty ? hashMismatches.filter { $0.kind == .fatal || $0["own"] != nil }.members : Array(compared)
-        return odd.count == 1 ? odd[0] : nil
+        var suspects: [String] = []
+        for (member, differences) in Dictionary(grouping: divergences, by: \.member) {
+            if Set(differences.map(\.otherMember)).count > 1 { suspects.append(member) }
+        }
+
+        // Fall back on etcd's check. A member that fails it at startup, or finds no majority for its own hash, is the
+        // outlier. A periodic check only says that the leader and another member differ, which doesn't help.
+        if suspects.isEmpty { suspects = hashMismatches.filter { $0.kind == .fatal || $0["own"] != nil }.members }
+        return suspects.count == 1 ? suspects[0] : nil
     }
 
-    func findDivergedData() {
-        let differences = self.differences
-        let reports = hashMismatches
-        let odd = divergedMember
-        guard !differences.isEmpty || !reports.isEmpty, !isReported(Catalogue["different-data"]) else { return }
-        let difference = differences.first { $0.member == odd } ?? differences.first
-        let missing = reports.isEmpty ? difference?.missingEvidence ?? [] : []
-        let accused = odd ?? reports.first.map { evidence.name(of: $0["from"] ?? $0.peer) }
-        let name = accused.flatMap { evidence.members.contains($0) ? $0 : nil } ?? "a member"
-        report(
-            Finding(
-                odd.map { "\($0) has different data than the other members" } ?? "The members have different data",
-                about: odd.map { [$0] } ?? [],
-                story: difference?.explanation ?? "The key-value hash on \(name) differs from another member's.",
-                innocent: odd == nil ? "" : "The members that agree with each other.",
-                clues: [reports] + (difference?.citations ?? []),
-                missing.isEmpty ? .stated("The copies were compared.") : .inferred("A busy member can look the same."),
-                missing: missing,
-                steps: [.command("etcdctl endpoint hashkv --cluster -w json")], remedy: .replaceDiverged(odd ?? ""),
-                entry: Catalogue["different-data"]))
+    // MARK: - Comparing databases
+
+    private func compareDatabases(_ store: StoredData, _ other: StoredData) -> DataDivergence? {
+        guard store.cluster == other.cluster, store.member != other.member else { return nil }
+        guard let change = store.firstDifference(from: other) else { return nil }
+        var explanation =
+            "The databases on \(store.member) and \(other.member) first differ at revision \(change.revision), in the "
+            + "key \(change.key)."
+
+        // If both write-ahead logs have the request behind that change, we can rule out a replication problem.
+        var citations: [[Fact]] = []
+        if let request = other.requestsByRevision(ofKey: change.key)[change.revision] {
+            citations.append(other.cite("entry \(request.index) of term \(request.term) wrote it: \(request.summary)"))
+            if store.requests.contains(where: { $0.index == request.index && $0.summary == request.summary }) {
+                explanation +=
+                    " Both WALs have entry \(request.index), which wrote it, so the fault is in the database."
+            }
+        }
+
+        let hasChange = store.changes.contains { $0.revision == change.revision && $0.key == change.key }
+        let problem = hasChange ? "has different contents" : "lacks this change"
+        citations.append(store.cite("revision \(change.revision) \(problem)"))
+        return DataDivergence(
+            member: store.member, otherMember: other.member, explanation: explanation, citations: citations)
+    }
+
+    // MARK: - Comparing statuses
+
+    /// The latest statuses, unless an earlier round proved a divergence that they neither confirm nor refute.
+    var statusesToCompare: [MemberStatus] {
+        let latest = evidence.statuses
+        if latest.contains(where: \.isLive) { return latest }
+        if divergences(among: latest).contains(where: \.isConclusive) { return latest }
+
+        let earlierRound = evidence.statusRounds.last { round in
+            divergences(among: round).contains { $0.isConclusive && mayPersist($0, statusKind: round[0].kind) }
+        }
+        return earlierRound ?? latest
+    }
+
+    /// Whether the two members' latest statuses of this kind still have different hashes or revisions.
+    private func mayPersist(_ divergence: DataDivergence, statusKind: MemberStatus.Kind) -> Bool {
+        let members = [divergence.member, divergence.otherMember]
+        let statuses = evidence.statuses.filter { $0.kind == statusKind && members.contains($0.member) }
+        guard let first = statuses.first else { return false }
+        return statuses.contains { status in
+            guard let hash = status.hash, let firstHash = first.hash else { return status.revision != first.revision }
+            return hash.value != firstHash.value || hash.revisions != firstHash.revisions
+        }
+    }
+
+    private func divergences(among statuses: [MemberStatus]) -> [DataDivergence] {
+        statuses.flatMap { status in statuses.compactMap { compareStatuses(status, $0) } }
+    }
+
+    private func compareStatuses(_ status: MemberStatus, _ other: MemberStatus) -> DataDivergence? {
+        // Statuses from different terms aren't comparable, because the cluster may have been restored in between.
+        guard status.cluster == other.cluster, status.term == other.term, status.id != other.id else { return nil }
+        guard let hash = status.hash, let otherHash = other.hash else { return compareRevisions(status, other) }
+        guard hash.revisions == otherHash.revisions, hash.value != otherHash.value else { return nil }
+        return DataDivergence(
+            member: status.member,
+            otherMember: other.member,
+            explanation: "\(status.member) and \(other.member) have different hashes for the same revisions.",
+            citations: [[status.fact], [other.fact]])
+    }
+
+    private func compareRevisions(_ status: MemberStatus, _ other: MemberStatus) -> DataDivergence? {
+        guard let revision = status.revision, let index = status.applied ?? status.index else { return nil }
+        guard let otherRevision = other.revision, let otherIndex = other.applied ?? other.index else { return nil }
+
+        // A member that's N entries ahead must be 0 to N revisions ahead. Measure how far outside that range it is.
+        let revisionLead = revision - otherRevision
+        let entryLead = index - otherIndex
+        let expectedLead = min(entryLead, 0)...max(entryLead, 0)
+        let gap = max(revisionLead - expectedLead.upperBound, expectedLead.lowerBound - revisionLead)
+        guard gap > 0 else { return nil }
+
+        var missingEvidence: [String] = []
+        if gap < Self.conclusiveRevisionGap {
+            // We also ask live members for their hashes, so there's no need to guess.
+            if status.isLive { return nil }
+            missingEvidence = ["a second status", "the hashes"]
+        }
+        if status.applied == nil || other.applied == nil { missingEvidence.append("the applied index") }
+        return DataDivergence(
+            member: status.member,
+            otherMember: other.member,
+            explanation: "\(status.member) has revision \(revision) at entry \(index) of the Raft log, but "
+                + "\(other.member) has revision \(otherRevision) at entry \(otherIndex). Applying the same entries "
+                + "must produce the same revision.",
+            citations: [[status.fact], [other.fact]],
+            missingEvidence: missingEvidence)
+    }
+}
+
+extension StoredData {
+    /// The earliest change on which two databases disagree, among the revisions that both should have. Nil if none.
+    func firstDifference(from other: StoredData) -> Change? {
+        // One may be lagging or have compacted more history, so trim both to the range they have in common.
+        let oldest = max(compacted, other.compacted)
+        let newest = min(revision, other.revision)
+        guard oldest <= newest else { return nil }
+        let history = self.history(compactedAt: oldest, through: newest)
+        let otherHistory = other.history(compactedAt: oldest, through: newest)
+
+        for (change, otherChange) in zip(history, otherHistory) where change != otherChange {
+            return change.revision <= otherChange.revision ? change : otherChange
+        }
+
+        // They match as far as the shorter one goes, so the difference is the first extra change, if any.
+        return history.dropFirst(otherHistory.count).first ?? otherHistory.dropFirst(history.count).first
+    }
+
+    /// The changes up to revision `newest` that would survive a compaction at revision `oldest`.
+    private func history(compactedAt oldest: Int, through newest: Int) -> [Change] {
+        // Compaction keeps each key's last change, unless that's a deletion.
+        var survivors: [String: Change] = [:]
+        for change in changes where change.revision <= oldest {
+            survivors[change.key] = change.value == nil ? nil : change
+        }
+        return changes.filter { change in
+            change.revision <= oldest ? survivors[change.key] == change : change.revision <= newest
+        }
     }
 }

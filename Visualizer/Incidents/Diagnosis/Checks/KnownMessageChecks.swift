@@ -13,146 +13,213 @@
 import Catalogue
 import Evidence
 
+/// Log lines that match the same catalogue entry and are about the same subject, such as a member or a host.
+private struct MessageGroup {
+    let entry: KnownMessage
+    let facts: [Fact]
+    /// Nil if the lines don't say who they're about.
+    let subject: String?
+}
+
 extension Diagnosis {
+    // MARK: - Fatal errors
+
     /// The errors that ended processes.
     var fatalErrors: [Fact] { evidence.runs.compactMap(\.exitError).sortedByTime }
 
     func findFailedStarts() {
-        for failure in fatalErrors + evidence.warnings.filter({ $0.kind == .measured }) where !isBlamed(failure.member)
-        {
-            guard let entry = meaning(of: failure), entry.rank == .cause,
-                !findings.contains(where: { $0.title == title(entry, failure) })
-            else { continue }
-            let same = evidence.warnings.filter { $0.entry === entry && title(entry, $0) == title(entry, failure) }
-            report(entry, failure.entry === entry ? same : [failure] + same, ending: failure.member)
+        let failures = fatalErrors + evidence.warnings.filter { $0.kind == .measured }
+        for failure in failures where !isBlamed(failure.member) {
+            guard let entry = underlyingCause(of: failure), entry.rank == .cause else { continue }
+
+            // A member in a crash loop logs the same error many times. Report it once, and cite all the repeats.
+            let failureTitle = title(of: entry, for: failure)
+            if findings.contains(where: { $0.title == failureTitle }) { continue }
+            let repeats = evidence.warnings.filter { $0.entry === entry && title(of: entry, for: $0) == failureTitle }
+            let facts = failure.entry === entry ? repeats : [failure] + repeats
+            report(entry, citing: facts, failedMember: failure.member)
         }
     }
 
-    /// Two causes end in the words of others, and only the lines before tell them apart.
-    private func meaning(of failure: Fact) -> KnownMessage? {
+    /// The entry that explains a failure. That's the one it matches, unless the member's other lines reveal more.
+    private func underlyingCause(of failure: Fact) -> KnownMessage? {
         // etcd mistakes some corruption for an interrupted write, and cuts the log there. Then it misses entries.
         if failure.entry?.name == "lost-entries", !evidence[.walRepaired].of(failure.member).isEmpty {
             return Catalogue["log-damaged"]
         }
-        // An older version fails in many ways on newer data.
-        let starts = (evidence[.configured] + evidence[.launched]).sortedByTime.between(0, failure.time)
-        let minors = starts.of(failure.member).compactMap { $0["etcd-version"]?.number(after: ".") }
-        let isVague = failure.entry.map { $0.rank != .cause || $0.remedy == "replace" } ?? true
-        return isVague && minors.last ?? 0 < minors.max() ?? 0 ? Catalogue["downgrade"] : failure.entry
+
+        // An older etcd fails in many ways on a newer version's data. So we suspect a downgrade, unless the error
+        // states a cause that can be fixed without replacing the member.
+        if let entry = failure.entry, entry.rank == .cause, entry.remedy != "replace" { return entry }
+        let startups = (evidence[.configured] + evidence[.launched]).sortedByTime.between(0, failure.time)
+        let minorVersions = startups.of(failure.member).compactMap { $0["etcd-version"]?.number(after: ".") }
+        let wasDowngraded = minorVersions.last != minorVersions.max()
+        return wasDowngraded ? Catalogue["downgrade"] : failure.entry
     }
+
+    // MARK: - Warnings
 
     func findStatedCauses() {
-        for (entry, facts) in openComplaints(.cause) where !isReported(entry) || culprit(entry, facts[0]) != nil {
-            if !isPassing(entry, facts), !isBlamed(culprit(entry, facts[0]) ?? "") { report(entry, facts) }
+        for group in unexplainedGroups(ranked: .cause) {
+            // Lines without a subject add nothing once we've reported the same message.
+            if isReported(group.entry), group.subject == nil { continue }
+            if isTransient(group) || isBlamed(group.subject ?? "") { continue }
+            report(group.entry, citing: group.facts)
         }
     }
 
-    /// Whether a healthy cluster writes such lines, too. After a removal, it does so only for a moment.
-    private func isPassing(_ entry: KnownMessage, _ facts: [Fact]) -> Bool {
-        let removal = evidence[.memberRemoved].first { peer(of: $0) == culprit(entry, facts[0]) }
-        guard entry.name == "removed-peer", let removal else {
-            return clusterOverview.isHealthy && facts.timeSpan < entry.graceSeconds
+    /// Whether the messages stopped soon enough that a healthy cluster could have logged them.
+    private func isTransient(_ group: MessageGroup) -> Bool {
+        // Messages about a removed peer are only normal right after its removal.
+        if group.entry.name == "removed-peer",
+            let removal = evidence[.memberRemoved].first(where: { peer(of: $0) == group.subject })
+        {
+            return group.facts[group.facts.count - 1].time - removal.time < group.entry.graceSeconds
         }
-        return facts[facts.count - 1].time - removal.time < entry.graceSeconds
+        return clusterOverview.isHealthy && group.facts.timeSpan < group.entry.graceSeconds
     }
 
     /// Healthy members write hints now and then. If all are healthy, only the trouble of a client counts.
     func findHints() {
-        for (entry, facts) in openComplaints(.hint) where outcome != .cause { reportIfItCounts(entry, facts) }
+        for group in unexplainedGroups(ranked: .hint) where outcome != .cause { reportIfSignificant(group) }
     }
 
     func findSymptoms() {
-        let foreign = evidence.warnings.filter { $0.context == .otherProgram && $0.entry?.rank != .notice }
-        for (entry, facts) in openComplaints(.symptom) + byEntry(foreign) where findings.isEmpty {
-            reportIfItCounts(entry, facts)
-        }
+        let fromOtherPrograms = evidence.warnings.filter { $0.context == .otherProgram && $0.entry?.rank != .notice }
+        let groups = unexplainedGroups(ranked: .symptom) + messageGroups(in: fromOtherPrograms)
+        for group in groups where findings.isEmpty { reportIfSignificant(group) }
     }
 
-    private func reportIfItCounts(_ entry: KnownMessage, _ facts: [Fact]) {
-        let counting = facts.filter { !clusterOverview.isHealthy || [.output, .measured, .status].contains($0.kind) }
-        if !counting.isEmpty { report(entry, counting) }
-    }
-
-    /// The lines of one rank that nothing explains yet.
-    private func openComplaints(_ rank: KnownMessage.Rank) -> [(KnownMessage, [Fact])] {
-        let open = rank == .cause ? evidence.warnings.filter(isOpen) : unexplainedWarnings
-        return byEntry(open.filter { $0.entry?.rank == rank })
-    }
-
-    /// Groups lines by their entry, and by the member that it names.
-    private func byEntry(_ facts: [Fact]) -> [(KnownMessage, [Fact])] {
-        let byEntry = Dictionary(grouping: facts) { $0.entry?.name }
-        return Catalogue.ranked.flatMap { entry in
-            let groups = (byEntry[entry.name] ?? []).grouped { title(entry, $0) }.map { (entry, $0.facts) }
-            return groups.filter { culprit(entry, $0.1[0]) != nil } + groups.filter { culprit(entry, $0.1[0]) == nil }
-        }
-    }
-
-    private func isOpen(_ fact: Fact) -> Bool {
-        !isExplained(fact) && fact.context != .otherProgram
-            && (fact.entry.map { $0.rank != .notice && !isReported($0) } ?? true)
+    private func reportIfSignificant(_ group: MessageGroup) {
+        // Healthy members log hints and symptoms now and then. If all are healthy, only outside observations count.
+        var facts = group.facts
+        if clusterOverview.isHealthy { facts = facts.filter { [.output, .measured, .status].contains($0.kind) } }
+        if !facts.isEmpty { report(group.entry, citing: facts) }
     }
 
     /// The warnings and errors that follow neither from a finding nor from what an operator did.
     var unexplainedWarnings: [Fact] {
         evidence.warnings.filter { fact in
-            guard isOpen(fact) else { return false }
+            guard needsExplanation(fact) else { return false }
+
             // A member that was stopped and has not come back is news.
             if fact.kind == .stopping { return evidence[.launched].of(fact.member).first(after: fact.time) == nil }
-            return fact.isSevere || fact.kind == .output || fact.time == 0 || !isPlanned(fact.time)
+
+            // A planned operation excuses the members' warnings around that time, but not errors or client output.
+            let isExcusable = !fact.isSevere && fact.kind != .output && fact.time != 0
+            return !isExcusable || !isPlanned(fact.time)
         }
     }
 
-    /// The value for the placeholder in a title, if the line tells it.
-    private func culprit(_ entry: KnownMessage, _ fact: Fact) -> String? {
-        let value: String? =
+    /// Whether a warning may be about etcd, isn't known to be harmless, and isn't covered by a finding.
+    private func needsExplanation(_ warning: Fact) -> Bool {
+        guard !isExplained(warning), warning.context != .otherProgram else { return false }
+        guard let entry = warning.entry else { return true }
+        return entry.rank != .notice && !isReported(entry)
+    }
+
+    // MARK: - Grouping lines
+
+    private func unexplainedGroups(ranked rank: KnownMessage.Rank) -> [MessageGroup] {
+        // A stated cause counts even during a planned operation.
+        let warnings = rank == .cause ? evidence.warnings.filter(needsExplanation) : unexplainedWarnings
+        return messageGroups(in: warnings.filter { $0.entry?.rank == rank })
+    }
+
+    /// Groups lines in the order of their entries' ranks. Within an entry, groups that have a subject come first.
+    private func messageGroups(in facts: [Fact]) -> [MessageGroup] {
+        let factsByEntry = Dictionary(grouping: facts) { $0.entry?.name }
+        return Catalogue.ranked.flatMap { entry in
+            let matches = factsByEntry[entry.name] ?? []
+            let groups = matches.grouped { title(of: entry, for: $0) }.map { group in
+                MessageGroup(entry: entry, facts: group.facts, subject: subject(of: entry, in: group.facts[0]))
+            }
+            return groups.filter { $0.subject != nil } + groups.filter { $0.subject == nil }
+        }
+    }
+
+    /// The member or host that the entry's title refers to. Nil if the line doesn't say.
+    private func subject(of entry: KnownMessage, in fact: Fact) -> String? {
+        // For a client's line, `member` is the client's own machine.
+        let isFromClient = fact.kind == .output || fact.kind == .status
+        let subject: String? =
             switch entry.subjectPlaceholder {
-            // The line of a client names its own machine.
-            case "member": [.output, .status].contains(fact.kind) ? nil : fact.member
+            case "member": isFromClient ? nil : fact.member
             case "peer": peer(of: fact)
             case "sender": fact["remote-addr"].map { evidence.name(of: $0.host) }
             case "host": fact.error.text(after: "lookup ", until: " :") ?? fact["host"]?.host
             default: nil
             }
-        return value == "" ? nil : value
+        return subject == "" ? nil : subject
     }
 
-    func title(_ entry: KnownMessage, _ fact: Fact) -> String {
-        var values = [String: String]()
-        values[entry.subjectPlaceholder ?? ""] = culprit(entry, fact)
+    /// Fills in the entry's title template with the subject and port from a log line.
+    func title(of entry: KnownMessage, for fact: Fact) -> String {
+        var values: [String: String] = [:]
+        if let placeholder = entry.subjectPlaceholder { values[placeholder] = subject(of: entry, in: fact) }
         if let host = values["sender"], !evidence.members.contains(host) { values["sender"] = "A client on \(host)" }
         values["port"] = fact.error.text(after: "listen tcp ")?.split(separator: ":").last.map { "port \($0)" }
         return entry.title(values)
     }
 
-    func report(_ entry: KnownMessage, _ facts: [Fact], ending member: String? = nil) {
-        let named = culprit(entry, facts[0]).map(evidence.name(of:))
-        let blamed = Set([named, member].compactMap { $0 }.filter(evidence.members.contains)).sorted()
-        let isBack = member.flatMap { evidence[.ready].of($0).first(after: facts[facts.count - 1].time) } != nil
-        let typed = evidence[.command].last { $0.message == facts[0]["command"] && $0.line < facts[0].line }
-        let context = facts.map(\.context).min() ?? .known
-        let basis: Finding.Basis =
-            switch entry.rank {
-            case _ where context == .otherProgram: .symptom("Any program could have logged this message.")
-            case .cause: .stated("The message says what is wrong.")
-            case .hint: .inferred("This message has only a few causes. The most common is listed first.")
-            case .symptom, .notice: .symptom("This message has many possible causes.")
+    // MARK: - Building the finding
+
+    /// Reports what a catalogue entry says about `facts`. If the problem stopped a member, that's `failedMember`.
+    func report(_ entry: KnownMessage, citing facts: [Fact], failedMember: String? = nil) {
+        let subjectName = subject(of: entry, in: facts[0]).map(evidence.name(of:))
+        let blamedMembers = evidence.members.filter { $0 == subjectName || $0 == failedMember }
+        let bestContext = facts.map(\.context).min() ?? .known
+
+        var title = title(of: entry, for: facts[0])
+        if bestContext == .otherProgram { title += ", if this line is about etcd at all" }
+
+        var explanation = entry.meaning + details(of: entry, for: facts[0])
+        if let failedMember, evidence[.ready].of(failedMember).first(after: facts[facts.count - 1].time) != nil {
+            explanation += " Later it started successfully."
+        }
+
+        let remedy: Remedy? =
+            switch entry.remedy {
+            case nil: nil
+            case "rejoin": .rejoin(subjectName ?? "")
+            default: .replace(subjectName ?? "")
             }
         report(
             Finding(
-                title(entry, facts[0]) + (context == .otherProgram ? ", if this line is about etcd at all" : ""),
-                about: blamed,
-                story: entry.meaning + details(entry, facts[0]) + (isBack ? " Later it started successfully." : ""),
-                clues: [citation(typed)]
-                    + facts.grouped { $0.file + ($0.kind == .measured ? $0.message : "") }.prefix(3).map(\.facts)
-                    + blamed.map { connectionFailures(toReach: $0).between(facts[0].time - 10, .infinity) },
-                basis, missing: gaps(in: facts, of: entry, context), steps: steps(of: entry),
-                remedy: entry.remedy.map { $0 == "rejoin" ? .rejoin(named ?? "") : .replace(named ?? "") }, entry: entry
-            ))
+                title,
+                about: blamedMembers,
+                explanation: explanation,
+                citations: citations(for: facts, blaming: blamedMembers),
+                basis: basis(for: entry, context: bestContext),
+                missingEvidence: missingEvidence(for: entry, in: facts, context: bestContext),
+                steps: entry.advice,
+                remedy: remedy,
+                entry: entry))
     }
 
-    /// What these lines lack to prove what their entry says.
-    private func gaps(in facts: [Fact], of entry: KnownMessage, _ context: Fact.Context) -> [String] {
+    /// Cites the shell command that produced the lines, the lines themselves, and the resulting connection failures.
+    private func citations(for facts: [Fact], blaming members: [String]) -> [[Fact]] {
+        let maxSources = 3
+        let lookbackSeconds = 10.0
+        let first = facts[0]
+        let command = evidence[.command].last { $0.message == first["command"] && $0.line < first.line }
+
+        // Lines from one file share a citation, but each measurement gets its own.
+        let bySource = facts.grouped { $0.kind == .measured ? $0.file + $0.message : $0.file }
+        let failures = members.map { connectionFailures(toReach: $0).between(first.time - lookbackSeconds, .infinity) }
+        return [citation(command)] + bySource.prefix(maxSources).map(\.facts) + failures
+    }
+
+    private func basis(for entry: KnownMessage, context: Fact.Context) -> Finding.Basis {
+        if context == .otherProgram { return .symptom("Any program could have logged this message.") }
+        return switch entry.rank {
+        case .cause: .stated("The message says what is wrong.")
+        case .hint: .inferred("This message has only a few causes. The most common is listed first.")
+        case .symptom, .notice: .symptom("This message has many possible causes.")
+        }
+    }
+
+    private func missingEvidence(for entry: KnownMessage, in facts: [Fact], context: Fact.Context) -> [String] {
         if context >= .unknownProgram { return ["evidence that etcd or an etcd client logged it"] }
         if entry.rank != .cause { return ["evidence that narrows down the cause"] }
         if context == .unknownOperation { return ["evidence of how this failure affected the member"] }
@@ -160,27 +227,41 @@ extension Diagnosis {
         return isBrief ? ["log lines showing that it persists"] : []
     }
 
-    func steps(of entry: KnownMessage) -> [Advice] {
-        let introduction = Advice.text(entry.causes.count > 1 ? "Check these common causes:" : "The usual cause:")
-        return [introduction] + entry.causes.map(Advice.bullet) + entry.commands.map(Advice.command)
+    /// Extra sentences for the two entries where the member's startup lines tell us more. Empty for all others.
+    private func details(of entry: KnownMessage, for fact: Fact) -> String {
+        let runs = evidence.runs.filter { $0.member == fact.member && $0.start <= fact.time }
+        guard let currentRun = runs.last else { return "" }
+
+        if entry.name == "downgrade" {
+            let version = currentRun.version
+            guard let earlierRun = runs.last(where: { !$0.version.isEmpty && $0.version != version }) else { return "" }
+            return " It was running \(earlierRun.version) and is now running \(version)."
+        }
+        if entry.name == "wrong-initial-cluster", let flag = currentRun.setting("initial-cluster") {
+            return describeMismatch(initialCluster: flag, error: fact.error)
+        }
+        return ""
     }
 
-    /// What the other lines of the member add.
-    private func details(_ entry: KnownMessage, _ fact: Fact) -> String {
-        let runs = evidence.runs.filter { $0.member == fact.member && $0.start <= fact.time }
-        if entry.name == "downgrade", let now = runs.last?.version,
-            let before = runs.last(where: { !["", now].contains($0.version) })?.version
-        {
-            return " It was running \(before) and is now running \(now)."
-        }
-        guard entry.name == "wrong-initial-cluster", let given = runs.last?.setting("initial-cluster") else {
-            return ""
-        }
-        // The error contains the list of the cluster, in which each member has its peer URLs.
-        let known = fact.error.split(separator: "&").compactMap { String($0).text(after: "PeerURLs:[", until: "] ") }
-        let lacking = known.filter { !given.containsAny($0) }.map { evidence.name(of: $0.host) }
-        let surplus = given.split(separator: ",").map(String.init).filter { !known.contains(where: $0.hasSuffix) }
-        return (known.isEmpty || surplus.isEmpty ? "" : " The cluster does not know \(surplus.asEnglishList).")
-            + (lacking.isEmpty ? "" : " The flag is missing the peer URL for \(lacking.asEnglishList).")
+    /// Compares the --initial-cluster flag with the actual member list, which etcd includes in the error.
+    private func describeMismatch(initialCluster: String, error: String) -> String {
+        let actualURLs = error.split(separator: "&").compactMap { String($0).text(after: "PeerURLs:[", until: "] ") }
+        guard !actualURLs.isEmpty else { return "" }
+        let configuredMembers = initialCluster.split(separator: ",").map(String.init)
+        let unknown = configuredMembers.filter { !actualURLs.contains(where: $0.hasSuffix) }
+        let omitted = actualURLs.filter { !initialCluster.containsAny($0) }.map { evidence.name(of: $0.host) }
+
+        var description = ""
+        if !unknown.isEmpty { description += " The cluster does not know \(unknown.asEnglishList)." }
+        if !omitted.isEmpty { description += " The flag is missing the peer URL for \(omitted.asEnglishList)." }
+        return description
+    }
+}
+
+extension KnownMessage {
+    /// The entry's common causes, followed by the commands to investigate them with.
+    var advice: [Advice] {
+        let introduction = Advice.text(causes.count > 1 ? "Check these common causes:" : "The usual cause:")
+        return [introduction] + causes.map(Advice.bullet) + commands.map(Advice.command)
     }
 }

@@ -25,130 +25,202 @@ private struct ReplicaPosition {
     /// Nil for a data directory.
     let term: Int?
     let fact: Fact
+
+    /// A new database starts at revision 1.
+    var isEmpty: Bool { revision <= 1 }
+    var isFromDataDirectory: Bool { term == nil }
+}
+
+/// The member that appears to have the only copy of the data, and why we think so.
+private struct LastCopy {
+    let holder: String
+    let otherMembers: [String]
+    let explanation: String
+    let citations: [[Fact]]
+    var missingEvidence: [String] = []
 }
 
 extension Diagnosis {
+    /// It takes two other members to outvote the one with the data.
+    private static let minOtherMembers = 2
+    /// A Raft log starts out with one entry per member, so we assume that a longer one than this has had a leader.
+    private static let maxBootstrapEntries = 10
+
     func findLastCopy() {
-        let shown = keeperByRevision() ?? keeperByStart()
-        guard let (keeper, others, story, clues) = shown ?? keeperByTerm() else { return }
-        let directory = evidence.dataDirectory(of: keeper)?.shellQuoted ?? "DATA-DIR"
+        guard let lastCopy = lastCopyByRevision() ?? lastCopyByStartup() ?? lastCopyByTerm() else { return }
+        let holder = lastCopy.holder
+        let otherNames = lastCopy.otherMembers.asEnglishList
+        let directory = evidence.dataDirectory(of: holder)?.shellQuoted ?? "DATA-DIR"
         report(
             Finding(
-                "Only \(keeper) has data that \(others.asEnglishList) lack", about: others + [keeper],
-                story: story + " They may be a majority and agree with each other, but that does not make them right.",
-                clues: clues + [hashMismatches, evidence[.clusterIDMismatch]],
-                .inferred("No source shows whether this data is still wanted."),
-                missing: shown == nil ? ["evidence that the statuses are from the same cluster and time"] : [],
+                "Only \(holder) has data that \(otherNames) lack",
+                about: lastCopy.otherMembers + [holder],
+                explanation: lastCopy.explanation
+                    + " They may be a majority and agree with each other, but that does not make them right.",
+                citations: lastCopy.citations + [hashMismatches, evidence[.clusterIDMismatch]],
+                basis: .inferred("No source shows whether this data is still wanted."),
+                missingEvidence: lastCopy.missingEvidence,
                 steps: [
                     .text(
-                        "Keep \(keeper) and its data directory, which may be the only copy. Stop the clients and all "
+                        "Keep \(holder) and its data directory, which may be the only copy. Stop the clients and all "
                             + "members, then back it up:"),
                     .command("cp -a \(directory) \(directory).backup"),
                     .text(
-                        "Look for the old data directories on \(others.asEnglishList), in case a volume isn't mounted. If they're "
-                            + "gone, you'll have to rebuild the cluster from \(keeper)'s data, as you would after losing "
-                            + "quorum."),
-                ], entry: Catalogue["different-data"]))
+                        "Look for the old data directories on \(otherNames), in case a volume isn't mounted. If "
+                            + "they're gone, you'll have to rebuild the cluster from \(holder)'s data, as you would "
+                            + "after losing quorum."),
+                ],
+                entry: Catalogue["different-data"]))
     }
 
-    private typealias LastCopyHolder = (member: String, others: [String], story: String, clues: [[Fact]])
 
-    /// One for each member, the highest revision first.
-    private var holdings: [ReplicaPosition] {
-        let stored = evidence.stores.filter { !$0.isSnapshot && $0.databaseCorruption == nil }.map { store in
+    /// Finds a member whose revision is higher than all the others', in a way that replication lag can't explain.
+    private func lastCopyByRevision() -> LastCopy? {
+        let positions = replicaPositions
+        let others = Array(positions.dropFirst())
+        guard let newest = positions.first, others.count >= Self.minOtherMembers else { return nil }
+        let runnerUp = others[0]
+        guard newest.revision > runnerUp.revision, !couldBeLagging(others, behind: newest) else { return nil }
+
+        let comparison =
+            runnerUp.isEmpty ? "are empty." : "are at \(runnerUp.revision) or lower, with a different history."
+        return LastCopy(
+            holder: newest.member,
+            otherMembers: others.map(\.member).sorted(),
+            explanation: "\(newest.member) is at revision \(newest.revision), and the others \(comparison)",
+            citations: positions.map { [$0.fact] })
+    }
+
+    private func couldBeLagging(_ others: [ReplicaPosition], behind newest: ReplicaPosition) -> Bool {
+        // Empty members have lost their data, unless they're in the same term and have yet to apply the first writes.
+        let wereWiped = others.allSatisfy { other in
+            let isInSameTerm = !other.isFromDataDirectory && other.term == newest.term
+            return other.isEmpty && other.index < newest.index && !isInSameTerm
+        }
+        let formedNewCluster = others.allSatisfy { $0.cluster != newest.cluster && $0.cluster == others[0].cluster }
+        if wereWiped || formedNewCluster { return false }
+
+        // A database only contains committed writes, and a leader has all of those. So a live leader shouldn't be
+        // behind another member's data directory.
+        let hasOtherLiveLeader = evidence.statuses.contains { $0.isLive && $0.isLeader && $0.member != newest.member }
+        if newest.isFromDataDirectory, hasOtherLiveLeader { return false }
+
+        // Otherwise we need proof that the histories differ, from our own comparison or from etcd's.
+        guard divergedMember == newest.member else { return true }
+        let proven = divergences.filter { $0.member == newest.member && $0.isConclusive }
+        let differsFromSeveral = Set(proven.map(\.otherMember)).count > 1
+        return !differsFromSeveral && hashMismatches.isEmpty
+    }
+
+    /// Each member's most advanced position, sorted by descending revision and then by name.
+    private var replicaPositions: [ReplicaPosition] {
+        var positions = intactDataDirectories.map { store in
             ReplicaPosition(
                 member: store.member, cluster: store.cluster, revision: store.revision, index: store.lastEntry.index,
                 term: nil, fact: store.cite("the database is at revision \(store.revision)")[0])
         }
-        let told = statusesToCompare.compactMap { status in
-            status.revision.map {
+        for status in statusesToCompare {
+            guard let revision = status.revision else { continue }
+            positions.append(
                 ReplicaPosition(
-                    member: status.member, cluster: status.cluster, revision: $0, index: status.index ?? .max,
-                    term: status.term, fact: status.fact)
-            }
+                    member: status.member, cluster: status.cluster, revision: revision, index: status.index ?? .max,
+                    term: status.term, fact: status.fact))
         }
-        let newest = Dictionary((stored + told).map { ($0.member, $0) }) { $0.revision < $1.revision ? $1 : $0 }
-        return newest.values.sorted { ($1.revision, $0.member) < ($0.revision, $1.member) }
-    }
 
-    private func keeperByRevision() -> LastCopyHolder? {
-        let all = holdings
-        guard all.count >= 3, all[0].revision > all[1].revision else { return nil }
-        let own = all[0]
-        let others = all.dropFirst()
-        // A follower in the same term has only not applied the first writes yet.
-        let areEmpty = others.allSatisfy { $0.revision <= 1 && $0.index < own.index && ($0.term ?? -1) != own.term }
-        let isForeign = others.allSatisfy { $0.cluster != own.cluster && $0.cluster == all[1].cluster }
-        let differing = Set(differences.filter { $0.member == own.member && $0.missingEvidence.isEmpty }.map(\.other))
-        // A leader has every committed entry, and a database contains no others.
-        let leadsWithLess =
-            own.term == nil && evidence.statuses.contains { $0.isLive && $0.isLeader && $0.member != own.member }
-        guard
-            areEmpty || isForeign || leadsWithLess
-                || divergedMember == own.member && (differing.count > 1 || !hashMismatches.isEmpty)
-        else {
-            return nil
+        let newestByMember = Dictionary(positions.map { ($0.member, $0) }) { first, second in
+            first.revision < second.revision ? second : first
         }
-        let story =
-            "\(own.member) is at revision \(own.revision), and the others "
-            + (all[1].revision <= 1 ? "are empty." : "are at \(all[1].revision) or lower, with a different history.")
-        return (own.member, others.map(\.member).sorted(), story, all.map { [$0.fact] })
+        return newestByMember.values.sorted { left, right in
+            left.revision == right.revision ? left.member < right.member : left.revision > right.revision
+        }
     }
 
-    /// All others are in an earlier term, and one of them leads with less than half of the log. A member that was only
-    /// cut off has a higher term too, but no more entries.
-    private func keeperByTerm() -> LastCopyHolder? {
-        guard let round = evidence.statusRounds.last(where: { $0[0].kind != .hash }), round.count >= 3,
-            let own = round.max(by: { $0.term < $1.term }), let index = own.index
-        else { return nil }
-        let others = round.filter { $0.id != own.id }
-        guard let leader = others.first(where: \.isLeader),
-            others.allSatisfy({ $0.cluster == own.cluster && $0.term < own.term && $0.index ?? .max < index / 2 })
-        else { return nil }
-        let story =
-            "\(own.member) has \(index) entries in term \(own.term), but \(leader.member) is the leader with only "
-            + "\(leader.index ?? 0) in term \(leader.term), as if the others had restarted without their data."
-        return (own.member, others.map(\.member).sorted(), story, ([own] + others).map { [$0.fact] })
-    }
 
-    /// The logs show that all other members started without data, and then elected one of themselves.
-    private func keeperByStart() -> LastCopyHolder? {
-        let fresh = Dictionary(evidence.runs.filter(\.hasStartedEmpty).map { ($0.member, $0) }) { $1 }
+    /// Finds a member that kept its data while all the others started empty and elected one of themselves.
+    private func lastCopyByStartup() -> LastCopy? {
+        var lastEmptyRuns: [String: ProcessRun] = [:]
+        for run in evidence.runs where run.startedEmpty { lastEmptyRuns[run.member] = run }
+
         for member in evidence.members {
             let others = Set(evidence.runs.map(\.member)).subtracting([member]).sorted()
-            let starts = others.compactMap { fresh[$0] }
-            let leaders = starts.compactMap { $0[.leaderSeen].first }
-            guard starts.count >= 2, starts.count == others.count, !leaders.isEmpty,
-                leaders.allSatisfy({ fact in starts.contains { $0.id == fact.peer && $0.start < fact.time } }),
-                let proof = olderData(of: member, than: starts)
-            else { continue }
-            let story =
-                "\(others.asEnglishList) started without data and formed a new cluster, but \(member) kept its own."
-            return (member, others, story, [[proof]] + starts.map { $0[.identified] })
+            let emptyRuns = others.compactMap { lastEmptyRuns[$0] }
+            guard others.count >= Self.minOtherMembers, emptyRuns.count == others.count else { continue }
+            guard electedLeaderAmongThemselves(emptyRuns) else { continue }
+            guard let proof = proofOfOlderData(on: member, than: emptyRuns) else { continue }
+            return LastCopy(
+                holder: member,
+                otherMembers: others,
+                explanation: "\(others.asEnglishList) started without data and formed a new cluster, but \(member) "
+                    + "kept its own.",
+                citations: [[proof]] + emptyRuns.map { $0[.identified] })
         }
         return nil
     }
 
-    /// A line which shows that the member's present data cannot come from the cluster that these runs have formed.
-    private func olderData(of member: String, than starts: [ProcessRun]) -> Fact? {
+    /// Whether these processes' first leader was one of them. Any other leader could have sent them the data.
+    private func electedLeaderAmongThemselves(_ runs: [ProcessRun]) -> Bool {
+        let firstLeaders = runs.compactMap { $0[.leaderSeen].first }
+        guard !firstLeaders.isEmpty else { return false }
+        return firstLeaders.allSatisfy { leader in runs.contains { $0.id == leader.peer && $0.start < leader.time } }
+    }
+
+    /// Finds a log line showing that the member's data can't have come from the cluster that `emptyRuns` formed.
+    private func proofOfOlderData(on member: String, than emptyRuns: [ProcessRun]) -> Fact? {
         let runs = evidence.runs.filter { $0.member == member }
-        let kept = runs[(runs.lastIndex(where: \.hasStartedEmpty) ?? 0)...]
-        let founded = starts.map(\.start).min() ?? 0
-        let restarts = kept.flatMap { run in
-            // The log of a member that has never had a leader contains only one entry for each member.
-            run[.raftStarted].filter { restart in
-                let terms = evidence[.leaderSeen].between(founded, restart.time).compactMap { $0.number("term") }
-                let isForeign = run.setting("cluster-id") != starts[0].setting("cluster-id")
-                return restart.number("index") ?? 0 > 10 && (isForeign || terms.isEmpty)
+        let runsWithCurrentData = runs[(runs.lastIndex(where: \.startedEmpty) ?? 0)...]
+        let newClusterStart = emptyRuns.map(\.start).min() ?? 0
+
+        // Either the member had a leader before the new cluster existed...
+        let leadersSeen = runsWithCurrentData.flatMap { $0[.leaderSeen] }
+        if let earlierLeader = leadersSeen.last(where: { $0.time < newClusterStart }) { return earlierLeader }
+
+        // ...or it started up with entries that the new cluster can't have sent, because it has a different cluster ID
+        // or hadn't elected a leader yet.
+        var proof: Fact?
+        for run in runsWithCurrentData {
+            let isOtherCluster = run.setting("cluster-id") != emptyRuns[0].setting("cluster-id")
+            for startup in run[.raftStarted] where (startup.number("index") ?? 0) > Self.maxBootstrapEntries {
+                let leadersSince = evidence[.leaderSeen].between(newClusterStart, startup.time)
+                let hadElection = leadersSince.contains { $0.number("term") != nil }
+                if isOtherCluster || !hadElection { proof = startup }
             }
         }
-        return kept.flatMap { $0[.leaderSeen] }.last { $0.time < founded } ?? restarts.last
+        return proof
+    }
+
+    // MARK: - Comparing terms
+
+    /// Finds a member whose peers, including a leader, are all in an earlier term and have less than half of its log.
+    private func lastCopyByTerm() -> LastCopy? {
+        let lastRound = evidence.statusRounds.last { $0[0].kind != .hash }
+        guard let statuses = lastRound, statuses.count > Self.minOtherMembers else { return nil }
+        guard let newest = statuses.max(by: { $0.term < $1.term }), let index = newest.index else { return nil }
+
+        // The term alone isn't enough. A partitioned member can have a higher term too, but it won't have more entries.
+        let others = statuses.filter { $0.id != newest.id }
+        let areFarBehind = others.allSatisfy { other in
+            guard other.cluster == newest.cluster, let otherIndex = other.index else { return false }
+            return other.term < newest.term && otherIndex < index / 2
+        }
+        guard areFarBehind, let leader = others.first(where: \.isLeader) else { return nil }
+        return LastCopy(
+            holder: newest.member,
+            otherMembers: others.map(\.member).sorted(),
+            explanation: "\(newest.member) has \(index) entries in term \(newest.term), but \(leader.member) is the "
+                + "leader with only \(leader.index ?? 0) in term \(leader.term), as if the others had restarted "
+                + "without their data.",
+            citations: ([newest] + others).map { [$0.fact] },
+            missingEvidence: ["evidence that the statuses are from the same cluster and time"])
     }
 }
 
 extension ProcessRun {
-    fileprivate var hasStartedEmpty: Bool {
+    /// Whether the process started with an empty data directory.
+    fileprivate var startedEmpty: Bool {
         guard let identity = self[.identified].first else { return false }
-        return setting("member-initialized").map { $0 == "false" } ?? identity.message.hasPrefix("starting")
+        if let initialized = setting("member-initialized") { return initialized == "false" }
+
+        // etcd logs "starting" for a new member and "restarting" for one that has data.
+        return identity.message.hasPrefix("starting")
     }
 }

@@ -12,32 +12,57 @@
 
 import Evidence
 
-extension Diagnosis {
-    /// etcd warns at 100 ms, which a shared machine exceeds now and then. At 300 ms it also logs the client's call.
-    static let slowRequestThreshold = 0.3
-    /// The default election timeout. A member that is blocked for so long can lose its leadership.
-    static let electionTimeout = 1.0
+/// A member's fsync latency histogram. All zeros if we have no metrics for it.
+private struct FsyncMetrics {
+    private static let histogram = "etcd_disk_wal_fsync_duration_seconds"
+    static let sumMetric = histogram + "_sum"
 
-    /// How long the leader could not send, for each time that it happened. etcd reports only what exceeds 200 ms.
-    private func stalledSeconds(_ heartbeats: [Fact]) -> Double {
-        heartbeats.totalSeconds + 0.2 * Double(heartbeats.count)
+    let count: Double
+    let totalSeconds: Double
+    /// How many fsyncs took over 128 ms.
+    let slowCount: Double
+    private let scrape: MetricsScrape?
+
+    init(_ scrape: MetricsScrape?) {
+        count = scrape?[Self.histogram + "_count"] ?? 0
+        totalSeconds = scrape?[Self.sumMetric] ?? 0
+        slowCount = count - (scrape?[Self.histogram + "_bucket{le=\"0.128\"}"] ?? 0)
+        self.scrape = scrape
     }
 
-    /// The election that replaced this member, during these facts or, by default, up to ten seconds before.
-    func replacementElection(of member: String, during facts: [Fact], since: Double? = nil) -> (
-        story: String, clue: [Fact]
-    ) {
-        let start = since ?? (facts.first?.time ?? 0) - 10
-        let end = facts.last?.time ?? 0
-        guard
-            let change = elections.first(where: {
-                $0.oldLeader == member && $0.fact.time > start && $0.fact.time < end + 5
-            })
-        else { return ("", []) }
-        return (
-            " The others missed its heartbeats and elected \(change.newLeader) at \(change.fact.timeOfDay).",
-            [change.fact]
-        )
+    /// etcd recommends that 99% of fsyncs take under 10 ms. We only call a disk slow if it misses that by far: at least
+    /// 1% took over ten times as long, and the mean is over twice the limit.
+    var showsSlowDisk: Bool {
+        let minSlowCount = 5.0
+        let maxMeanSeconds = 0.02
+        return slowCount >= max(minSlowCount, count / 100) && totalSeconds > maxMeanSeconds * count
+    }
+
+    var citation: [Fact] {
+        let summary =
+            "\(Int(slowCount)) of \(Int(count)) fsyncs took over 128 ms; "
+            + "total fsync time was \(totalSeconds.asDuration)"
+        return scrape?.cite(Self.sumMetric, as: summary) ?? []
+    }
+}
+
+/// A connection on which `member` measured slow round trips to `peer`.
+private struct SlowLink {
+    let member: String
+    let peer: String
+    let roundTripSeconds: Double
+    let citation: [Fact]
+
+    var ends: [String] { [member, peer] }
+}
+
+extension Diagnosis {
+    /// A late heartbeat warning only reports how far the delay exceeded this allowance.
+    private static let heartbeatAllowance = 0.2
+
+    /// The total time for which the leader couldn't send, given one late heartbeat warning per stall.
+    private func stalledSeconds(_ lateHeartbeats: [Fact]) -> Double {
+        lateHeartbeats.totalSeconds + Self.heartbeatAllowance * Double(lateHeartbeats.count)
     }
 
     // MARK: Disks
@@ -48,181 +73,259 @@ extension Diagnosis {
     ]
 
     func findSlowDisks() {
-        // One member's slow disk doesn't explain another's, so we collect them all before reporting any.
-        let slowSyncs = unexplained(evidence[.slowFsync])
-        let name = "etcd_disk_wal_fsync_duration_seconds"
+        // A healthy cluster survives a single fsync of a second or two, so it takes more to report one there.
+        let minLoggedSeconds = clusterOverview.isHealthy ? 2.0 : 1.0
+
+        // One member's slow disk doesn't explain another's, so we collect all the warnings before reporting any.
+        let allWarnings = unexplained(evidence[.slowFsync])
         for member in evidence.members {
-            let syncs = slowSyncs.of(member)
-            let late = evidence[.lateHeartbeat].of(member).distinctDelays.lasting(0.05)
-            let page = recentMetrics(of: member)
-            let count = page?[name + "_count"] ?? 0
-            let sum = page?[name + "_sum"] ?? 0
-            let slow = count - (page?[name + "_bucket{le=\"0.128\"}"] ?? 0)
-            // etcd asks that 99% of the syncs take less than 10 ms. Here, several and over 1% took ten times as long,
-            // and the mean is twice that limit.
-            let isMeasured = slow >= max(5, count / 100) && sum > 0.02 * count
-            // A healthy cluster survives one sync of a second or two.
-            let isLogged = syncs.totalSeconds >= (clusterOverview.isHealthy ? 2 : 1)
-            // A sync also seems slow if the process is not running, but then much time is lost outside of syncs.
-            let isEnough = max(sum, syncs.totalSeconds) >= stalledSeconds(late) / 2
-            guard isLogged || isMeasured, isEnough || !clusterOverview.hasMemberList,
-                processorHogs(on: member).isEmpty
-            else { continue }
-            let time =
-                syncs.longest.map { "up to \($0.seconds.asDuration)" } ?? "\((sum / count).asDuration) on average"
-            let (election, clue) = replacementElection(of: member, during: (syncs + late).sortedByTime)
-            let role =
-                !late.isEmpty || !clue.isEmpty
-                ? " As the leader, it waits for its WAL before sending, so its heartbeats were late." + election
-                : evidence.members.count > 1
-                    ? " A slow follower delays only its own clients, as long as a majority is fast." : ""
-            let measured = page?.cite(
-                name + "_sum",
-                as: "\(Int(slow)) of \(Int(count)) fsyncs took over 128 ms; total fsync time was \(sum.asDuration)")
-            report(
-                Finding(
-                    "The disk on \(member) is slow", about: [member],
-                    story: "Write-ahead log (WAL) fsyncs on \(member) took \(time)." + role,
-                    innocent: "The network, the other members, and the slow requests, which only waited.",
-                    clues: [
-                        syncs, measured ?? [], late, clue,
-                        evidence[.slowRequest].of(member).lasting(Self.slowRequestThreshold),
-                    ],
-                    .stated("The member times every fsync."), against: isEnough ? [] : late,
-                    missing: syncs.count == 1 && !isMeasured ? ["a second slow fsync, or metrics"] : [],
-                    steps: Self.diskAdvice
-                        + (late.isEmpty || !clue.isEmpty
-                            ? [] : [.text("Until then:"), .command("etcdctl \(endpointsFlag(member)) move-leader ID")]))
-            )
+            let slowFsyncs = allWarnings.of(member)
+            let metrics = FsyncMetrics(recentMetrics(of: member))
+            guard slowFsyncs.totalSeconds >= minLoggedSeconds || metrics.showsSlowDisk else { continue }
+            reportDiskUnlessStarved(of: member, slowFsyncs: slowFsyncs, metrics: metrics)
         }
     }
 
+    private func reportDiskUnlessStarved(of member: String, slowFsyncs: [Fact], metrics: FsyncMetrics) {
+        let minHeartbeatDelay = 0.05
+        let lateHeartbeats = evidence[.lateHeartbeat].of(member).distinctDelays.lasting(minHeartbeatDelay)
+
+        // An fsync also looks slow if the process isn't getting CPU time, but then most of the time is lost elsewhere.
+        // If we only have a log excerpt, without the member list, we report that as counterevidence instead.
+        let explainsStalls = max(metrics.totalSeconds, slowFsyncs.totalSeconds) >= stalledSeconds(lateHeartbeats) / 2
+        guard explainsStalls || !clusterOverview.hasMemberList, cpuHogs(on: member).isEmpty else { return }
+
+        let worstLatency = slowFsyncs.longest.map { "up to \($0.seconds.asDuration)" }
+        let latency = worstLatency ?? "\((metrics.totalSeconds / metrics.count).asDuration) on average"
+        var explanation = "Write-ahead log (WAL) fsyncs on \(member) took \(latency)."
+        var steps = Self.diskAdvice
+
+        let election = replacementElection(of: member, during: (slowFsyncs + lateHeartbeats).sortedByTime)
+        let wasLeader = !lateHeartbeats.isEmpty || election != nil
+        if wasLeader {
+            explanation += " As the leader, it waits for its WAL before sending, so its heartbeats were late."
+            explanation += note(about: election)
+            if election == nil {
+                steps += [.text("Until then:"), .command("etcdctl \(endpointsFlag(member)) move-leader ID")]
+            }
+        } else if evidence.members.count > 1 {
+            explanation += " A slow follower delays only its own clients, as long as a majority is fast."
+        }
+
+        let slowRequests = evidence[.slowRequest].of(member).lasting(Self.slowRequestThreshold)
+        let mayBeOneOff = slowFsyncs.count == 1 && !metrics.showsSlowDisk
+        report(
+            Finding(
+                "The disk on \(member) is slow",
+                about: [member],
+                explanation: explanation,
+                notAtFault: "The network, the other members, and the slow requests, which only waited.",
+                citations: [slowFsyncs, metrics.citation, lateHeartbeats, citation(election?.fact), slowRequests],
+                basis: .stated("The member times every fsync."),
+                counterevidence: explainsStalls ? [] : lateHeartbeats,
+                missingEvidence: mayBeOneOff ? ["a second slow fsync, or metrics"] : [],
+                steps: steps,
+                fault: .slowDisk))
+    }
+
+    // MARK: - CPU starvation and pauses
+
+    /// How many delays it takes to count as a pattern rather than a one-off.
+    private static let minRepeatedDelays = 3
+    /// A one-off stall counts as a pause if it's comfortably long enough to trigger an election.
+    private static let minPauseSeconds = 1.5 * electionTimeout
+    /// How long after the last late heartbeat we still attribute slow requests to the stalls.
+    private static let stallAftermathSeconds = 15.0
+
+    private static let cpuAdvice: [Advice] = [
+        .text(
+            "Find out what is competing with etcd on this machine. Stop it or lower its priority, and reserve "
+                + "a CPU core for etcd:"),
+        .command("top -b -n 1 | head -n 15; cat /proc/pressure/cpu /proc/pressure/io"),
+    ]
     // MARK: Processors
 
     func findStalledLeaders() {
         for member in evidence.members where !isBlamed(member) {
-            let heartbeats = unexplained(evidence[.lateHeartbeat].of(member)).distinctDelays.lasting(0.1).filter {
-                !isPlanned($0.time)
-            }
-            let bursts = heartbeats.bursts(gap: 10)
-            let hogs = processorHogs(on: member)
-            guard let late = bursts.max(by: { $0.totalSeconds < $1.totalSeconds }), let worst = late.longest else {
-                // A member that lost its leadership at once, or never had it, sent no late heartbeats.
-                let waits = evidence[.slowRequest].of(member).lasting(Self.slowRequestThreshold)
-                if !hogs.isEmpty, !waits.isEmpty || elections.contains(where: { $0.oldLeader == member }) {
-                    reportStarvation(of: member, [], waits: waits, hogs: hogs)
+            let lateHeartbeats = worstBurstOfLateHeartbeats(from: member)
+            let hogs = cpuHogs(on: member)
+            guard let longestStall = lateHeartbeats.longest else {
+                // A follower logs no late heartbeats, and neither does a leader that was replaced right away.
+                let slowRequests = evidence[.slowRequest].of(member).lasting(Self.slowRequestThreshold)
+                let wasAffected = !slowRequests.isEmpty || elections.contains { $0.oldLeader == member }
+                if !hogs.isEmpty, wasAffected {
+                    reportStarvation(of: member, lateHeartbeats: [], slowRequests: slowRequests, hogs: hogs)
                 }
                 continue
             }
-            let waits = evidence[.slowRequest].between(late[0].time - 1, late[late.count - 1].time + 15).of(member)
-            if late.count <= 2, hogs.isEmpty, worst.seconds >= 1.5 * Self.electionTimeout {
-                reportPause(of: member, seconds: worst.seconds + 0.2, until: worst)
-            } else if !hogs.isEmpty || (late.count >= 3 && stalledSeconds(late) >= 2 * Self.electionTimeout)
-                || (worst.seconds >= 0.5 && waits.lasting(0.5).distinctDelays.count >= 3)
-            {
-                reportStarvation(of: member, late, waits: waits, hogs: hogs)
+
+            let start = lateHeartbeats[0].time - 1
+            let end = lateHeartbeats[lateHeartbeats.count - 1].time + Self.stallAftermathSeconds
+            let slowRequests = evidence[.slowRequest].between(start, end).of(member)
+            let isOneOff = lateHeartbeats.count < Self.minRepeatedDelays
+            if isOneOff, hogs.isEmpty, longestStall.seconds >= Self.minPauseSeconds {
+                reportPause(of: member, seconds: longestStall.seconds + Self.heartbeatAllowance, until: longestStall)
+            } else if !hogs.isEmpty || showsRepeatedStalls(lateHeartbeats: lateHeartbeats, slowRequests: slowRequests) {
+                reportStarvation(of: member, lateHeartbeats: lateHeartbeats, slowRequests: slowRequests, hogs: hogs)
             }
         }
     }
 
-    /// The lines of a process list in which another program takes more than half of a processor.
-    private func processorHogs(on member: String) -> [Fact] {
-        var column: Int?
-        return evidence[.output].of(member).filter { line in
-            let words = line.message.split(separator: " ")
-            column = words.firstIndex(of: "%CPU") ?? column
-            return !line.mentions(["etcd"])
-                && column.flatMap { words.dropFirst($0).first }.flatMap { Double($0) } ?? 0 > 50
-        }
+    /// The series of unexplained late heartbeats with the highest total delay. Empty if there are none.
+    private func worstBurstOfLateHeartbeats(from member: String) -> [Fact] {
+        let minDelay = 0.1
+        let maxGapWithinBurst = 10.0
+        let delays = unexplained(evidence[.lateHeartbeat].of(member)).distinctDelays.lasting(minDelay)
+        let bursts = delays.filter { !isPlanned($0.time) }.bursts(gap: maxGapWithinBurst)
+        return bursts.max { $0.totalSeconds < $1.totalSeconds } ?? []
     }
 
-    private func reportStarvation(of member: String, _ late: [Fact], waits: [Fact], hogs: [Fact]) {
-        let page = recentMetrics(of: member)
-        let name = "etcd_disk_wal_fsync_duration_seconds_sum"
-        let (election, clue) = replacementElection(of: member, during: (late + hogs).sortedByTime)
-        // A write is applied in memory. It is slow only if it waits for a commit of the database, which is the disk.
-        let isDisk = page == nil && hogs.isEmpty && waits.mentioning("put:").count >= max(3, late.count / 3)
-        let stalls = late.first.map {
-            "Starting at \($0.timeOfDay), \(member) sent its heartbeats late \(pluralized(late.count, "time")), stalling for "
-                + "\(stalledSeconds(late).asDuration) in total."
+    private func showsRepeatedStalls(lateHeartbeats: [Fact], slowRequests: [Fact]) -> Bool {
+        let minTotalStall = 2 * Self.electionTimeout
+        if lateHeartbeats.count >= Self.minRepeatedDelays, stalledSeconds(lateHeartbeats) >= minTotalStall {
+            return true
         }
-        let syncs = page?[name] ?? .infinity
-        let disk = syncs < stalledSeconds(late) / 2 ? " Its fsyncs took only \(syncs.asDuration) in total." : ""
-        report(
-            Finding(
-                isDisk
-                    ? "The disk on \(member) is slow"
-                    : "\(late.isEmpty ? "" : "The leader ")\(member) was starved of CPU"
-                        + (page == nil && hogs.isEmpty ? ", or its disk is slow" : ""), about: [member],
-                story: (stalls ?? "Another process was hogging the CPU on \(member).") + disk + election,
-                innocent: "The network, the requests and the disk (\"likely from slow disk\" is only etcd's guess).",
-                clues: [
-                    late, page?.cite(name, as: "fsyncs took \((page?[name] ?? 0).asDuration) in total") ?? [], hogs,
-                    clue,
-                    waits,
-                ],
-                .inferred("The member stalled repeatedly."), against: isDisk ? [] : evidence[.slowFsync].of(member),
-                missing: page == nil && hogs.isEmpty ? ["metrics to tell a slow disk from a busy CPU"] : [],
-                steps: [
-                    .text(
-                        "Find out what is competing with etcd on this machine. Stop it or lower its priority, and reserve "
-                            + "a CPU core for etcd:"),
-                    .command("top -b -n 1 | head -n 15; cat /proc/pressure/cpu /proc/pressure/io"),
-                ]))
+
+        // One long heartbeat delay is enough if requests were held up that long on several occasions.
+        let longDelay = 0.5
+        guard !lateHeartbeats.lasting(longDelay).isEmpty else { return false }
+        return slowRequests.lasting(longDelay).distinctDelays.count >= Self.minRepeatedDelays
     }
 
-    func reportPause(of member: String, seconds: Double, until end: Fact) {
-        let (election, clue) = replacementElection(of: member, during: [end], since: end.time - seconds - 1)
+    /// The rows of a process list, such as top's, in which a program other than etcd uses over half a CPU core.
+    private func cpuHogs(on member: String) -> [Fact] {
+        let maxPercent = 50.0
+        var hogs: [Fact] = []
+        var cpuColumn: Int?
+        for line in evidence[.output].of(member) {
+            let columns = line.message.split(separator: " ")
+            if let headerPosition = columns.firstIndex(of: "%CPU") { cpuColumn = headerPosition }
+            guard let cpuColumn, cpuColumn < columns.count, let percent = Double(columns[cpuColumn]) else { continue }
+            if percent > maxPercent, !line.mentions(["etcd"]) { hogs.append(line) }
+        }
+        return hogs
+    }
+
+    private func reportStarvation(of member: String, lateHeartbeats: [Fact], slowRequests: [Fact], hogs: [Fact]) {
+        let scrape = recentMetrics(of: member)
+        let fsyncSeconds = scrape?[FsyncMetrics.sumMetric]
+        let fsyncSummary = "fsyncs took \((fsyncSeconds ?? 0).asDuration) in total"
+        let fsyncCitation = scrape?.cite(FsyncMetrics.sumMetric, as: fsyncSummary) ?? []
+
+        // Without metrics or a process list, we can't rule out the disk. Slow puts point to it, because a put is
+        // applied in memory unless it has to wait for a database commit. We require one for every three stalls.
+        let mayBeDisk = scrape == nil && hogs.isEmpty
+        let minSlowPuts = max(Self.minRepeatedDelays, lateHeartbeats.count / 3)
+        let isDisk = mayBeDisk && slowRequests.mentioning("put:").count >= minSlowPuts
+
+        let wasLeader = !lateHeartbeats.isEmpty
+        let subject = wasLeader ? "The leader \(member)" : member
+        let caveat = mayBeDisk ? ", or its disk is slow" : ""
+        let stalls = describeStalls(of: member, lateHeartbeats: lateHeartbeats, fsyncSeconds: fsyncSeconds)
+        let election = replacementElection(of: member, during: (lateHeartbeats + hogs).sortedByTime)
         report(
             Finding(
-                "The machine running \(member) was paused for \(seconds.asDuration)", about: [member],
-                story:
-                    "The leader \(member) did nothing at all until \(end.timeOfDay), then carried on as if no time had "
-                    + "passed. This happens when a virtual machine or container is paused, or during a VM migration."
-                    + election,
-                innocent: "The disk and the network, since nothing was slow before or after.", clues: [clue, [end]],
-                .inferred(
+                isDisk ? "The disk on \(member) is slow" : "\(subject) was starved of CPU\(caveat)",
+                about: [member],
+                explanation: stalls + note(about: election),
+                notAtFault: "The network, the requests and the disk (\"likely from slow disk\" is only etcd's guess).",
+                citations: [lateHeartbeats, fsyncCitation, hogs, citation(election?.fact), slowRequests],
+                basis: .inferred("The member stalled repeatedly."),
+                counterevidence: isDisk ? [] : evidence[.slowFsync].of(member),
+                missingEvidence: mayBeDisk ? ["metrics to tell a slow disk from a busy CPU"] : [],
+                steps: Self.cpuAdvice,
+                fault: isDisk ? .slowDisk : .cpuStarvation(ofLeader: wasLeader, mayBeDisk: mayBeDisk)))
+    }
+
+    private func describeStalls(of member: String, lateHeartbeats: [Fact], fsyncSeconds: Double?) -> String {
+        let totalStall = stalledSeconds(lateHeartbeats)
+        var description: String
+        if let first = lateHeartbeats.first {
+            description =
+                "Starting at \(first.timeOfDay), \(member) sent its heartbeats late "
+                + "\(pluralized(lateHeartbeats.count, "time")), stalling for \(totalStall.asDuration) in total."
+        } else {
+            description = "Another process was hogging the CPU on \(member)."
+        }
+        if let fsyncSeconds, fsyncSeconds < totalStall / 2 {
+            description += " Its fsyncs took only \(fsyncSeconds.asDuration) in total."
+        }
+        return description
+    }
+
+    /// Reports that a leader didn't run for `seconds`. `wakeUp` is the line that it logged on resuming.
+    func reportPause(of member: String, seconds: Double, until wakeUp: Fact) {
+        let start = wakeUp.time - seconds
+        let election = replacementElection(of: member, during: [wakeUp], since: start - Self.electionTimeout)
+        let explanation =
+            "The leader \(member) did nothing at all until \(wakeUp.timeOfDay), then carried on as if no time had "
+            + "passed. This happens when a virtual machine or container is paused, or during a VM migration."
+        report(
+            Finding(
+                "The machine running \(member) was paused for \(seconds.asDuration)",
+                about: [member],
+                explanation: explanation + note(about: election),
+                notAtFault: "The disk and the network, since nothing was slow before or after.",
+                citations: [citation(election?.fact), [wakeUp]],
+                basis: .inferred(
                     "A partitioned member would have kept logging, but a single hung fsync also looks like a pause."),
-                steps: pauseAdvice(at: end.time - seconds)))
+                steps: pauseAdvice(at: start),
+                fault: .pause(roundedDuration: seconds.asDuration)))
     }
 
     func pauseAdvice(at time: Double) -> [Advice] {
-        [
+        let minuteBefore = Int(time) - 60
+        return [
             .text("Look for a VM migration, a VM snapshot or swapping around that time:"),
-            .command("journalctl -k --since @\(Int(time) - 60)"),
+            .command("journalctl -k --since @\(minuteBefore)"),
         ]
     }
 
     // MARK: Networks
 
     func findSlowNetwork() {
-        let name = "etcd_network_peer_round_trip_time_seconds"
-        // The heartbeat interval of 100 ms is meant to be about one round trip. etcd reports a moving average, which is
-        // far too low in the first minutes, so half of that is enough if many requests were slow, too.
-        let limit = unexplained(evidence[.slowRequest]).count >= 10 ? 0.05 : 0.1
-        let links = evidence.members.compactMap(recentMetrics(of:)).flatMap { page in
-            page.names(beginning: name + "_sum").compactMap { sum -> (ends: [String], seconds: Double, clue: [Fact])? in
-                let id = sum.text(after: "\"", until: "\"") ?? ""
-                let other = evidence.name(of: id)
-                let mean = page[sum] / max(1, page["\(name)_count{To=\"\(id)\"}"])
-                guard mean >= limit, !isBlamed(other), !isBlamed(page.member) else { return nil }
-                return (
-                    [page.member, other], mean, page.cite(sum, as: "a round trip to \(other) takes \(mean.asDuration)")
-                )
-            }
-        }
-        guard let worst = links.max(by: { $0.seconds < $1.seconds }) else { return }
-        let shared = worst.ends.filter { end in links.allSatisfy { $0.ends.contains(end) } }
+        // The heartbeat interval is meant to be about one round trip. etcd reports a moving average, which is far too
+        // low in the first few minutes, so we halve the threshold if many requests were slow too.
+        let heartbeatInterval = 0.1
+        let manySlowRequests = 10
+        let wereRequestsSlow = unexplained(evidence[.slowRequest]).count >= manySlowRequests
+        let links = slowLinks(threshold: wereRequestsSlow ? heartbeatInterval / 2 : heartbeatInterval)
+        guard let slowest = links.max(by: { $0.roundTripSeconds < $1.roundTripSeconds }) else { return }
+
+        let commonEnds = slowest.ends.filter { member in links.allSatisfy { $0.ends.contains(member) } }
+        let suspects = commonEnds.isEmpty ? slowest.ends : commonEnds
+        let roundTrip = slowest.roundTripSeconds.asDuration
         report(
             Finding(
-                "The network link to \((shared.isEmpty ? worst.ends : shared).asEnglishList) is slow", about: shared,
-                story: "A round trip between \(worst.ends.asEnglishList) takes \(worst.seconds.asDuration) or more. "
+                "The network link to \(suspects.asEnglishList) is slow",
+                about: commonEnds,
+                explanation: "A round trip between \(slowest.ends.asEnglishList) takes \(roundTrip) or more. "
                     + "Every write and every linearizable read needs one between the leader and a majority.",
-                innocent: "The requests that took too long.", clues: links.map(\.clue) + [evidence[.slowReadIndex]],
-                .inferred("The members measure round-trip time, but an overloaded peer also responds late."),
+                notAtFault: "The requests that took too long.",
+                citations: links.map(\.citation) + [evidence[.slowReadIndex]],
+                basis: .inferred("The members measure round-trip time, but an overloaded peer also responds late."),
                 steps: [
                     .text("Measure the latency. If it's expected, raise --heartbeat-interval and --election-timeout."),
-                    .command("mtr \(evidence.peerURLs[worst.ends[1]]?.host.shellQuoted ?? "HOST")"),
+                    .command("mtr \(evidence.peerURLs[slowest.peer]?.host.shellQuoted ?? "HOST")"),
                 ]))
+    }
+
+    /// The links whose mean round-trip time reaches `threshold`, unless we've already blamed either end.
+    private func slowLinks(threshold: Double) -> [SlowLink] {
+        let histogram = "etcd_network_peer_round_trip_time_seconds"
+        var links: [SlowLink] = []
+        for scrape in evidence.members.compactMap(recentMetrics(of:)) {
+            // There's one series per peer, labeled with its ID.
+            for sumMetric in scrape.names(beginning: histogram + "_sum") {
+                let peerID = sumMetric.text(after: "\"", until: "\"") ?? ""
+                let peer = evidence.name(of: peerID)
+                let mean = scrape[sumMetric] / max(1, scrape["\(histogram)_count{To=\"\(peerID)\"}"])
+                guard mean >= threshold, !isBlamed(peer), !isBlamed(scrape.member) else { continue }
+
+                let citation = scrape.cite(sumMetric, as: "a round trip to \(peer) takes \(mean.asDuration)")
+                links.append(SlowLink(member: scrape.member, peer: peer, roundTripSeconds: mean, citation: citation))
+            }
+        }
+        return links
     }
 }

@@ -15,172 +15,194 @@
 
 import Evidence
 
-/// A time in which one member had no leader and campaigned.
-struct LeaderlessInterval {
-    let member: String
-    let facts: [Fact]
-    let end: Double
-    /// Whether the member's log ends before it finds a leader.
-    let isOngoing: Bool
-    /// False while a member waits for its first leader.
-    let hadLeader: Bool
-
-    var start: Double { facts[0].time }
-    var seconds: Double { end - start }
-
-    /// How often it has campaigned. A pre-vote and the vote after it count once.
-    var rounds: Int {
-        let campaigns = facts.filter { $0.kind == .campaign }
-        let preVotes = campaigns.count(where: \.isPreVote)
-        return max(preVotes, campaigns.count - preVotes)
-    }
-
-    /// Whether at least two elections have failed, which takes at most five seconds.
-    var isProlonged: Bool { rounds >= 3 || seconds >= 5 }
-
-    static func all(in evidence: Evidence) -> [LeaderlessInterval] {
-        var leaderlessIntervals = [LeaderlessInterval]()
-        var led = Set<String>()
-        let lastRuns = Dictionary(evidence.runs.map { ($0.member, $0) }) { $1 }
-        for run in evidence.runs {
-            var facts: [Fact] = []
-            func close(at end: Double, isOpen: Bool) {
-                let hadLeader = led.contains(run.member) || run[.launched].isEmpty
-                if !facts.isEmpty {
-                    leaderlessIntervals.append(
-                        LeaderlessInterval(
-                            member: run.member, facts: facts, end: end, isOngoing: isOpen, hadLeader: hadLeader))
-                }
-                facts = []
-            }
-            for fact in run.facts(of: [.leaderLost, .campaign, .leaderSeen]) {
-                guard fact.kind == .leaderSeen else {
-                    facts.append(fact)
-                    continue
-                }
-                if !facts.isEmpty { close(at: fact.time, isOpen: false) }
-                led.insert(run.member)
-            }
-            close(at: run.end, isOpen: lastRuns[run.member] === run)
-        }
-        return leaderlessIntervals
-    }
+/// Durations in seconds, based on etcd's default election timeout of one second. The windows are judgment calls: wider
+/// ones would catch more related log lines, but also more coincidences.
+private enum Timing {
+    /// An ordinary election is over within this time.
+    static let normalElection = 2.0
+    /// How long it can take for all connected members to learn about a new leader.
+    static let announcement = 0.5
+    /// The shortest loss of contact that we report.
+    static let minIsolation = 0.5
+    /// Vote requests that are further apart than this count as separate reconnections.
+    static let reconnectGap = 4.0
+    /// How far an election can be from a step-down or a lost connection and still be related to it.
+    static let electionWindow = 3.0
+    /// How far an election can be from a late heartbeat and still be related to it.
+    static let heartbeatWindow = 5.0
+    /// How long after an election we look for failures to reach the old leader.
+    static let connectionWindow = 15.0
+    /// How long after the last sign of a partition we look for its effects.
+    static let recoveryWindow = 5.0
+    /// Moves a search boundary to just before a log line's timestamp.
+    static let epsilon = 0.001
 }
 
-/// The first report of a new leader.
-struct Election {
-    let fact: Fact
-    let oldLeader: String?
-    let newLeader: String
+/// What happened while one member was partitioned from the others.
+private struct Isolation {
+    let member: String
+    /// How many separate times it lost contact.
+    let count: Int
+    let signs: [Fact]
+    /// The lines in which it gave up its own leadership.
+    let stepDowns: [Fact]
+    let elections: [Election]
+    /// The lines in which a leader was deposed by this member's higher term.
+    let disruptions: [Fact]
 
-    static func all(in evidence: Evidence) -> [Election] {
-        var elections = [Election]()
-        var seen = Set<String>()
-        for fact in evidence[.leaderSeen] where seen.insert("\(fact.peer) \(fact["term"] ?? "")").inserted {
-            elections.append(
-                Election(fact: fact, oldLeader: elections.last?.newLeader, newLeader: evidence.name(of: fact.peer)))
+    var isFlapping: Bool { count > 1 }
+    var wasLeader: Bool { !stepDowns.isEmpty }
+
+    /// Whether the member campaigned without pre-vote and thereby unseated another leader.
+    var forcedElection: Bool {
+        if signs.contains(where: \.isPreVote) { return false }
+        return !disruptions.isEmpty || elections.contains { $0.oldLeader != member }
+    }
+
+    var fault: Finding.Fault {
+        if isFlapping { return .flappingLink(forcedElection: forcedElection) }
+        return .partition(ofLeader: wasLeader, forcedElection: forcedElection)
+    }
+
+    var title: String {
+        let consequence = forcedElection ? ", forcing an election on reconnect" : ""
+        if isFlapping { return "The network link to \(member) is flapping\(consequence)" }
+        let subject = wasLeader ? "The leader \(member)" : member
+        return "\(subject) was partitioned from the other members\(consequence)"
+    }
+
+    var explanation: String {
+        let when = isFlapping ? "\(count) times, first at \(signs[0].timeOfDay)" : "at \(signs[0].timeOfDay)"
+        var text = "\(member) lost contact with the others \(when), while they could reach each other."
+        if wasLeader, let election = elections.first {
+            text += " It stepped down, and the others missed its heartbeats and elected \(election.newLeader)."
+        } else if wasLeader {
+            text += " It stepped down."
         }
-        return elections
+        if forcedElection {
+            text +=
+                " Because pre-vote is off, it raised its term with every election while it was isolated. When it "
+                + "reconnected, that term forced the healthy leader to step down."
+        } else if elections.isEmpty {
+            text += " The leader did not change, and the other members' clients were unaffected."
+        }
+        return text
     }
 }
 
 extension Diagnosis {
+    // MARK: - Partitioned members
+
     func findIsolatedMembers() {
-        if areTracesComplete { return }
+        if hasCompleteTraces { return }
 
         // Without any sign of a leader, the others may as well be down.
         guard !elections.isEmpty else { return }
-        let alone = leaderlessIntervals.filter { $0.hadLeader && !isPlanned($0.start) && isAlone($0) }
-        let requests = (evidence[.voteIgnored] + disruptions).sortedByTime.filter { !isPlanned($0.time) }
-        // A member that returns can depose the leader, whose own log then looks as if it had been cut off.
-        let members =
-            evidence.members.filter { leadership[$0] == nil } + evidence.members.filter { leadership[$0] != nil }
-        for member in members where !isBlamed(member) {
-            let own = alone.filter { $0.member == member && !isExplained($0.facts[0]) }.map(\.facts)
-            guard !own.isEmpty || leadership[member] == nil else { continue }
-            // Where its log is missing, its requests for votes show each return: they arrive together when the link is back.
-            let logged = evidence.runs.first { $0.member == member && leadership[member] != nil }?.start ?? .infinity
-            let asked = unexplained(requests).filter { peer(of: $0) == member && $0.time < logged }
-            let times = asked.bursts(gap: 4) + own
-            if !times.isEmpty { reportIsolation(of: member, times) }
-        }
-    }
+        let intervals = leaderlessIntervals.filter { $0.hadLeader && !isPlanned($0.start) && wasIsolated(during: $0) }
+        let reconnectSigns = (evidence[.voteIgnored] + leaderDisruptions).sortedByTime.filter { !isPlanned($0.time) }
 
-    /// An ordinary election leaves all members without a leader, and is over within two seconds. A shorter gap counts
-    /// if the member returned to the leader that it had, in the same term.
-    private func isAlone(_ interval: LeaderlessInterval) -> Bool {
-        let own = leadership[interval.member] ?? []
-        // A member that wins shows that the others had no leader either.
-        if own.first(after: interval.end - 0.001).map(peer(of:)) == interval.member, leadership.count == 1 {
-            return false
-        }
-        let isSameTerm =
-            own.last(before: interval.start - 0.001)?["term"] == own.first(after: interval.end - 0.001)?["term"]
-        guard interval.seconds >= (isSameTerm ? 0.5 : 2), interval.facts.contains(where: { $0.kind == .campaign })
-        else {
-            return false
-        }
-        // If a leader is cut off for this long, the others replace it. If they didn't, the trouble may be theirs.
-        let wasLeader = elections.last { $0.fact.time < interval.start }?.newLeader == interval.member
-        let isReplaced = elections.contains { interval.start <= $0.fact.time && $0.fact.time < interval.end - 0.5 }
-        if wasLeader, !isReplaced, clusterOverview.membersWithoutLogs.isEmpty { return false }
-        return [interval.start + 1, interval.start + interval.seconds / 2].contains { time in
-            leadership.allSatisfy {
-                $0.key == interval.member || [.leaderSeen, nil].contains($0.value.last(before: time)?.kind)
+        // A returning member can depose the leader, whose log then looks as if it had been partitioned itself. Checking
+        // the members without logs first lets their findings explain that.
+        let membersWithoutHistory = evidence.members.filter { leadershipHistory[$0] == nil }
+        let membersWithHistory = evidence.members.filter { leadershipHistory[$0] != nil }
+        for member in membersWithoutHistory + membersWithHistory where !isBlamed(member) {
+            let loggedEpisodes = intervals.filter { $0.member == member && !isExplained($0.facts[0]) }.map(\.facts)
+            var logStart = Double.infinity
+            if leadershipHistory[member] != nil {
+                if loggedEpisodes.isEmpty { continue }
+                logStart = evidence.runs.first { $0.member == member }?.start ?? .infinity
             }
+
+            // For the time that its own log doesn't cover, we rely on its peers. They receive a burst of vote requests
+            // from it each time the link comes back.
+            let signs = unexplained(reconnectSigns).filter { peer(of: $0) == member && $0.time < logStart }
+            let episodes = signs.bursts(gap: Timing.reconnectGap) + loggedEpisodes
+            if !episodes.isEmpty { reportIsolation(of: member, episodes: episodes) }
         }
     }
 
-    /// The times that a higher term deposed a leader, although no other leader had been elected.
-    private var disruptions: [Fact] {
-        let elected = elections.map(\.fact)
+    /// Tells a partition from an ordinary election, which is brief and leaves every member without a leader.
+    private func wasIsolated(during interval: LeaderlessInterval) -> Bool {
+        let history = leadershipHistory[interval.member] ?? []
+        let lineBefore = history.last(before: interval.start - Timing.epsilon)
+        let lineAfter = history.first(after: interval.end - Timing.epsilon)
+
+        // If we only have this member's log and it won the election, the others can't have had a leader either.
+        if leadershipHistory.count == 1, let lineAfter, peer(of: lineAfter) == interval.member { return false }
+
+        // If it came back in the same term, nobody was elected in the meantime, so even a short gap counts.
+        let isSameTerm = lineBefore?["term"] == lineAfter?["term"]
+        let minSeconds = isSameTerm ? Timing.minIsolation : Timing.normalElection
+        guard interval.seconds >= minSeconds, interval.facts.contains(where: { $0.kind == .campaign }) else {
+            return false
+        }
+
+        // The others would have replaced a partitioned leader. If their logs show that they didn't, the problem may be
+        // on their side.
+        let wasLeader = elections.last { $0.time < interval.start }?.newLeader == interval.member
+        let wasReplaced = elections.contains {
+            interval.start <= $0.time && $0.time < interval.end - Timing.announcement
+        }
+        if wasLeader, !wasReplaced, clusterOverview.membersWithoutLogs.isEmpty { return false }
+
+        // Finally, everyone else must have had a leader, either early in the interval or halfway through.
+        let sampleTimes = [interval.start + Self.electionTimeout, interval.start + interval.seconds / 2]
+        return sampleTimes.contains { everyoneHadLeader(at: $0, except: interval.member) }
+    }
+
+    /// Members that hadn't logged anything by `time` are assumed to have had a leader.
+    private func everyoneHadLeader(at time: Double, except excludedMember: String) -> Bool {
+        for (member, history) in leadershipHistory where member != excludedMember {
+            if let latest = history.last(before: time), latest.kind != .leaderSeen { return false }
+        }
+        return true
+    }
+
+    /// The lines in which a leader was deposed by a higher term, even though no other leader had been elected.
+    private var leaderDisruptions: [Fact] {
+        let electionResults = elections.map(\.fact)
         return evidence[.higherTerm].filter { fact in
-            // A leader that had given up was cut off itself.
-            guard let last = elected.last(before: fact.time), peer(of: last) == fact.member else { return false }
-            return evidence[.steppedDown].between(last.time, fact.time).of(fact.member).isEmpty
+            guard let lastResult = electionResults.last(before: fact.time), peer(of: lastResult) == fact.member else {
+                return false
+            }
+
+            // If the leader had already stepped down, it was the partitioned one.
+            return evidence[.steppedDown].between(lastResult.time, fact.time).of(fact.member).isEmpty
         }
     }
 
-    private func reportIsolation(of member: String, _ times: [[Fact]]) {
-        let facts = Array(times.joined())
-        let start = facts[0].time
-        let end = facts[facts.count - 1].time + 5
-        let resigned = evidence[.steppedDown].of(member).between(start - 1, end)
-        let changes = elections.filter { $0.fact.time > start - 3 && $0.fact.time < end }
-        let forced = disruptions.between(start, end).filter { peer(of: $0) == member }
-        let raisesTerm =
-            !facts.contains(where: \.isPreVote) && (!forced.isEmpty || changes.contains { $0.oldLeader != member })
-        let title =
-            times.count > 1
-            ? "The network link to \(member) is flapping"
-            : "\(resigned.isEmpty ? "" : "The leader ")\(member) was partitioned from the other members"
-        var story =
-            "\(member) lost contact with the others \(times.count > 1 ? "\(times.count) times, first " : "")at "
-            + "\(facts[0].timeOfDay), while they could reach each other."
-        if !resigned.isEmpty {
-            story +=
-                " It stepped down"
-                + (changes.first.map { ", and the others missed its heartbeats and elected \($0.newLeader)." } ?? ".")
+    /// Reports a partition. `episodes` has one group of log lines for each time that the member lost contact.
+    private func reportIsolation(of member: String, episodes: [[Fact]]) {
+        let signs = Array(episodes.joined())
+        let start = signs[0].time
+        let end = signs[signs.count - 1].time + Timing.recoveryWindow
+        let isolation = Isolation(
+            member: member,
+            count: episodes.count,
+            signs: signs,
+            stepDowns: evidence[.steppedDown].of(member).between(start - Self.electionTimeout, end),
+            elections: elections.filter { $0.time > start - Timing.electionWindow && $0.time < end },
+            disruptions: leaderDisruptions.between(start, end).filter { peer(of: $0) == member })
+        let failuresInBothDirections = connectionFailures(toReach: member) + evidence[.peerFailed].of(member)
+        let failures = failuresInBothDirections.sortedByTime.between(start, end)
+
+        var steps = networkAdvice(for: member)
+        if isolation.forcedElection {
+            steps.append(.text("Start all members with --pre-vote=true, which is the default since 3.5."))
         }
-        if raisesTerm {
-            story +=
-                " Because pre-vote is off, it raised its term with every election while it was isolated. When it "
-                + "reconnected, that term forced the healthy leader to step down."
-        } else if changes.isEmpty {
-            story += " The leader did not change, and the other members' clients were unaffected."
-        }
-        let lost = (connectionFailures(toReach: member) + evidence[.peerFailed].of(member)).sortedByTime.between(
-            start, end)
         report(
             Finding(
-                title + (raisesTerm ? ", forcing an election on reconnect" : ""), about: [member], story: story,
-                innocent: "The other members, the disks, and the requests that failed meanwhile.",
-                clues: [resigned, facts, lost, forced, changes.map(\.fact)],
-                .inferred("It kept running, and was the only member without a leader."),
-                missing: clusterOverview.missingEvidence,
-                steps: networkAdvice(for: member)
-                    + (raisesTerm
-                        ? [.text("Start all members with --pre-vote=true, which is the default since 3.5.")] : [])))
+                isolation.title,
+                about: [member],
+                explanation: isolation.explanation,
+                notAtFault: "The other members, the disks, and the requests that failed meanwhile.",
+                citations: [
+                    isolation.stepDowns, signs, failures, isolation.disruptions, isolation.elections.map(\.fact),
+                ],
+                basis: .inferred("It kept running, and was the only member without a leader."),
+                missingEvidence: clusterOverview.missingEvidence,
+                steps: steps,
+                fault: isolation.fault))
     }
 
     func networkAdvice(for member: String) -> [Advice] {
@@ -190,50 +212,73 @@ extension Diagnosis {
         ]
     }
 
+    // MARK: - Other leader changes
+
     func findLeaderChanges() {
-        if areTracesComplete { return }
-        var unclear: [Election] = []
+        if hasCompleteTraces { return }
+        var unclearElections: [Election] = []
         for election in elections {
-            let time = election.fact.time
-            guard let old = election.oldLeader, !isBlamed(old), !isExplained(election.fact), !isPlanned(time) else {
-                continue
-            }
-            let next = evidence.runs.last { $0.member == old && $0.start < time }?.facts.first(after: time - 1)
-            if let next, next.time > time + 1, next.kind != .steppedDown, old != election.newLeader {
-                // Its last heartbeat was sent at least one election timeout before.
-                reportPause(of: old, seconds: next.time - time + 1, until: next)
-            } else if let resigned = evidence[.steppedDown].between(time - 3, time + 3).of(old).first,
-                old != election.newLeader
-            {
-                reportIsolation(of: old, [[resigned]])
+            let time = election.time
+            guard let oldLeader = election.oldLeader, !isBlamed(oldLeader) else { continue }
+            guard !isExplained(election.fact), !isPlanned(time) else { continue }
+
+            let stepDowns = evidence[.steppedDown].between(time - Timing.electionWindow, time + Timing.electionWindow)
+            let wasReplaced = oldLeader != election.newLeader
+            if wasReplaced, let wakeUp = firstLineAfterPause(of: oldLeader, around: time) {
+                // The pause must have begun at least an election timeout before the election.
+                reportPause(of: oldLeader, seconds: wakeUp.time - time + Self.electionTimeout, until: wakeUp)
+            } else if wasReplaced, let stepDown = stepDowns.of(oldLeader).first {
+                reportIsolation(of: oldLeader, episodes: [[stepDown]])
             } else {
-                unclear.append(election)
+                unclearElections.append(election)
             }
         }
-        guard let first = unclear.first(where: { !isExplained($0.fact) }), let old = first.oldLeader else { return }
-        let time = first.fact.time
-        let late = evidence[.lateHeartbeat].between(time - 5, time + 5).of(old)
-        let lost = connectionFailures(toReach: old).between(time - 3, time + 15)
-        let reasons = [
-            (!late.isEmpty, "Its heartbeats went out late, so its CPU or disk was busy."),
-            (
-                evidence.runs.last { $0.member == old }?.end ?? time < time,
+        reportMissedHeartbeats(before: unclearElections)
+    }
+
+    /// If the leader was silent for an election timeout on both sides of `time`, returns the next line it logged.
+    private func firstLineAfterPause(of leader: String, around time: Double) -> Fact? {
+        let run = evidence.runs.last { $0.member == leader && $0.start < time }
+        guard let nextLine = run?.facts.first(after: time - Self.electionTimeout) else { return nil }
+
+        // Stepping down for lack of a quorum points to a partition instead.
+        guard nextLine.time > time + Self.electionTimeout, nextLine.kind != .steppedDown else { return nil }
+        return nextLine
+    }
+
+    /// Reports the elections that have no clear cause as one finding, with our best guess about the first.
+    private func reportMissedHeartbeats(before elections: [Election]) {
+        guard let first = elections.first(where: { !isExplained($0.fact) }), let oldLeader = first.oldLeader else {
+            return
+        }
+        let time = first.time
+        let lateHeartbeats = evidence[.lateHeartbeat]
+            .between(time - Timing.heartbeatWindow, time + Timing.heartbeatWindow).of(oldLeader)
+        let failures = connectionFailures(toReach: oldLeader)
+            .between(time - Timing.electionWindow, time + Timing.connectionWindow)
+
+        let likelyReason =
+            if !lateHeartbeats.isEmpty {
+                "Its heartbeats went out late, so its CPU or disk was busy."
+            } else if let lastRun = evidence.lastRunByMember[oldLeader], lastRun.end < time {
                 "Its own logs end before that, so it crashed or its machine went down."
-            ),
-            (!lost.isEmpty, "They could not reach it either, so its machine or its network failed."),
-        ]
-        let reason = reasons.first(where: \.0)?.1 ?? "Either it was paused or the network dropped its heartbeats."
+            } else if !failures.isEmpty {
+                "They could not reach it either, so its machine or its network failed."
+            } else {
+                "Either it was paused or the network dropped its heartbeats."
+            }
         report(
             Finding(
-                "The leader changed because heartbeats from \(old) were missed", about: [old],
-                story:
-                    "At \(first.fact.timeOfDay), the followers had not heard from \(old) for an election timeout, and "
-                    + "elected \(first.newLeader). "
-                    + reason,
-                innocent: "The member that started the election.", clues: [unclear.map(\.fact), late, lost],
-                .inferred("Only missed heartbeats trigger an election."), missing: ["what \(old) was doing"],
+                "The leader changed because heartbeats from \(oldLeader) were missed",
+                about: [oldLeader],
+                explanation: "At \(first.fact.timeOfDay), the followers had not heard from \(oldLeader) for an "
+                    + "election timeout, and elected \(first.newLeader). \(likelyReason)",
+                notAtFault: "The member that started the election.",
+                citations: [elections.map(\.fact), lateHeartbeats, failures],
+                basis: .inferred("Only missed heartbeats trigger an election."),
+                missingEvidence: ["what \(oldLeader) was doing"],
                 steps: [
-                    .text("Add \(old)'s logs and metrics to the sources, and check its machine:"),
+                    .text("Add \(oldLeader)'s logs and metrics to the sources, and check its machine:"),
                     .command("journalctl -k; cat /proc/pressure/*"),
                 ]))
     }

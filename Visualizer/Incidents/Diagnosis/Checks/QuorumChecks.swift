@@ -7,162 +7,170 @@
 import Catalogue
 import Evidence
 
+/// Where a member's Raft log ends, and the evidence for that.
+struct LastLogPosition {
+    let member: String
+    let term: Int
+    let index: Int
+    let fact: Fact
+}
+
+/// A group of members that's too small to elect a leader.
+private struct LeaderlessMinority {
+    /// When the last of them lost its leader, in seconds since 1970. Zero if the logs have no timestamps.
+    let since: Double
+    let members: [String]
+    /// `members`, plus any others whose data directories we have.
+    let survivors: [String]
+    /// The rest of the cluster.
+    let missingMembers: [String]
+    let citations: [[Fact]]
+    /// False if some member's log ends too soon to rule out a slow election.
+    let isProlonged: Bool
+}
+
 extension Diagnosis {
+    /// Connections fail before a member gives up on its leader, so we look this many seconds further back for them.
+    private static let connectionLookback = 5.0
+    /// Members don't all notice a failure at once. Events within this many seconds count as simultaneous.
+    private static let detectionTolerance = 3.0
     // MARK: Restores
 
-    /// A restore writes a new log, which has one applied entry of term 1 for each member and nothing else.
-    func findRestore() {
-        let typed = evidence[.output].mentioning("restored snapshot")
-        let restored = evidence.runs.filter { run in
-            run[.raftStarted].contains { $0["term"] == "1" && $0["applied"] != "0" && $0["applied"] == $0["index"] }
-                || !typed.between(run.start - 60, run.start).isEmpty
-        }
-        guard let run = restored.last, !isBlamed(run.member) else { return }
-        let snapshot = evidence.stores.last { $0.isSnapshot && $0.databaseCorruption == nil }
-        let status = evidence[.output].mentioning("\"totalKey\"").last(before: run.start)
-        let revision =
-            run[.storeOpened].first?.number("current-rev") ?? snapshot?.revision
-            ?? status?.message.number(after: "\"revision\":")
-        let seen = highestRevision(before: run.start)
-        // Without a revision from before, the log's index tells roughly how far the cluster was.
-        let index = evidence[.voteRequested].between(0, run.start).compactMap { $0.number("index") }.max()
-        let isBumped = !evidence[.command].mentioning("--bump-revision").isEmpty && run[.storeOpened].isEmpty
-        guard !isBumped,
-            let before = seen.map({ max($0.revision, $0.revision > revision ?? 0 ? 0 : index ?? 0) }) ?? index,
-            before > revision ?? 0
-        else { return }
-        let isKnown = seen?.revision == before
-        let gap = before - (revision ?? 0)
-        report(
-            Finding(
-                "Restoring a snapshot rolled back the revision", about: restored.map(\.member),
-                story: "At \(run.facts[0].timeOfDay), the cluster restarted from a snapshot"
-                    + (revision.map { " taken at revision \($0)" } ?? "") + ". It had previously reached "
-                    + (isKnown ? "revision \(before)" : "log index \(before)")
-                    + ". The later writes are lost and their revision numbers are being reused, so clients that cache "
-                    + "or watch are left with stale data.",
-                innocent: "The snapshot and the members, which are healthy.",
-                clues: [citation(seen?.fact), run[.raftStarted], run[.storeOpened]],
-                .stated("The cluster was further ahead before the restore."),
-                missing: isKnown ? [] : ["the last revision before the restore"],
-                steps: [
-                    .text(
-                        "Restart all clients that cache or watch, such as API servers and controllers. Don't repeat the "
-                            + "restore, or you'll lose everything written since. It should have been run with "
-                            + "--mark-compacted and a --bump-revision of \(isKnown ? "at least" : "about") \(gap).")
-                ]))
-    }
+    /// Reports that the members we can see are too few to elect a leader.
+    func findLostQuorum() {
+        guard let minority = leaderlessMinority else { return }
+        let positions = lastLogPositions(of: minority.survivors)
 
-    private func highestRevision(before time: Double) -> (revision: Int, fact: Fact)? {
-        let logged = (evidence[.revisionSeen] + evidence[.storeOpened] + evidence[.compacted] + evidence[.output])
-            .filter { $0.time < time }
-        var seen = logged.compactMap { fact in
-            let inReply = fact.kind == .output ? fact.message.number(after: "\"revision\":") : nil
-            let inTrace = fact["detail"]?.number(after: "response_revision:")
-            return (inReply ?? inTrace ?? fact.number("current-rev") ?? fact.number("compact-revision")).map {
-                ($0, fact)
+        // Start with the weaker claim, which holds whatever the other members are doing.
+        var title = "\(minority.survivors.asEnglishList) cannot reach a quorum: the others are down or partitioned away"
+        var missingEvidence: [String] = []
+        var newestMember: String?
+
+        // The whole cluster is only down if the members without logs are too few to have a leader among themselves.
+        // Even then, any one of them could have the newest data.
+        let unseenCount = clusterOverview.membersWithoutLogs.count
+        let isQuorumLost = clusterOverview.hasMemberList && 2 * unseenCount <= clusterOverview.members.count
+        if isQuorumLost {
+            title = "The cluster has lost quorum"
+            missingEvidence = clusterOverview.missingEvidence
+            if positions.count < minority.survivors.count {
+                missingEvidence.append("the end of each member's log")
+            } else if unseenCount == 0 {
+                newestMember = positions[0].member
+                title += ", and \(positions[0].member) has the newest data"
             }
         }
-        for page in evidence.metrics where page["process_start_time_seconds"] < time - 1 {
-            let name = "etcd_debugging_mvcc_current_revision"
-            seen += page.cite(name).map { (Int(page[name]), $0[0]) }
-        }
-        return seen.max { $0.0 < $1.0 }
-    }
+        if !minority.isProlonged { missingEvidence.append("log lines showing that it persists") }
 
-    // MARK: Quorum
-
-    /// The members whose logs end while they campaign again and again, or while they cannot reach their voters.
-    private var stuck: [LeaderlessInterval] {
-        leaderlessIntervals.filter { interval in
-            guard interval.isOngoing, !isBlamed(interval.member) else { return false }
-            let unreachable = Set(
-                evidence[.peerFailed].of(interval.member).between(interval.start - 5, .infinity).map(\.peer))
-            return interval.isProlonged || interval.rounds >= 2 || (interval.rounds == 1 && unreachable.count >= 2)
-        }
-    }
-
-    func findLostQuorum() {
-        let stuck = self.stuck
-        let asked = evidence[.status].filter { $0["error"] == nil }
-        let live = asked.allSatisfy(\.lacksLeader) ? asked : []
-        guard let since = stuck.map(\.start).max() ?? live.first?.time else { return }
-        let waiting = Set(stuck.map(\.member) + live.members).sorted()
-        // If other members have a leader and still write their logs, these are merely cut off.
-        let others = evidence.runs.filter { !waiting.contains($0.member) && $0[.stopping].isEmpty }
-        let elected = evidence[.leaderSeen].last { !waiting.contains($0.member) }
-        guard !others.contains(where: { $0.end > since + 3 }), elected.map({ $0.time < since - 3 }) ?? true else {
-            return
-        }
-        let left = Set(waiting + evidence.stores.filter { !$0.isSnapshot }.map(\.member)).sorted()
-        let gone = clusterOverview.members.filter { !left.contains($0) }
-        // A member that has no peers wins each election.
-        guard waiting.count == 1 || 2 * waiting.count <= gone.count + left.count else { return }
-        // Members that were not seen may have a leader among themselves, and newer data.
-        let isLost =
-            clusterOverview.hasMemberList
-            && 2 * clusterOverview.membersWithoutLogs.count <= clusterOverview.members.count
-        let ends = lastLogPositions(of: left)
-        let newest =
-            isLost && clusterOverview.membersWithoutLogs.isEmpty && ends.count == left.count ? ends[0].member : nil
-        let errors = gone.map { connectionFailures(toReach: $0).between(since - 5, .infinity) }
-        let reasons = errors.compactMap { facts in
-            facts.last { $0.entry?.rank == .hint }.flatMap { fact in fact.entry.map { title($0, fact) } }
+        let failuresByMember = minority.missingMembers.map {
+            connectionFailures(toReach: $0).between(minority.since - Self.connectionLookback, .infinity)
         }
         report(
             Finding(
-                isLost
-                    ? "The cluster has lost quorum" + (newest.map { ", and \($0) has the newest data" } ?? "")
-                    : "\(left.asEnglishList) cannot reach a quorum: the others are down or partitioned away",
-                about: isLost ? gone + left : left,
-                story: (since > 0 ? "Since \(Timestamp(seconds: since).timeOfDay), " : "In these lines, ")
-                    + "\(waiting.asEnglishList) could not reach a majority of the members to elect a leader. All writes sent "
-                    + "there fail." + reasons.map { " \($0)." }.joined(),
-                innocent: "The surviving members. Their elections and timeouts are only symptoms.",
-                clues: stuck.map(\.facts) + [live] + errors + ends.map { [$0.fact] },
-                .inferred("No source shows any member with a leader since then."),
-                // That these members have no majority is true whatever the others do.
-                missing: (isLost
-                    ? clusterOverview.missingEvidence
-                        + (ends.count < left.count ? ["the end of each member's log"] : []) : [])
-                    + (stuck.allSatisfy(\.isProlonged) ? [] : ["log lines showing that it persists"]),
-                steps: [
-                    .text(
-                        "Check the other members and the network. If enough of them come back with their disks, nothing is "
-                            + "lost. Add any other surviving disk to the sources, since it may have newer data.")
-                ], remedy: .forceNewCluster(newest ?? ""), entry: Catalogue["no-majority"]))
+                title,
+                about: isQuorumLost ? minority.missingMembers + minority.survivors : minority.survivors,
+                explanation: explanation(of: minority, failuresByMember: failuresByMember),
+                notAtFault: "The surviving members. Their elections and timeouts are only symptoms.",
+                citations: minority.citations + failuresByMember + positions.map { [$0.fact] },
+                basis: .inferred("No source shows any member with a leader since then."),
+                missingEvidence: missingEvidence,
+                steps: [Self.quorumAdvice],
+                remedy: .forceNewCluster(newestMember ?? ""),
+                entry: Catalogue["no-majority"]))
+    }
+
+    private static let quorumAdvice = Advice.text(
+        "Check the other members and the network. If enough of them come back with their disks, nothing is "
+            + "lost. Add any other surviving disk to the sources, since it may have newer data.")
+
+    /// The members that end up without a leader. Nil if they're a majority, or if the others seem to be working.
+    private var leaderlessMinority: LeaderlessMinority? {
+        // Live statuses only count if none of the members that responded has a leader.
+        let intervals = stuckIntervals
+        let responses = evidence[.status].filter { $0["error"] == nil }
+        let statuses = responses.allSatisfy(\.lacksLeader) ? responses : []
+        guard let since = intervals.map(\.start).max() ?? statuses.first?.time else { return nil }
+        let members = Set(intervals.map(\.member) + statuses.members).sorted()
+
+        // If another member kept logging, or saw an election from then on, these ones are merely partitioned.
+        let otherRuns = evidence.runs.filter { !members.contains($0.member) && $0[.stopping].isEmpty }
+        if otherRuns.contains(where: { $0.end > since + Self.detectionTolerance }) { return nil }
+        let lastElection = evidence[.leaderSeen].last { !members.contains($0.member) }
+        if let lastElection, lastElection.time >= since - Self.detectionTolerance { return nil }
+
+        // A lone member must be a minority even if we know of no peers, because without any it would elect itself.
+        let survivors = Set(members + evidence.stores.filter { !$0.isSnapshot }.map(\.member)).sorted()
+        let missingMembers = clusterOverview.members.filter { !survivors.contains($0) }
+        guard members.count == 1 || 2 * members.count <= missingMembers.count + survivors.count else { return nil }
+        return LeaderlessMinority(
+            since: since,
+            members: members,
+            survivors: survivors,
+            missingMembers: missingMembers,
+            citations: intervals.map(\.facts) + [statuses],
+            isProlonged: intervals.allSatisfy(\.isProlonged))
+    }
+
+    /// The leaderless intervals that last until a member's logs end, and don't look like a normal election in progress.
+    private var stuckIntervals: [LeaderlessInterval] {
+        leaderlessIntervals.filter { interval in
+            guard interval.isOngoing, !isBlamed(interval.member) else { return false }
+            if interval.isProlonged || interval.campaignCount > 1 { return true }
+
+            // A single campaign is enough if the member has lost several peers, and so not just the old leader.
+            let failures = evidence[.peerFailed].of(interval.member)
+            let recentFailures = failures.between(interval.start - Self.connectionLookback, .infinity)
+            return interval.campaignCount == 1 && Set(recentFailures.map(\.peer)).count > 1
+        }
+    }
+
+    private func explanation(of minority: LeaderlessMinority, failuresByMember: [[Fact]]) -> String {
+        let when = minority.since > 0 ? "Since \(Timestamp(seconds: minority.since).timeOfDay)" : "In these lines"
+        var explanation =
+            "\(when), \(minority.members.asEnglishList) could not reach a majority of the members to elect a leader. "
+            + "All writes sent there fail."
+
+        // The connection errors may hint at what happened to each missing member.
+        for failures in failuresByMember {
+            guard let hint = failures.last(where: { $0.entry?.rank == .hint }), let entry = hint.entry else { continue }
+            explanation += " \(title(of: entry, for: hint))."
+        }
+        return explanation
     }
 
     /// Enough members run, but none wins. Call it last, because many causes lead to this.
     func findFailingElections() {
-        let stuck = self.stuck
-        guard stuck.count > 1, outcome != .cause else { return }
+        let intervals = stuckIntervals
+        guard intervals.count > 1, outcome != .cause else { return }
         report(
             Finding(
-                "\(stuck.map(\.member).sorted().asEnglishList) are running but cannot elect a leader",
-                story:
+                "\(intervals.map(\.member).sorted().asEnglishList) are running but cannot elect a leader",
+                explanation:
                     "They keep starting elections. Either their messages are lost or delayed, or they lack a quorum.",
-                clues: stuck.map(\.facts), .inferred("No source shows them with a leader since then."),
-                steps: steps(of: Catalogue["no-majority"])))
+                citations: intervals.map(\.facts),
+                basis: .inferred("No source shows them with a leader since then."),
+                steps: Catalogue["no-majority"].advice))
     }
 
-    /// Where the log of each member ends, the newest first by Raft's rule: the higher term, then the higher index.
-    func lastLogPositions(of members: [String]) -> [(member: String, position: (Int, Int), fact: Fact)] {
-        members.compactMap { member -> (member: String, position: (Int, Int), fact: Fact)? in
-            if let store = evidence.stores.last(where: { $0.member == member }) {
-                let (term, index) = store.lastEntry
-                return (
-                    member, (term, index),
-                    store.cite(
-                        "the WAL ends at entry \(index) of term \(term), the database at revision \(store.revision)")[
-                            0]
-                )
-            }
-            guard let fact = evidence[.status].of(member).last ?? evidence[.voteRequested].of(member).last else {
-                return nil
-            }
-            return (member, (fact.number("term") ?? 0, fact.number("index") ?? 0), fact)
+    /// Where each member's Raft log ends, if known. The most up-to-date comes first, by Raft's rule: the higher term
+    /// wins, and then the higher index (paper, 5.4.1).
+    func lastLogPositions(of members: [String]) -> [LastLogPosition] {
+        members.compactMap(lastLogPosition(of:)).sorted { ($0.term, $0.index) > ($1.term, $1.index) }
+    }
+
+    private func lastLogPosition(of member: String) -> LastLogPosition? {
+        if let store = evidence.stores.last(where: { $0.member == member }) {
+            let term = store.lastEntry.term
+            let index = store.lastEntry.index
+            let summary = "the WAL ends at entry \(index) of term \(term), the database at revision \(store.revision)"
+            return LastLogPosition(member: member, term: term, index: index, fact: store.cite(summary)[0])
         }
-        .sorted { $0.position > $1.position }
+
+        // Without its files, use the position that it reported in a status or a vote request.
+        guard let fact = evidence[.status].of(member).last ?? evidence[.voteRequested].of(member).last else {
+            return nil
+        }
+        return LastLogPosition(
+            member: member, term: fact.number("term") ?? 0, index: fact.number("index") ?? 0, fact: fact)
     }
 }

@@ -12,124 +12,179 @@
 
 import Evidence
 
-extension Diagnosis {
-    private enum SpaceCategory { case liveKeys, oldRevisions, freePages }
+private enum SpaceCategory { case liveKeys, oldRevisions, freePages }
 
-    private struct Usage {
-        let largest: SpaceCategory
-        let story: String
-        let clues: [[Fact]]
-        let basis: Finding.Basis
-        var prefix: String?
-        var revision: Int?
+/// What takes up the most space in a database, and how we know.
+private struct SpaceUsage {
+    let largestCategory: SpaceCategory
+    let explanation: String
+    let citations: [[Fact]]
+    let basis: Finding.Basis
+    /// The key prefix with the most data. Nil if we haven't seen any keys.
+    let largestPrefix: String?
+    let currentRevision: Int
+
+    var summary: String {
+        let location = largestPrefix.map { " under \($0)" } ?? ""
+        switch largestCategory {
+        case .freePages: return "the database was compacted but not defragmented"
+        case .oldRevisions: return "the database is full of old revisions\(location)"
+        case .liveKeys: return "the database is full of live keys\(location)"
+        }
     }
+
+    var advice: [Advice] {
+        switch largestCategory {
+        case .freePages:
+            return [.command("etcdctl defrag --cluster"), .command("etcdctl alarm disarm")]
+        case .oldRevisions:
+            return [.text("It needs compacting now. Set --auto-compaction-retention=1h to keep this from recurring.")]
+        case .liveKeys:
+            let prefixWithoutQuotes = largestPrefix?.filter { $0 != "'" } ?? ""
+            return [
+                .text(
+                    "Raise --quota-backend-bytes, restart the members one at a time, and disarm the alarm. Only "
+                        + "the application that owns these keys knows whether they're needed. To count them:"),
+                .command("etcdctl get --prefix '\(prefixWithoutQuotes)' --count-only -w fields"),
+            ]
+        }
+    }
+}
+
+extension Diagnosis {
+    private static let maxCitedPrefixes = 3
 
     func findFullDatabase() {
         let alarms = evidence[.noSpace]
-        let told = evidence[.output].mentioning("database space exceeded", "alarm:NOSPACE")
-        let store = evidence.stores.last { $0.hasSpaceAlarm }
-        guard !alarms.isEmpty || !told.isEmpty || store != nil else { return }
-        let measured = store ?? evidence.stores.last { !$0.isSnapshot && $0.databaseCorruption == nil }
-        guard let usage = measured.map(usage(of:)) ?? newestMetrics.last.map(usage(on:)) else { return }
-        let location = usage.prefix.map { " under \($0)" } ?? ""
-        let (title, steps): (String, [Advice]) =
-            switch usage.largest {
-            case .freePages:
-                (
-                    "the database was compacted but not defragmented",
-                    [.command("etcdctl defrag --cluster"), .command("etcdctl alarm disarm")]
-                )
-            case .oldRevisions:
-                (
-                    "the database is full of old revisions\(location)",
-                    [.text("It needs compacting now. Set --auto-compaction-retention=1h to keep this from recurring.")]
-                )
-            case .liveKeys:
-                (
-                    "the database is full of live keys\(location)",
-                    [
-                        .text(
-                            "Raise --quota-backend-bytes, restart the members one at a time, and disarm the alarm. Only "
-                                + "the application that owns these keys knows whether they're needed. To count them:"),
-                        .command(
-                            "etcdctl get --prefix '\(usage.prefix?.filter { $0 != "'" } ?? "")' --count-only -w fields"),
-                    ]
-                )
-            }
-        let tried = [evidence[.compacted], evidence[.defragFinished]].map {
-            $0.between(alarms.first?.time ?? 0, .infinity)
+        let clientErrors = evidence[.output].mentioning("database space exceeded", "alarm:NOSPACE")
+        let storeWithAlarm = evidence.stores.last { $0.hasSpaceAlarm }
+        guard !alarms.isEmpty || !clientErrors.isEmpty || storeWithAlarm != nil else { return }
+
+        let usage: SpaceUsage
+        if let store = storeWithAlarm ?? intactDataDirectories.last {
+            usage = measureUsage(of: store)
+        } else if let scrape = newestMetrics.last {
+            usage = estimateUsage(from: scrape)
+        } else {
+            return
         }
+
+        // Also cite what has already been tried since the alarm went off.
+        let alarmTime = alarms.first?.time ?? 0
+        let compactions = evidence[.compacted].between(alarmTime, .infinity)
+        let defragmentations = evidence[.defragFinished].between(alarmTime, .infinity)
         report(
             Finding(
-                "Space exceeded: " + title,
-                story: "The database reached its quota, so etcd raised the NOSPACE alarm and is rejecting writes. "
-                    + usage.story,
-                innocent: "The disk, which is not full.", clues: [alarms, told] + tried + usage.clues, usage.basis,
-                steps: steps, remedy: usage.largest == .oldRevisions ? .compact(revision: usage.revision) : nil))
+                "Space exceeded: " + usage.summary,
+                explanation: "The database reached its quota, so etcd raised the NOSPACE alarm and is rejecting "
+                    + "writes. \(usage.explanation)",
+                notAtFault: "The disk, which is not full.",
+                citations: [alarms, clientErrors, compactions, defragmentations] + usage.citations,
+                basis: usage.basis,
+                steps: usage.advice,
+                remedy: usage.largestCategory == .oldRevisions ? .compact(revision: usage.currentRevision) : nil))
     }
 
-    private func usage(of store: StoredData) -> Usage {
-        let keys = store.liveKeys
-        let live = keys.values.reduce(0) { $0 + $1.bytes }
-        let all = store.changes.reduce(0) { $0 + $1.bytes }
-        // Pages have headers and gaps. This share is attributed to live and old revisions in proportion.
-        let liveBytes = Int(Double(store.usedBytes) * Double(live) / Double(max(all, 1)))
+    private func measureUsage(of store: StoredData) -> SpaceUsage {
+        // Pages in use also contain headers and gaps. We split that overhead in proportion to the data.
+        let liveKeys = Array(store.liveKeys.values)
+        let allDataBytes = max(store.changes.totalBytes, 1)
+        let liveBytes = Int(Double(store.usedBytes) * Double(liveKeys.totalBytes) / Double(allDataBytes))
         let oldBytes = store.usedBytes - liveBytes
         let freeBytes = store.databaseBytes - store.usedBytes
-        let largest: SpaceCategory =
-            freeBytes >= max(liveBytes, oldBytes) ? .freePages : oldBytes > liveBytes ? .oldRevisions : .liveKeys
-        let prefixes = largestPrefixes(of: largest == .oldRevisions ? store.changes : Array(keys.values))
-        return Usage(
-            largest: largest,
-            story: "Of its \(store.databaseBytes.asSize), \(pluralized(keys.count, "live key")) take up "
+
+        var largest: SpaceCategory = oldBytes > liveBytes ? .oldRevisions : .liveKeys
+        if freeBytes >= max(liveBytes, oldBytes) { largest = .freePages }
+
+        // The biggest key prefixes tell the user which application is responsible.
+        let changes = largest == .oldRevisions ? store.changes : liveKeys
+        let groups = PrefixGroup(prefix: "", changes: changes).subgroups.prefix(Self.maxCitedPrefixes).map(\.narrowed)
+
+        let compaction = store.compacted > 0 ? "compacted at \(store.compacted)" : "never compacted"
+        var citations = [store.cite("revision \(store.revision), \(compaction)")]
+        for group in groups {
+            let revisions = pluralized(group.changes.count, "revision")
+            citations.append(store.cite("\(group.bytes.asSize) in \(revisions) under \(group.prefix)"))
+        }
+        return SpaceUsage(
+            largestCategory: largest,
+            explanation: "Of its \(store.databaseBytes.asSize), \(pluralized(liveKeys.count, "live key")) take up "
                 + "\(liveBytes.asSize). Defragmenting would free \(freeBytes.asSize), and compacting first would free "
                 + "another \(oldBytes.asSize).",
-            clues: [
-                store.cite(
-                    "revision \(store.revision), "
-                        + (store.compacted > 0 ? "compacted at \(store.compacted)" : "never compacted"))
-            ]
-                + prefixes.map {
-                    store.cite("\($0.bytes.asSize) in \(pluralized($0.count, "revision")) under \($0.prefix)")
-                },
-            basis: .stated("The sizes were measured in the database."), prefix: prefixes.first?.prefix,
-            revision: store.revision)
+            citations: citations,
+            basis: .stated("The sizes were measured in the database."),
+            largestPrefix: groups.first?.prefix,
+            currentRevision: store.revision)
     }
 
-    private func usage(on page: MetricsScrape) -> Usage {
-        let names = ["etcd_mvcc_db_total_size_in_bytes", "etcd_mvcc_db_total_size_in_use_in_bytes"]
-        let total = Int(page[names[0]])
-        let used = Int(page[names[1]])
-        let keys = page["etcd_debugging_mvcc_keys_total"]
-        let puts = page["etcd_mvcc_put_total"]
-        let old = puts - keys - page["etcd_debugging_mvcc_db_compaction_keys_total"]
-        return Usage(
-            largest: used < total / 2 ? .freePages : old > keys ? .oldRevisions : .liveKeys,
-            story: "Defragmentation would free \((total - used).asSize) of its \(total.asSize). It has \(Int(keys)) "
-                + "keys, and about \(Int(max(old, 0))) old revisions that were written since the member started.",
-            clues: page.cite(names[0], names[1], "etcd_debugging_mvcc_keys_total", "etcd_mvcc_put_total"),
+    private func estimateUsage(from scrape: MetricsScrape) -> SpaceUsage {
+        let totalSizeMetric = "etcd_mvcc_db_total_size_in_bytes"
+        let usedSizeMetric = "etcd_mvcc_db_total_size_in_use_in_bytes"
+        let keysMetric = "etcd_debugging_mvcc_keys_total"
+        let putsMetric = "etcd_mvcc_put_total"
+        let totalBytes = Int(scrape[totalSizeMetric])
+        let usedBytes = Int(scrape[usedSizeMetric])
+        let keyCount = scrape[keysMetric]
+
+        // Each put stores a revision. Those that are neither live nor compacted must still be there as old ones.
+        let oldRevisionCount = scrape[putsMetric] - keyCount - scrape["etcd_debugging_mvcc_db_compaction_keys_total"]
+
+        var largest: SpaceCategory = oldRevisionCount > keyCount ? .oldRevisions : .liveKeys
+        if usedBytes < totalBytes / 2 { largest = .freePages }
+        return SpaceUsage(
+            largestCategory: largest,
+            explanation: "Defragmentation would free \((totalBytes - usedBytes).asSize) of its \(totalBytes.asSize). "
+                + "It has \(Int(keyCount)) keys, and about \(Int(max(oldRevisionCount, 0))) old revisions that were "
+                + "written since the member started.",
+            citations: scrape.cite(totalSizeMetric, usedSizeMetric, keysMetric, putsMetric),
             basis: .inferred("Metrics count keys, not their sizes. A snapshot would show the sizes by prefix."),
-            revision: Int(page["etcd_debugging_mvcc_current_revision"]))
+            largestPrefix: nil,
+            currentRevision: Int(scrape["etcd_debugging_mvcc_current_revision"]))
+    }
+}
+
+/// The revisions under one key prefix, treating keys as slash-separated paths.
+private struct PrefixGroup {
+    /// A subgroup stands in for its parent if it has at least this share of the parent's bytes.
+    private static let dominantPercent = 90
+
+    let prefix: String
+    let changes: [StoredData.Change]
+    let bytes: Int
+
+    init(prefix: String, changes: [StoredData.Change]) {
+        self.prefix = prefix
+        self.changes = changes
+        bytes = changes.totalBytes
     }
 
-    /// The three prefixes with the most bytes. Each is extended for as long as one longer prefix has nine tenths of it.
-    func largestPrefixes(of changes: [StoredData.Change]) -> [(prefix: String, bytes: Int, count: Int)] {
-        func split(_ changes: [StoredData.Change], after length: Int) -> [(String, Int, [StoredData.Change])] {
-            Dictionary(grouping: changes) { change in
-                let key = change.key.utf8
-                let slash = key.dropFirst(max(length, 1)).firstIndex(of: UInt8(ascii: "/"))
-                return slash.map { String(decoding: key[...$0], as: UTF8.self) } ?? change.key
-            }
-            .map { ($0, $1.reduce(0) { $0 + $1.bytes }, $1) }.sorted { ($1.1, $0.0) < ($0.1, $1.0) }
+    /// Splits the group by the next path component, largest first. A key with no further slash gets its own group.
+    var subgroups: [PrefixGroup] {
+        // Skip at least one byte, so that a leading slash doesn't count as a component.
+        let searchStart = max(prefix.utf8.count, 1)
+        let changesByPrefix = Dictionary(grouping: changes) { change -> String in
+            let key = change.key.utf8
+            guard let slash = key.dropFirst(searchStart).firstIndex(of: UInt8(ascii: "/")) else { return change.key }
+            return String(decoding: key[...slash], as: UTF8.self)
         }
-        return split(changes, after: 0).prefix(3).map { group in
-            var (prefix, bytes, members) = group
-            while let inner = split(members, after: prefix.utf8.count).first, inner.0 != prefix,
-                inner.0.hasSuffix("/"), inner.1 * 10 >= bytes * 9
-            {
-                (prefix, bytes, members) = inner
-            }
-            return (prefix, bytes, members.count)
+        let groups = changesByPrefix.map { PrefixGroup(prefix: $0.key, changes: $0.value) }
+        return groups.sorted { left, right in
+            left.bytes == right.bytes ? left.prefix < right.prefix : left.bytes > right.bytes
         }
     }
+
+    /// Descends for as long as one subdirectory has nearly all the data, say from /registry/ to /registry/events/.
+    var narrowed: PrefixGroup {
+        var group = self
+        while let largest = group.subgroups.first {
+            let isSubdirectory = largest.prefix != group.prefix && largest.prefix.hasSuffix("/")
+            guard isSubdirectory, largest.bytes * 100 >= group.bytes * Self.dominantPercent else { break }
+            group = largest
+        }
+        return group
+    }
+}
+
+extension [StoredData.Change] {
+    fileprivate var totalBytes: Int { reduce(0) { $0 + $1.bytes } }
 }

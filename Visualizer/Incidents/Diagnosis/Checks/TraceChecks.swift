@@ -10,67 +10,107 @@ import Diagrams
 import Evidence
 
 extension Diagnosis {
+    // MARK: - Faults
+
+    /// Reports the faults that were caused on purpose.
+    func findInjectedFaults() {
+        let injections = evidence[.injected]
+        guard !injections.isEmpty else { return }
+        report(
+            Finding(
+                "Faults were injected into \(injections.members.asEnglishList)",
+                about: injections.members,
+                explanation: "A test, the playground or the simulator disturbed the cluster on purpose.",
+                citations: injections.grouped { $0.member + $0.message }.map(\.facts),
+                basis: .stated("The faults were recorded."),
+                steps: [
+                    .text("If you have traces, the timeline shows all the effects:"),
+                    .command("visualizer timeline --from TRACES"),
+                ]))
+    }
+
     func findTracedFaults() {
         let kinds: [Fact.Kind] = [.crashed, .vanished, .stalled, .diskWait, .silent]
-        let groups = kinds.flatMap { evidence[$0].grouped { $0.member } }
+        let groups = kinds.flatMap { kind in evidence[kind].grouped { $0.member } }
 
-        // A busy machine stalls briefly now and then, so the longest fault goes first.
-        for (member, facts) in groups.sorted(by: { $0.facts.totalSeconds > $1.facts.totalSeconds }) {
-            let start = facts[0].start
-            let clue = replacementElection(of: member, during: [facts[0]], since: start).clue
-            let election = clue.map { " The members elected \(peer(of: $0)) at \($0.timeOfDay)." }.joined()
-            switch facts[0].kind {
-            case .crashed where evidence[.injected].of(member).isEmpty && fatalErrors.of(member).isEmpty:
-                reportKill(of: member, clues: [facts, clue], reads: [], isProven: false, then: election)
-            case .vanished where facts[facts.count - 1]["is-open"] != nil:
-                reportUnreachable(of: member, facts.suffix(1))
-            case .stalled: reportStall(of: member, facts, then: election)
-            case .diskWait: reportDiskWait(of: member, facts)
-            case .silent: reportSilence(of: member, facts, then: election)
+        // The first finding becomes the headline. A busy machine stalls briefly now and then, so sort by duration.
+        for (member, intervals) in groups.sorted(by: { $0.facts.totalSeconds > $1.facts.totalSeconds }) {
+            let first = intervals[0]
+            let last = intervals[intervals.count - 1]
+            let election = replacementElection(of: member, during: [first], since: first.start)
+            let electionNote = election.map { " The members elected \($0.newLeader) at \($0.fact.timeOfDay)." } ?? ""
+
+            switch first.kind {
+            case .crashed:
+                let hasKnownCause = !evidence[.injected].of(member).isEmpty || !fatalErrors.of(member).isEmpty
+                if hasKnownCause { continue }
+                reportKill(of: member, citations: [intervals, citation(election?.fact)], electionNote: electionNote)
+            case .vanished where last.isOngoing: reportUnreachable(member, citing: [last])
+            case .stalled: reportStall(of: member, during: intervals, electionNote: electionNote)
+            case .diskWait: reportDiskWait(of: member, during: intervals)
+            case .silent: reportPartition(of: member, during: intervals, electionNote: electionNote)
             default: break
             }
         }
     }
 
-    private func reportStall(of member: String, _ facts: [Fact], then election: String) {
+    private func reportStall(of member: String, during intervals: [Fact], electionNote: String) {
         report(
             Finding(
-                "The process on \(member) was paused or stalled", about: [member],
-                story:
-                    "\(member) didn't run \(facts.extent). A signal, a paused VM or container, swapping and a lack of "
-                    + "CPU all look like this." + election,
-                clues: [facts], .stated("The member measured the gap itself."), steps: pauseAdvice(at: facts[0].start)))
+                "The process on \(member) was paused or stalled",
+                about: [member],
+                explanation: "\(member) didn't run \(intervals.durationPhrase). A signal, a paused VM or container, "
+                    + "swapping and a lack of CPU all look like this.\(electionNote)",
+                citations: [intervals],
+                basis: .stated("The member measured the gap itself."),
+                steps: pauseAdvice(at: intervals[0].start),
+                fault: .tracedStall))
     }
 
-    private func reportDiskWait(of member: String, _ facts: [Fact]) {
+    private func reportDiskWait(of member: String, during intervals: [Fact]) {
         report(
             Finding(
-                "The disk on \(member) is slow", about: [member],
-                story: "\(member) kept running, but waited for write-ahead log (WAL) fsyncs \(facts.extent).",
-                clues: [facts], .stated("The member times every fsync."), steps: Self.diskAdvice))
+                "The disk on \(member) is slow",
+                about: [member],
+                explanation:
+                    "\(member) kept running, but waited for write-ahead log (WAL) fsyncs \(intervals.durationPhrase).",
+                citations: [intervals],
+                basis: .stated("The member times every fsync."),
+                steps: Self.diskAdvice,
+                fault: .slowDisk))
     }
 
-    private func reportSilence(of member: String, _ facts: [Fact], then election: String) {
+    private func reportPartition(of member: String, during intervals: [Fact], electionNote: String) {
         report(
             Finding(
-                "\(member) was partitioned from other members", about: [member],
-                story: "\(member) kept running, but messages to or from it didn't arrive \(facts.extent)." + election,
-                clues: [facts], .inferred("The traces show the silence, but not which end or device caused it."),
-                steps: networkAdvice(for: member)))
+                "\(member) was partitioned from other members",
+                about: [member],
+                explanation: "\(member) kept running, but messages to or from it didn't arrive "
+                    + "\(intervals.durationPhrase).\(electionNote)",
+                citations: [intervals],
+                basis: .inferred("The traces show the silence, but not which end or device caused it."),
+                steps: networkAdvice(for: member),
+                fault: .tracedPartition))
     }
+
 
     /// A cluster that had an outage isn't healthy, even if we can't say why. Call it last.
     func findUnexplainedOutages() {
         // A planned restart or leadership transfer interrupts writes too, but not for long.
         let outages = evidence[.outage].filter { !isPlanned($0.start) || $0.seconds >= Self.electionTimeout }
         guard findings.isEmpty, !outages.isEmpty else { return }
-        let stops = outages.flatMap { evidence[.stopping].between($0.start - Self.electionTimeout, $0.time) }
+
+        let shutdowns = outages.flatMap { evidence[.stopping].between($0.start - Self.electionTimeout, $0.time) }
         let context =
-            stops.isEmpty ? "but no fault that explains it" : "around the time \(stops.members.asEnglishList) shut down"
+            shutdowns.isEmpty
+            ? "but no fault that explains it"
+            : "around the time \(shutdowns.members.asEnglishList) shut down"
         report(
             Finding(
-                "Writes were unavailable", story: "The traces show an outage, \(context).",
-                clues: [outages, stops, evidence[.applyWait]], .symptom("An outage is a symptom."),
+                "Writes were unavailable",
+                explanation: "The traces show an outage, \(context).",
+                citations: [outages, shutdowns, evidence[.applyWait]],
+                basis: .symptom("An outage is a symptom."),
                 steps: [.text("See what the members were doing:"), .command("visualizer timeline --from TRACES")]))
     }
 
@@ -78,25 +118,32 @@ extension Diagnosis {
     var outageSummary: String? {
         let outages = evidence[.outage]
         guard let last = outages.last else { return nil }
-        var summary = "Writes were unavailable \(outages.extent)\(findings.count > 1 ? ", from all causes" : "")."
-        if last["is-open"] != nil {
+
+        let scope = findings.count > 1 ? ", from all causes" : ""
+        var summary = "Writes were unavailable \(outages.durationPhrase)\(scope)."
+        if last.isOngoing {
             summary += " They still are when the traces end."
-        } else if areTracesComplete {
+        } else if hasCompleteTraces {
             summary += " They were available again at \(last.timeOfDay)."
         }
+        if !hasCompleteTraces { summary += " That's a lower bound, because traces are missing or lack symptoms." }
         return summary
-            + (areTracesComplete ? "" : " That's a lower bound, because traces are missing or lack symptoms.")
     }
+}
 
-    var areTracesComplete: Bool { evidence.areTracesComplete == true }
+extension Fact {
+    /// Whether this interval lasts until the end of the traces.
+    fileprivate var isOngoing: Bool { self["is-open"] != nil }
 }
 
 extension [Fact] {
-    /// Such as `for 2.8 s, starting at 07:51:45`.
-    fileprivate var extent: String {
-        let total = Timeline.duration(Int64(Swift.min(totalSeconds, 1e9) * 1e9))
+    /// Describes one or more intervals, as in "for 2.8 s, starting at 07:51:45".
+    fileprivate var durationPhrase: String {
+        // Clamp the total so that it fits in 64 bits as nanoseconds.
+        let maxSeconds = 1e9
+        let total = Timeline.duration(Int64(Swift.min(totalSeconds, maxSeconds) * 1e9))
         let start = Timestamp(seconds: self[0].start).timeOfDay
-        return count == 1
-            ? "for \(total), starting at \(start)" : "for \(total) in total, \(count) times since \(start)"
+        if count == 1 { return "for \(total), starting at \(start)" }
+        return "for \(total) in total, \(count) times since \(start)"
     }
 }

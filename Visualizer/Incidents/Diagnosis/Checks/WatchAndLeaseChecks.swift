@@ -7,88 +7,142 @@
 import Catalogue
 import Evidence
 
+private enum MetricName {
+    static let slowWatchers = "etcd_debugging_mvcc_slow_watcher_total"
+    static let pendingEvents = "etcd_debugging_mvcc_pending_events_total"
+    static let leasesGranted = "etcd_debugging_lease_granted_total"
+    static let leasesRevoked = "etcd_debugging_lease_revoked_total"
+    static let leasesRenewed = "etcd_debugging_lease_renewed_total"
+    static let leasesExpired = "etcd_debugging_server_lease_expired_total"
+}
+
+/// A write-ahead log (WAL) entry that revoked a lease with keys attached.
+private struct LeaseRevocation {
+    let leaseID: String
+    let firstKey: String
+    /// Nil if the WAL no longer has the entry that granted the lease.
+    let ttlSeconds: Int?
+    let citation: [Fact]
+}
+
 extension Diagnosis {
+    /// How many responses etcd queues for a watch stream.
+    private static let watchQueueCapacity = 128.0
+    /// A process normally needs just one lease, so it takes far more than that to suggest a leak.
+    private static let minLeakedLeases = 1000
+
     func findSlowWatchers() {
-        let names = ["etcd_debugging_mvcc_slow_watcher_total", "etcd_debugging_mvcc_pending_events_total"]
         for member in evidence.members {
-            // A watcher that is catching up also counts as slow. One that is stuck has a full queue of 128 replies.
-            guard
-                let page = evidence.metrics.last(where: {
-                    $0.member == member && $0[names[0]] > 0 && $0[names[1]] >= 128
-                })
-            else { continue }
-            report(Catalogue["slow-watchers"], Array(page.cite(names[0], names[1]).joined()))
+            // etcd also counts a watcher as slow while it's catching up. A stuck one has a full queue as well.
+            let scrapes = evidence.metrics.filter { $0.member == member && $0[MetricName.slowWatchers] > 0 }
+            guard let scrape = scrapes.last(where: { $0[MetricName.pendingEvents] >= Self.watchQueueCapacity }) else {
+                continue
+            }
+            let facts = Array(scrape.cite(MetricName.slowWatchers, MetricName.pendingEvents).joined())
+            report(Catalogue["slow-watchers"], citing: facts)
         }
     }
 
-    private static let leaseCounters = ["granted", "revoked", "renewed"].map { "etcd_debugging_lease_\($0)_total" }
-
-    /// A process needs one lease and keeps it alive. Thousands that are neither renewed nor revoked are a leak.
+    /// Reports a large number of leases that are neither renewed nor revoked.
     func findLeakedLeases() {
-        let names = Self.leaseCounters
-        let renewals = newestMetrics.map { $0[names[2]] }.max() ?? 0
-        let page = newestMetrics.first { $0[names[0]] - $0[names[1]] >= max(1000, $0[names[1]], renewals) }
-        let listed = evidence[.output].mentioning(" leases").last {
-            ($0.message.number(after: "found ") ?? 0) >= max(1000, Int(renewals))
+        // Leases that are in use get renewed or revoked, so a leak must be at least as large as those counts.
+        let renewals = newestMetrics.map { $0[MetricName.leasesRenewed] }.max() ?? 0
+        let scrape = newestMetrics.first { scrape in
+            scrape.outstandingLeases >= max(Double(Self.minLeakedLeases), scrape[MetricName.leasesRevoked], renewals)
         }
-        guard let count = page.map({ Int($0[names[0]] - $0[names[1]]) }) ?? listed?.message.number(after: "found ")
-        else { return }
+
+        // The count can also come from etcdctl's lease list, which starts with "found N leases".
+        let listing = evidence[.output].mentioning(" leases").last { line in
+            (line.message.number(after: "found ") ?? 0) >= max(Self.minLeakedLeases, Int(renewals))
+        }
+        let measuredCount = scrape.map { Int($0.outstandingLeases) }
+        guard let count = measuredCount ?? listing?.message.number(after: "found ") else { return }
+
+        let counters = scrape?.cite(MetricName.leasesGranted, MetricName.leasesRevoked, MetricName.leasesRenewed) ?? []
+        let advice = "Identify the client by the lease's keys. It should reuse one lease or revoke each one after use."
         report(
             Finding(
                 "A client creates leases and never revokes them",
-                story: "\(count) leases are neither being kept alive nor revoked. A client is probably requesting a "
-                    + "new one for every operation. They use memory, and many of them will expire at the same time.",
-                innocent: "The members and their disks.",
-                clues: (page?.cite(names[0], names[1], names[2]) ?? []) + [citation(listed)],
-                .inferred("The numbers do not show which client it is."),
+                explanation: "\(count) leases are neither being kept alive nor revoked. A client is probably "
+                    + "requesting a new one for every operation. They use memory, and many of them will expire at the "
+                    + "same time.",
+                notAtFault: "The members and their disks.",
+                citations: counters + [citation(listing)],
+                basis: .inferred("The numbers do not show which client it is."),
                 steps: [
-                    .text(
-                        "Identify the client by the lease's keys. It should reuse one lease or revoke each one after use."
-                    ),
-                    .command("etcdctl lease list | head"), .command("etcdctl lease timetolive --keys LEASE"),
+                    .text(advice),
+                    .command("etcdctl lease list | head"),
+                    .command("etcdctl lease timetolive --keys LEASE"),
                 ]))
     }
 
     /// Leases expire in healthy clusters, too. It is a finding only if a client was keeping this one alive.
     func findExpiredLeases() {
-        let told = evidence[.output].mentioning("expired or revoked", "requested lease not found")
-        let expiries = "etcd_debugging_server_lease_expired_total"
-        let page = newestMetrics.first { $0[expiries] > 0 && $0[Self.leaseCounters[2]] > 0 }
-        let named = told.lazy.compactMap { $0.message.text(after: "lease ").flatMap { UInt64($0, radix: 16) } }.first
-        var keys = [String]()
-        var lease = named.map { String($0, radix: 16) }
-        var ttl = ""
-        var clues = [told]
-        for store in evidence.stores where keys.isEmpty {
-            for request in store.requests.reversed() where keys.isEmpty {
-                guard case .revoke(let id) = request.effects.first, id == lease ?? id else { continue }
-                keys = Set(store.changes.filter { $0.lease == id }.map(\.key)).sorted()
-                if keys.isEmpty { continue }
-                lease = id
-                ttl = store.leaseSeconds[id].map { " of \($0) s" } ?? ""
-                clues.append(store.cite("entry \(request.index): \(request.summary), which deleted \(keys[0])"))
-            }
-        }
-        guard !told.isEmpty || (page != nil && !keys.isEmpty) else { return }
-        if keys.isEmpty, let lease, let put = evidence[.command].mentioning(lease).mentioning(" put ").last {
-            keys = put.message.split(separator: " ").drop { $0 != "put" }.dropFirst().filter {
-                !$0.hasPrefix("-") && !$0.hasSuffix(lease)
-            }
-            .prefix(1).map(String.init)
-        }
+        let clientErrors = evidence[.output].mentioning("expired or revoked", "requested lease not found")
+        let scrape = newestMetrics.first { $0[MetricName.leasesExpired] > 0 && $0[MetricName.leasesRenewed] > 0 }
+        let reportedID = firstLeaseID(in: clientErrors)
+        let revocation = lastRevocation(ofLease: reportedID)
+
+        // Leases expire in healthy clusters too. We need either a client that ran into an error, or deleted keys along
+        // with metrics that show both renewals and an expiry.
+        guard !clientErrors.isEmpty || (scrape != nil && revocation != nil) else { return }
+
+        let leaseID = revocation?.leaseID ?? reportedID
+        let key = revocation?.firstKey ?? leaseID.flatMap(keyInPutCommand(withLease:))
+        let ttl = revocation?.ttlSeconds.map { " of \($0) s" } ?? ""
+        let counters = scrape?.cite(MetricName.leasesExpired) ?? []
         report(
             Finding(
-                keys.isEmpty ? "A client's lease expired" : "The key \(keys[0]) was deleted because its lease expired",
-                story: "The client holding lease \(lease ?? "") did not renew it within its TTL\(ttl), so etcd revoked "
-                    + "it and deleted its keys. The client was paused, starved of CPU or unable to reach the cluster.",
-                innocent: "etcd, which expired the lease as designed. No client deleted the key.",
-                clues: clues + (page?.cite(expiries) ?? []),
-                page == nil
-                    ? .inferred("A client was still using the lease.") : .stated("The leader counted an expiry."),
+                key.map { "The key \($0) was deleted because its lease expired" } ?? "A client's lease expired",
+                explanation: "The client holding lease \(leaseID ?? "") did not renew it within its TTL\(ttl), so etcd "
+                    + "revoked it and deleted its keys. The client was paused, starved of CPU or unable to reach the "
+                    + "cluster.",
+                notAtFault: "etcd, which expired the lease as designed. No client deleted the key.",
+                citations: [clientErrors, revocation?.citation ?? []] + counters,
+                basis: scrape == nil
+                    ? .inferred("A client was still using the lease.")
+                    : .stated("The leader counted an expiry."),
                 steps: [
                     .text(
-                        "Find out why the client stalled. Use a TTL longer than its pauses, and make it stop working when "
-                            + "it loses the lease.")
+                        "Find out why the client stalled. Use a TTL longer than its pauses, and make it stop working "
+                            + "when it loses the lease.")
                 ]))
     }
+
+    /// The first lease ID that these errors mention, in hex without leading zeros.
+    private func firstLeaseID(in errors: [Fact]) -> String? {
+        for error in errors {
+            guard let word = error.message.text(after: "lease "), let id = UInt64(word, radix: 16) else { continue }
+            return String(id, radix: 16)
+        }
+        return nil
+    }
+
+    /// Searches each WAL backward for a revocation of this lease, or of any lease with keys if `wantedID` is nil.
+    private func lastRevocation(ofLease wantedID: String?) -> LeaseRevocation? {
+        for store in evidence.stores {
+            for request in store.requests.reversed() {
+                guard case .revoke(let id) = request.effects.first, wantedID == nil || id == wantedID else { continue }
+                let attachedKeys = store.changes.filter { $0.lease == id }.map(\.key)
+                guard let firstKey = attachedKeys.min() else { continue }
+                return LeaseRevocation(
+                    leaseID: id,
+                    firstKey: firstKey,
+                    ttlSeconds: store.leaseSeconds[id],
+                    citation: store.cite("entry \(request.index): \(request.summary), which deleted \(firstKey)"))
+            }
+        }
+        return nil
+    }
+
+    /// The key in the last put command with this lease: its first argument that isn't a flag or the lease ID.
+    private func keyInPutCommand(withLease leaseID: String) -> String? {
+        guard let command = evidence[.command].mentioning(leaseID).mentioning(" put ").last else { return nil }
+        let arguments = command.message.split(separator: " ").drop { $0 != "put" }.dropFirst()
+        return arguments.first { !$0.hasPrefix("-") && !$0.hasSuffix(leaseID) }.map(String.init)
+    }
+}
+
+extension MetricsScrape {
+    fileprivate var outstandingLeases: Double { self[MetricName.leasesGranted] - self[MetricName.leasesRevoked] }
 }

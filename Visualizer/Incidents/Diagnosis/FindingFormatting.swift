@@ -1,0 +1,37 @@
+// FindingFormatting.swift: how findings format counts, times, sizes and lists.
+//
+// The checks build their explanations as sentences, and share these functions so that a report reads consistently.
+
+import Evidence
+import GoText
+
+/// Formats a count with a regular noun, such as "1 key" or "3 keys".
+func pluralized(_ count: Int, _ noun: String) -> String { "\(count) \(noun)\(count == 1 ? "" : "s")" }
+
+extension Fact {
+    /// When the reported operation or interval began, in seconds since 1970.
+    var start: Double { time - seconds }
+    var timeOfDay: String { time > 0 ? Timestamp(seconds: time).timeOfDay : "an unknown time" }
+}
+
+extension Double {
+    /// Formats a number of seconds, with less precision as it grows: "320 ms", "2.5 s", "45 s".
+    var asDuration: String {
+        if self < 1 { return "\(Int(self * 1000)) ms" }
+        let tenths = Int((self * 10).rounded())
+        return self < 20 ? "\(tenths / 10).\(tenths % 10) s" : "\(tenths / 10) s"
+    }
+}
+
+extension Int {
+    /// Formats a number of bytes with a unit. Negative numbers are shown as zero.
+    var asSize: String { GoText.size(Int64(Swift.max(0, self))) }
+}
+
+extension [String] {
+    /// Joins the strings as in "a, b and c".
+    var asEnglishList: String {
+        guard count >= 2 else { return joined() }
+        return dropLast().joined(separator: ", ") + " and " + self[count - 1]
+    }
+}

@@ -1,0 +1,112 @@
+// LoggedElections.swift: reconstructing elections, and the periods without a leader, from server logs.
+//
+// Each member logs when it loses its leader, campaigns to become one, or learns of a new one. Several checks need this
+// history, so we summarize it once, in two ways. An `Election` is the cluster's view of who replaced whom, and a
+// `LeaderlessInterval` is one member's view of how long it went without a leader.
+
+import Evidence
+
+/// A period in which one member had no leader. Times are in seconds since 1970.
+struct LeaderlessInterval {
+    let member: String
+    /// The lines in which it lost its leader or campaigned. Never empty.
+    let facts: [Fact]
+    let end: Double
+    /// Whether the member's logs end before it finds a leader.
+    let isOngoing: Bool
+    /// False if the member was still waiting for its first leader.
+    let hadLeader: Bool
+
+    var start: Double { facts[0].time }
+    var seconds: Double { end - start }
+
+    /// How many times the member campaigned. A pre-vote (a dry run) and the real vote after it count as one.
+    var campaignCount: Int {
+        let campaigns = facts.filter { $0.kind == .campaign }
+        let preVotes = campaigns.count(where: \.isPreVote)
+        return max(preVotes, campaigns.count - preVotes)
+    }
+
+    /// Whether at least two elections have failed: either a third has begun, or there's been enough time for two.
+    var isProlonged: Bool {
+        let secondsForTwoElections = 5.0
+        return campaignCount >= 3 || seconds >= secondsForTwoElections
+    }
+
+    static func all(in evidence: Evidence) -> [LeaderlessInterval] {
+        var intervals: [LeaderlessInterval] = []
+        var membersThatSawLeader: Set<String> = []
+        let lastRuns = evidence.lastRunByMember
+
+        for run in evidence.runs {
+            var pendingFacts: [Fact] = []
+            func endInterval(at end: Double, isOngoing: Bool) {
+                guard !pendingFacts.isEmpty else { return }
+
+                // If the start of the log is missing, assume that the member had a leader back then.
+                let hadLeader = membersThatSawLeader.contains(run.member) || run[.launched].isEmpty
+                intervals.append(
+                    LeaderlessInterval(
+                        member: run.member, facts: pendingFacts, end: end, isOngoing: isOngoing, hadLeader: hadLeader))
+                pendingFacts = []
+            }
+
+            // An interval lasts until the member sees a leader or the process's log ends.
+            for fact in run.facts(of: [.leaderLost, .campaign, .leaderSeen]) {
+                if fact.kind == .leaderSeen {
+                    endInterval(at: fact.time, isOngoing: false)
+                    membersThatSawLeader.insert(run.member)
+                } else {
+                    pendingFacts.append(fact)
+                }
+            }
+            endInterval(at: run.end, isOngoing: lastRuns[run.member] === run)
+        }
+        return intervals
+    }
+}
+
+/// An election that produced a leader.
+struct Election {
+    /// The earliest line in which any member reported the result.
+    let fact: Fact
+    /// The previous election's winner, which may be the same member. Nil for the first election in the logs.
+    let oldLeader: String?
+    let newLeader: String
+
+    var time: Double { fact.time }
+
+    /// Returns the elections in time order.
+    static func all(in evidence: Evidence) -> [Election] {
+        var elections: [Election] = []
+        var seenResults: Set<String> = []
+        for fact in evidence[.leaderSeen] {
+            // Every member logs the same result, so skip the repeats.
+            let leaderAndTerm = "\(fact.peer) \(fact["term"] ?? "")"
+            guard seenResults.insert(leaderAndTerm).inserted else { continue }
+            elections.append(
+                Election(fact: fact, oldLeader: elections.last?.newLeader, newLeader: evidence.name(of: fact.peer)))
+        }
+        return elections
+    }
+}
+
+extension Diagnosis {
+    /// Finds the election that ended `member`'s leadership around the time of `facts`, which are the signs of a fault.
+    /// Pass `since` if it's known when the fault began.
+    func replacementElection(of member: String, during facts: [Fact], since: Double? = nil) -> Election? {
+        // A delay is only logged once it's over, so the election can come before the first sign as well as after.
+        let secondsBefore = 10.0
+        let secondsAfter = 5.0
+        let firstTime = facts.first?.time ?? 0
+        let lastTime = facts.last?.time ?? 0
+        let start = since ?? (firstTime - secondsBefore)
+        return elections.first { $0.oldLeader == member && $0.time > start && $0.time < lastTime + secondsAfter }
+    }
+
+    /// A sentence to append to a finding about the old leader. Empty if there was no election.
+    func note(about election: Election?) -> String {
+        guard let election else { return "" }
+        return " The others missed its heartbeats and elected \(election.newLeader) at \(election.fact.timeOfDay)."
+    }
+}
