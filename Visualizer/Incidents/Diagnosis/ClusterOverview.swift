@@ -1,11 +1,14 @@
-// ClusterOverview.swift: which cluster this is, who belongs to it, and who is healthy.
+// ClusterOverview.swift: which cluster the evidence is about, who belongs to it, and who is healthy.
 //
-// Everything here must be shown by a source. A member without a log is neither healthy nor broken: it is UNSEEN.
+// A diagnosis needs to know how much of the cluster it can see. That limits how confident it can be, and which repairs
+// are safe to recommend. The user may have supplied only some members' logs, so we piece the overview together from
+// whatever is there and assume nothing about the rest. A member without logs is neither healthy nor broken.
 //
 // READ NEXT  Remedy.swift
 
 import Evidence
 
+/// The cluster's membership and health at the point where the evidence ends.
 struct ClusterOverview {
     /// The cluster ID that the most sources report. Nil if none reports one, or if there's a tie.
     let clusterID: String?
@@ -13,7 +16,7 @@ struct ClusterOverview {
     let voterIDs: [String]
     /// The last run of each member that has a leader, belongs to this cluster and is reachable, by member name.
     let healthyRuns: [String: ProcessRun]
-    /// The members that belong to the cluster, as far as the sources mention them.
+    /// The voters' names, sorted. Without a voter list, every member that a source mentions and that wasn't removed.
     let members: [String]
     let membersWithoutLogs: [String]
     /// Whether `members` is known to be complete.
@@ -58,7 +61,7 @@ struct ClusterOverview {
     /// Whether we know all the members, and all of them are healthy.
     var isHealthy: Bool { hasMemberList && members.allSatisfy { healthyRuns[$0] != nil } }
 
-    /// What is missing to compare all members.
+    /// What we'd still need in order to compare all members, worded for the report.
     var missingEvidence: [String] {
         var missing: [String] = []
         if !membersWithoutLogs.isEmpty { missing.append("logs from \(membersWithoutLogs.asEnglishList)") }
@@ -87,7 +90,7 @@ extension ProcessRun {
 
     fileprivate var isRunning: Bool { exitError == nil && facts(of: [.stopping, .wasRemoved]).isEmpty }
 
-    /// Whether it was running and had a leader when its record ends.
+    /// Whether the process is running and has a leader at the end of its log.
     fileprivate var hasLeader: Bool {
         guard isRunning, let last = facts(of: [.leaderSeen, .leaderLost, .campaign, .status]).last
         else { return false }

@@ -18,12 +18,13 @@
 //
 // RULES    If we have no evidence from a member, we can neither clear it nor blame it with certainty.
 //          Planned operations, such as restarts, upgrades and leadership transfers, aren't reported as findings.
-//          Every threshold has a comment that justifies it.
+//          Every threshold has a name or a comment that explains it.
 // READ NEXT  Finding.swift
 
 import Catalogue
 package import Evidence
 
+/// Runs all the checks on an incident's evidence and collects their findings. The checks are extensions of this class.
 package final class Diagnosis {
     package enum Outcome { case cause, healthy, cannotTell }
 
@@ -35,7 +36,7 @@ package final class Diagnosis {
 
     let evidence: Evidence
     let clusterOverview: ClusterOverview
-    /// The most fundamental one first.
+    /// What the checks found, with causes before symptoms.
     package private(set) var findings: [Finding] = []
     /// For each member, when it started, lost a leader, campaigned and found a leader, in time order.
     let leadershipHistory: [String: [Fact]]
@@ -43,7 +44,7 @@ package final class Diagnosis {
     let elections: [Election]
     /// The Unix timestamps, in whole seconds, that the findings so far account for.
     private var explainedSeconds: Set<Int> = []
-    /// The entries of the catalogue whose lines a finding cites.
+    /// The names of the catalogue entries that a finding is about or cites.
     private var reportedEntries: Set<String> = []
     private lazy var connectionFailuresByPeer = Dictionary(grouping: evidence[.peerFailed]) { self.peer(of: $0) }
 
@@ -112,7 +113,9 @@ package final class Diagnosis {
         return hasUnknownErrors ? .cannotTell : .healthy
     }
 
+    // MARK: - Recording findings
 
+    /// Adds a finding, or merges it into an earlier one about the same fault, and records what it explains.
     func report(_ finding: Finding) {
         var finding = finding
 
@@ -169,7 +172,7 @@ package final class Diagnosis {
     func isBlamed(_ member: String) -> Bool { findings.contains { $0.members.contains(member) } }
     func unexplained(_ facts: [Fact]) -> [Fact] { facts.filter { !isExplained($0) } }
 
-    /// Whether an operator stopped, started or removed a member, or moved the leadership, just before this time.
+    /// Whether an operator stopped, started or removed a member, or transferred leadership, around this time.
     func isPlanned(_ time: Double) -> Bool {
         // Looking back five seconds covers a failed transfer and the election after it.
         func nearbyFacts(_ kind: Fact.Kind) -> [Fact] { evidence[kind].between(time - 5, time + 1) }
@@ -187,6 +190,7 @@ package final class Diagnosis {
     var hasCompleteTraces: Bool { evidence.areTracesComplete == true }
     var hasIncompleteTraces: Bool { evidence.areTracesComplete == false }
 
+    /// The name of the other member that a log line is about.
     func peer(of fact: Fact) -> String { evidence.name(of: fact.peer) }
 
     /// The lines in which other members report that they couldn't reach this one.
@@ -208,12 +212,12 @@ package final class Diagnosis {
         return scrapes.last?.since(scrapes[0])
     }
 
-    /// The flag that sends a command of etcdctl to this member.
+    /// The flag that points etcdctl at this member.
     func endpointsFlag(_ member: String) -> String {
         "--endpoints=" + (evidence.clientURLs[member] ?? "URL-OF-\(member)").shellQuoted
     }
 
-    /// The client URLs of all members, or nil if one is not known.
+    /// All members' client URLs, separated by commas. Nil if any is unknown.
     var allEndpoints: String? {
         // The output of `endpoint status` may be our only source for the member list.
         if clusterOverview.members.isEmpty, evidence.clientURLs.count > 1 {

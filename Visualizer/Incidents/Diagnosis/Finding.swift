@@ -1,12 +1,14 @@
-// Finding.swift: one hypothesis about the cause, and the words that all explanations share.
+// Finding.swift: one hypothesis about an incident's cause, with its evidence and advice.
 //
-// No rule says how sure it is. It gives the evidence for its hypothesis, the evidence against it, and what is missing:
+// Each check in `Diagnosis` reports its result as a finding. Checks don't rate their own confidence. They list the
+// evidence for the hypothesis, the evidence against it and what's missing, and we rate them all on the same scale:
 //
-//     a source states it      certain ---.     each of "something is missing" and "evidence against it"
-//     several facts fit it    likely  <--+     costs one step
-//                             possible <-'
+//     a source states the cause      certain      Missing evidence lowers the rating by one level,
+//     several facts point to it      likely       and so does counterevidence.
+//     it's only a symptom            possible
 //
-// One fault is one finding. A second finding with the same fault is joined to the first, which then lists it.
+// Several checks can detect the same fault, and one check can detect it on several members. Such findings are merged,
+// so that the report explains each fault once.
 //
 // READ NEXT  ClusterOverview.swift
 
@@ -28,11 +30,13 @@ enum Advice {
 }
 
 package struct Finding {
-    /// Each case has its reason.
+    /// How the evidence supports a finding. Each case carries a sentence that explains this to the user.
     enum Basis {
+        /// A source states or measures the cause directly.
         case stated(String)
+        /// The cause is our best explanation for indirect signs.
         case inferred(String)
-        /// It shows that something is wrong, but is no cause.
+        /// The evidence shows that something is wrong, but not why.
         case symptom(String)
     }
 
@@ -57,25 +61,25 @@ package struct Finding {
     private static let maxMergedCitations = 8
 
     let title: String
-    /// The members that have the fault.
+    /// The members at fault.
     private(set) var members: [String]
     let explanation: String
-    /// What looks guilty, but is not.
+    /// What the user might suspect but can rule out. May be empty.
     var notAtFault: String
-    /// Groups of similar facts that support it. The first one of each is shown, and the others are counted.
+    /// The supporting facts, in nonempty groups of similar ones. The report quotes each group's first fact.
     private(set) var citations: [[Fact]]
     let basis: Basis
     let counterevidence: [Fact]
-    /// The sources that would confirm or refute it.
+    /// The sources that would confirm or refute the finding.
     var missingEvidence: [String]
     /// Advice that is harmless to follow.
     let steps: [Advice]
-    /// What can lose data or the quorum. Remedy.swift decides about it.
+    /// A repair that could lose data or quorum. Remedy.swift decides whether it's safe to recommend.
     let remedy: Remedy?
-    /// The entry of the catalogue that describes this fault, if there is one.
+    /// The catalogue entry that describes this fault, if there is one.
     let entry: KnownMessage?
     private let fault: Fault?
-    /// The titles of the findings that were joined to this one.
+    /// The titles of the findings that were merged into this one.
     private(set) var mergedTitles: [String] = []
 
     init(
@@ -162,5 +166,5 @@ package struct Finding {
     }
 }
 
-/// An optional fact as a group of clues.
+/// Wraps an optional fact as a citation. Nil gives an empty one, which `Finding` drops.
 func citation(_ fact: Fact?) -> [Fact] { fact.map { [$0] } ?? [] }

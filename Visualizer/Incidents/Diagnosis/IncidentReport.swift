@@ -1,11 +1,10 @@
-// IncidentReport.swift: the findings as text, for a terminal and for a web page.
+// IncidentReport.swift: a simple document that renders as terminal text or as a web page.
 //
-// A reader in a hurry stops early, so the order is: what happened, the evidence, how sure it is, what to do. The last
-// parts list the warnings that nothing explains, all other crashes, and what the sources could not show.
+// The `explain` command builds its output as a list of headings, paragraphs and quoted log lines, so that the same
+// report works in both formats. Logs and keys can contain arbitrary bytes, so we escape control characters as text is
+// added, before they can reach a terminal.
 //
-// Logs and keys can contain any bytes. Control characters are escaped before they reach a terminal.
-//
-// READ NEXT  LogTimeline.swift
+// READ NEXT  ReportSections.swift
 
 import Diagrams
 import Evidence
@@ -22,6 +21,7 @@ package struct IncidentReport {
     /// The facts that `cite` has quoted so far.
     private(set) var quotedFacts: [Fact] = []
 
+    // MARK: - Adding content
 
     mutating func heading(_ text: String) { blocks.append(.heading(Typography.printable(text))) }
     mutating func paragraph(_ text: String) { blocks.append(.paragraph(Typography.printable(text))) }
@@ -33,6 +33,7 @@ package struct IncidentReport {
         blocks.append(.item(line: Typography.printable(line), details: Typography.printable(withoutTabs)))
     }
 
+    /// Quotes the first of `facts` with its location, time and member, and counts the rest. There must be at least one.
     mutating func cite(_ facts: [Fact], label: String = "") {
         let first = facts[0]
         let last = facts[facts.count - 1]
@@ -53,7 +54,9 @@ package struct IncidentReport {
         quotedFacts.append(first)
     }
 
+    // MARK: - Rendering
 
+    /// Renders the report for a terminal that's `width` columns wide.
     package func text(width: Int) -> String {
         func wrapped(_ text: String, indent: Int) -> [String] {
             if text.isEmpty { return [] }
@@ -75,10 +78,11 @@ package struct IncidentReport {
             }
         }
 
+        // Every report starts with a heading, which doesn't need its blank line.
         return lines.dropFirst().map { $0 + "\n" }.joined()
     }
 
-    /// A page that needs no other file, with a diagram above the text.
+    /// Renders the report as a self-contained web page, with the diagram `svg` above the text.
     package func html(title: String, svg: String) -> String {
         let entities: [Character: String] = ["<": "&lt;", ">": "&gt;", "&": "&amp;"]
         func escaped(_ text: String) -> String { text.map { entities[$0] ?? String($0) }.joined() }

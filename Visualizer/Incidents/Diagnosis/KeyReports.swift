@@ -1,8 +1,11 @@
-// KeyReports.swift: what happened to one key, and how two snapshots differ.
+// KeyReports.swift: reports on what happened to one key, and on how two snapshots differ.
 //
-// The database has the revisions of a key, and the log has the requests, but nothing links them. They are matched by
-// content: a put by its key and value, a deletion by its range or by the lease that it revokes. Neither file has
-// times. Those are known only if a trace or a slow request mentions the change.
+// To answer "who deleted my key?", we need both parts of a data directory. The database has the key's revisions, and
+// the write-ahead log (WAL) has the requests that caused them. Nothing links the two, so we match them by content: a
+// put by its key and value, and a deletion by its key range or the lease it revokes.
+//
+// Neither file has timestamps. We only know when a change happened if another source, such as a trace or a slow
+// request warning, mentions it.
 //
 // READ NEXT  IncidentReport.swift
 
@@ -138,6 +141,7 @@ extension Diagnosis {
         var description = "entry \(request.index) of term \(request.term): \(request.summary)"
         if !request.user.isEmpty { description += ", by user \(request.user)" }
 
+        // The WAL only has the last digits of the receiving member's ID.
         let receiver = evidence.members.first { evidence.id(of: $0)?.hasSuffix(request.receiver) == true }
         if let receiver { description += ", through \(receiver)" }
         return description
@@ -145,7 +149,7 @@ extension Diagnosis {
 
     // MARK: - Two snapshots
 
-    /// Nil unless the sources are two intact snapshots and nothing else.
+    /// Lists the keys that differ between two snapshots. Nil unless the sources are just two intact snapshots.
     package var snapshotDiff: IncidentReport? {
         let hasOnlyStores = evidence.runs.isEmpty && evidence.metrics.isEmpty && evidence.warnings.isEmpty
         let areIntactSnapshots = evidence.stores.allSatisfy { $0.isSnapshot && $0.databaseCorruption == nil }

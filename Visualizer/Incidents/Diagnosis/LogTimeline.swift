@@ -1,7 +1,8 @@
-// LogTimeline.swift: the timeline of any etcd cluster, from its ordinary server logs.
+// LogTimeline.swift: drawing the timeline of any etcd cluster from its ordinary server logs.
 //
-// A member logs when it starts, stops, or gains or loses a leader, and that's enough for its lane. The hard part is silence. A
-// healthy member can go for hours without a line, and one that is killed doesn't get to write a last one:
+// A timeline has one lane per member, showing its role over time. A member logs when it starts, stops, or gains or
+// loses a leader, and that's enough to draw its lane. The hard part is silence. A healthy member can go for hours
+// without logging anything, and one that is killed doesn't get to write a last line:
 //
 //     m1   |== leader ==|- - inferred - -|  ? unknown ?  |== follower ==
 //                   last line      a peer loses it    next start
@@ -108,12 +109,14 @@ extension Evidence {
         let changes = timedRuns.flatMap { stateChanges(of: $0, ids: ids, disconnects: disconnects) }
         let membersWithoutLogs = Set(ids.values).subtracting(changes.map(\.member))
 
+        // Start with every member's state unknown, and replay the changes in time order.
         var current = Phase()
         for member in ids.values { current.members[member] = MemberState(.unknown) }
         var phases = [Interval(moment(start), moment(end), current)]
         for change in changes.sorted(by: { $0.time < $1.time }) where change.time <= end {
             current.members[change.member] = change.state
 
+            // Draw conclusions on a copy, so that they don't carry over into the next phase.
             var phase = current
             if phase.lacksLeader(comparingLogs: doClocksAgree) { phase.outage = .noQuorum }
             phase.inferLeader(among: Array(membersWithoutLogs))
@@ -127,6 +130,7 @@ extension Evidence {
             phases.append(Interval(moment(max(start, change.time)), moment(end), phase))
         }
 
+        // Merge neighboring phases that turned out to be equal.
         return phases.joined { $0 }
     }
 
@@ -189,7 +193,8 @@ extension Evidence {
 }
 
 extension Phase {
-    /// Whether a majority, or everyone we can see, is without a leader.
+    /// Whether a majority, or everyone we can see, is without a leader. With `comparingLogs`, a member also counts as
+    /// leaderless if its leader's own log says that it no longer leads.
     fileprivate func lacksLeader(comparingLogs: Bool) -> Bool {
         let running = members.values.filter(\.isUp)
         let leaderless = running.count { state in
@@ -211,7 +216,7 @@ extension Diagnosis {
     private static let diagramColumns = 80
     private static let maxQuoteLength = 140
 
-    /// The timeline of the incident, with the evidence numbered as in the text.
+    /// Draws the incident's timeline, with an extra lane for each citation, numbered as in the report.
     package func diagram() throws(DiagramError) -> Canvas {
         let citations = findings.flatMap(\.citations)
         let window = diagramWindow(around: citations)
@@ -219,6 +224,7 @@ extension Diagnosis {
         timeline.title = title
         timeline.summary = Typography.printable(findings.first?.explanation ?? summaryWithoutFindings)
 
+        // Drop the footnote about what logs can't show. The report has its own section on missing evidence.
         timeline.footnotes.removeLast()
 
         let mergeGap = (window.upperBound - window.lowerBound) / Self.diagramResolution

@@ -1,10 +1,13 @@
-// Placeholders.swift: putting the names from the evidence into the commands of the advice.
+// Placeholders.swift: finding the hostnames, paths and IDs to put into a finding's suggested commands.
 //
-//     getent hosts HOST     +     "lookup db3.example on 10.0.0.2:53: no such host"     =     getent hosts db3.example
+// Advice is easier to follow if its commands are ready to run, so we fill in their placeholders from the evidence:
 //
-// A value comes from the lines that the finding cites, or else from the settings of the member that it is about. A
-// placeholder stays if no source has its value. People paste these commands into a shell, and a client can get a word into
-// a log, so values are quoted.
+//     template    getent hosts HOST
+//     log line    lookup db3.example on 10.0.0.2:53: no such host
+//     result      getent hosts db3.example
+//
+// Values come from the lines that the finding cites, or from the configuration of the member it's about. If no source
+// has a value, the placeholder is left for the user. CommandTemplates.swift does the substitution and quoting.
 //
 // READ NEXT  KnownMessageChecks.swift
 
@@ -173,7 +176,7 @@ struct Placeholders {
 }
 
 extension Evidence {
-    /// Where the member keeps its data, or else where the sources have a copy that is no archive.
+    /// The member's configured data directory, or else the path of a copy in the sources that isn't in an archive.
     func dataDirectory(of member: String) -> String? {
         for run in runs.reversed() where run.member == member {
             if let path = run.setting("data-dir") { return path }
@@ -184,7 +187,7 @@ extension Evidence {
         return path.enclosingDataDirectory ?? path
     }
 
-    /// A file that the member uses for TLS: its `cert`, `key` or `trusted-ca`.
+    /// The path of a TLS file that the member logged at startup. `name` is "cert", "key" or "trusted-ca".
     func certificateFile(_ name: String, of member: String, forPeers: Bool) -> String? {
         let line = self[.certificates].of(member).last { $0.message.containsAny("peer") == forPeers }
         guard let settings = line?["tls-info"] else { return nil }

@@ -1,32 +1,34 @@
-// Remedy.swift: the only source of advice that can lose data or the quorum.
+// Remedy.swift: deciding whether it's safe to recommend a repair that could lose data or quorum.
 //
-// People type what `explain` prints, and they are in a hurry. A rule therefore cannot word such advice. It names a
-// remedy, and this file decides whether the evidence allows it:
+// During an incident, people run whatever `explain` prints. Replacing a member is routine in a healthy cluster, but a
+// disaster if that member had the last copy of the data. So checks never write such advice themselves. They only name a
+// remedy, and this file checks that the evidence meets its preconditions:
 //
-//     always                      the finding is more than possible, and the cluster's ID and voters are known
-//     replace, remove, rejoin     all other voters are seen, healthy and unblamed since the fault, and are a majority
-//     compact                     all voters are seen and healthy
-//     continue alone              all voters are seen, and none is healthy
+//     every remedy                the finding is at least likely, and we know the cluster's ID and voters
+//     replace, remove, rejoin     all other voters are healthy since the fault, aren't blamed, and form a majority
+//     compact                     all voters are healthy
+//     force a new cluster         we have logs from all voters, and none is healthy
 //
-// Then the steps begin with a backup. Otherwise the advice is a command that finds out what is missing. Deleting keys
-// is no remedy at all, because only their owner knows whether they are needed.
+// If it does, we print the steps, starting with a backup. Otherwise we print a command that collects the missing
+// evidence. We never recommend deleting keys, because only their owner knows whether they're needed.
 //
 // READ NEXT  Placeholders.swift
 
 import Catalogue
 import Evidence
 
+/// A risky repair. The strings are member names, and are empty if the check couldn't identify the member.
 enum Remedy {
-    /// A new identity and a fresh copy of the data, for a member that is not healthy.
+    /// Gives an unhealthy member a new identity and a fresh copy of the data.
     case replace(String)
-    /// The same for a member that may be running, but has other data than the majority.
+    /// Replaces a member that may look healthy, but whose data differs from the majority's.
     case replaceDiverged(String)
     case remove(String)
-    /// For a member that was removed.
+    /// Adds a removed member back.
     case rejoin(String)
-    /// Discards the history before this revision.
+    /// Discards the history before this revision. If it's nil, the user has to fill it in.
     case compact(revision: Int?)
-    /// Discards all other members, and whatever only they have.
+    /// Restarts the cluster from this member alone, losing any writes that only the others have.
     case forceNewCluster(String)
 
     /// The member whose data the remedy discards. Nil if it applies to the whole cluster.
@@ -39,7 +41,7 @@ enum Remedy {
 }
 
 extension Diagnosis {
-    /// All steps of a finding. Call it when the findings are complete.
+    /// Returns all the advice for a finding. Call it after all checks have run, since any finding can veto a remedy.
     func advice(for finding: Finding) -> [Advice] {
         let placeholders = Placeholders(diagnosis: self, finding: finding)
         var advice = finding.steps.map { $0.fillingPlaceholders(with: placeholders.value) }
@@ -139,6 +141,7 @@ extension Diagnosis {
         ]
     }
 
+    // MARK: - When the remedy is safe
 
     private func steps(of remedy: Remedy) -> [Advice] {
         let otherMembers = clusterOverview.members.filter { $0 != remedy.targetMember }

@@ -1,7 +1,8 @@
-// AvailabilityChecks.swift: members that became unavailable without logging why.
+// AvailabilityChecks.swift: finding members that became unavailable without logging why.
 //
-// Their own logs just end, so the evidence is what the others and the kernel have seen. A member that still answers, but has
-// no leader or applies nothing, shows it in its status.
+// A process that's killed or loses its machine can't log an error. Its log just ends, so we rely on what its peers and
+// the kernel saw. A member can also be running but useless, because it has no leader or has fallen behind in applying
+// writes. That shows up in its status.
 //
 // READ NEXT  TraceChecks.swift
 
@@ -18,7 +19,7 @@ extension Diagnosis {
 
     // MARK: - Killed processes
 
-    /// A process that is killed writes nothing. Its log just ends, and its connections break in the middle of a reply.
+    /// Reports members whose connections broke mid-response, or that restarted without having shut down.
     func findKilledProcesses() {
         let oomKills = evidence[.output]
             .mentioning("(etcd)", "task=etcd", "oom-kill'", "OOMKilled")
@@ -63,6 +64,7 @@ extension Diagnosis {
         return nil
     }
 
+    /// Reports a dead process. We blame memory if the kernel says so, or if it was serving a large read at the time.
     func reportKill(
         of member: String, citations: [[Fact]], largeRead: Fact? = nil, isConfirmedByKernel: Bool = false,
         electionNote: String
@@ -98,8 +100,9 @@ extension Diagnosis {
                 fault: .killed(isOutOfMemory: isOutOfMemory, recoveredMember: hasRecovered ? member : nil)))
     }
 
+    // MARK: - Unreachable members
 
-    /// A member that the others still cannot reach when their logs end.
+    /// Reports members that their peers still can't reach when the logs end, or that failed our status request.
     func findUnreachableMembers() {
         for member in evidence.members where !isBlamed(member) {
             let lastConnectTime = evidence[.peerActive].last { peer(of: $0) == member }?.time ?? 0
@@ -132,8 +135,9 @@ extension Diagnosis {
                 fault: .unreachable))
     }
 
+    // MARK: - Stuck members
 
-    /// Members that answer, but do not take part. One status cannot show whether that lasts.
+    /// Reports members whose status shows no leader or a large apply backlog, unless we already have a cause.
     func findStuckMembers() {
         guard outcome != .cause else { return }
         let missingEvidence = ["a later status to show whether this persists"]

@@ -1,11 +1,14 @@
-// BlockingOperationChecks.swift: one large piece of work that made all other requests wait.
+// BlockingOperationChecks.swift: finding the one expensive operation that made other requests wait.
 //
-// A member applies one entry at a time, and its database has one writer. Whatever holds either of them delays every
-// request that arrives meanwhile. All of them then end together, and all are logged as too slow:
+// A member applies one log entry at a time, and its database allows one writer. An operation that ties up either delays
+// every request behind it. They all finish together, and etcd logs all of them as too slow:
 //
-//     delete 150,000 keys   |==============================|     the cause: it began first, and touches many keys
+//     delete 150,000 keys   |==============================|     the cause: it touches many keys
 //     put one key                 |........................=|
-//     get one key                            |.............=|    innocent: they only waited
+//     get one key                            |.............=|    these two only waited
+//
+// So latency alone doesn't identify the cause. We look for operations that are expensive by nature: defragmentation
+// (rewriting the database file), compaction (discarding old revisions), and requests that touch many keys.
 //
 // READ NEXT  LeaderChangeChecks.swift
 
@@ -118,7 +121,7 @@ extension Diagnosis {
         return (evidence[.slowRequest].between(start, end) + keyValueCalls).sortedByTime
     }
 
-    // MARK: Maintenance
+    // MARK: - Expensive requests
 
     /// Reports large transactions, deletions or reads, whichever kind took the most time in total.
     func findHeavyRequests() {

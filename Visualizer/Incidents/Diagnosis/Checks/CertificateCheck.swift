@@ -1,21 +1,25 @@
-// CertificateAndClockChecks.swift: certificates and clocks, where the member that complains is often not the one at fault.
+// CertificateCheck.swift: working out whose TLS certificate is being rejected.
 //
-// A failed TLS handshake is logged on both sides, and only one of them knows the reason:
+// Both sides log a failed TLS handshake, so the member that complains often isn't the one at fault. The error tells us
+// which side we're looking at, and only the verifier knows the reason:
 //
-//     the side that checks      x509: certificate has expired          the OTHER side has the bad certificate
-//     the side that is checked  remote error: tls: bad certificate     its OWN certificate was rejected
+//     the verifier logs     x509: certificate has expired          the other side's certificate is bad
+//     the holder logs       remote error: tls: bad certificate     its own certificate was rejected
 //
-// Handshakes that merely end early, with EOF or a reset, come from restarts and health checks. They are no finding.
+// We group the errors by the certificate they're about. Handshakes that just end early, with EOF or a reset, come from
+// restarts and health checks, so we ignore them.
 //
-// READ NEXT  QuotaChecks.swift
+// READ NEXT  ClockDriftCheck.swift
 
 import Catalogue
 import Evidence
 
 private struct Certificate: Hashable, Comparable {
+    /// A member presents a peer certificate to other members, and a server certificate to clients.
     enum Kind: String { case client, peer, server }
 
     let kind: Kind
+    /// Who presented it: usually a member's name or a client's host.
     let holder: String
 
     static func < (left: Certificate, right: Certificate) -> Bool {
@@ -24,6 +28,7 @@ private struct Certificate: Hashable, Comparable {
 }
 
 extension Diagnosis {
+    /// Reports the certificates that were rejected more than once.
     func findBadCertificates() {
         // Terminal output can come from any program. Keep what's from etcdctl or the Go client, which logs a target.
         let clientErrors = evidence[.output].mentioning("x509: ").filter {
@@ -73,7 +78,7 @@ extension Diagnosis {
     }
 
     private func reportRejection(of certificate: Certificate, errors: [Fact]) {
-        // Of the entries that match, the first one is the most specific.
+        // The errors can match several catalogue entries. The highest-ranked one gives the most specific reason.
         let entries = Catalogue.ranked.filter { $0.name.hasPrefix("certificate-") }
         let bestEntry = entries.first { entry in errors.contains { $0.entry === entry } }
         guard let entry = bestEntry, entry.subjectPlaceholder == "certificate" else { return }

@@ -1,26 +1,27 @@
-// DivergenceChecks.swift: members whose keys differ, although they have applied the same log.
+// DivergenceChecks.swift: finding members whose data differs even though they applied the same Raft log.
 //
-// Most of them log nothing, so their state is compared:
+// Every member applies the same writes in the same order, so their databases should be identical. When corruption or a
+// bug breaks that, etcd usually logs nothing. We compare the members in pairs, using whatever evidence we have:
 //
-//     two databases        the first revision in which they differ
-//     two statuses         an entry of the log adds at most one revision, so the same index means the same revision
-//     two hashes           of the same revisions
+//     databases     They must have the same change at each revision.
+//     hashes        They must be equal if they cover the same revisions.
+//     statuses      A log entry adds at most one revision, so revisions can't be further apart than log indexes.
 //
-// A member is blamed only if the others agree with each other, and only if LastCopyCheck.swift has found that they did not
-// simply lose more.
+// A difference doesn't say which side is wrong, so we only blame a member if the others agree with each other.
+// LastCopyCheck.swift runs first, to catch the case where they only agree because they've all lost data.
 //
 // READ NEXT  LastCopyCheck.swift
 
 import Catalogue
 import Evidence
 
-/// Two members whose data differ. Each pair occurs in both orders.
+/// A difference between two members' data.
 struct DataDivergence {
     let member: String
     let otherMember: String
     let explanation: String
     let citations: [[Fact]]
-    /// What is missing to rule out that one of them only lags.
+    /// What we'd need to rule out that one of them is just lagging.
     var missingEvidence: [String] = []
 
     var isConclusive: Bool { missingEvidence.isEmpty }
@@ -70,10 +71,10 @@ extension Diagnosis {
         return conclusive.isEmpty ? all : conclusive
     }
 
-    /// The lines in which members report different hashes.
+    /// The lines in which etcd's corruption check reports different hashes.
     var hashMismatches: [Fact] { (evidence[.hashMismatch] + fatalErrors.mentioning("data inconsistency")).sortedByTime }
 
-    /// The member that differs from all others, while they agree with each other.
+    /// The only member that differs from several others. Nil if the evidence doesn't single one out.
     var divergedMember: String? {
         var suspects: [String] = []
         for (member, differences) in Dictionary(grouping: divergences, by: \.member) {

@@ -1,12 +1,15 @@
-// KnownMessageChecks.swift: findings that need no reasoning, because the catalogue says what a line means.
+// KnownMessageChecks.swift: findings for log messages that the catalogue already explains.
 //
-// One rule serves all entries. The rank of an entry decides when it is tried:
+// Many faults need no detective work, because a message such as "address already in use" says what's wrong. `Catalogue`
+// has an entry for each known message, and these checks turn matching lines into findings. An entry's rank determines
+// when in the diagnosis we consider it:
 //
-//     a cause that ended a process, or that is in its files      early: the other members' warnings only follow
-//     any other cause                                            after the rules that compare members
-//     a hint or a symptom                                        last, and only if nothing else was found
+//     a cause that ended a process or shows in its files    early, since the other members' warnings follow from it
+//     any other cause                                       after the checks that compare members
+//     a hint or a symptom                                   last, and only if we've found nothing better
 //
-// A phrase is only a part of a line. A cause is certain only if the rest of the line, its `Fact.Context`, is known too.
+// An entry only matches a phrase, which could also appear in an unrelated line. So we're only certain of a cause if we
+// recognize the rest of the line too (`Fact.Context`).
 //
 // READ NEXT  MembershipChecks.swift
 
@@ -24,9 +27,10 @@ private struct MessageGroup {
 extension Diagnosis {
     // MARK: - Fatal errors
 
-    /// The errors that ended processes.
+    /// The errors that made processes exit, in time order.
     var fatalErrors: [Fact] { evidence.runs.compactMap(\.exitError).sortedByTime }
 
+    /// Reports the known causes among fatal errors, and among the problems we found in data files and metrics.
     func findFailedStarts() {
         let failures = fatalErrors + evidence.warnings.filter { $0.kind == .measured }
         for failure in failures where !isBlamed(failure.member) {
@@ -43,7 +47,7 @@ extension Diagnosis {
 
     /// The entry that explains a failure. That's the one it matches, unless the member's other lines reveal more.
     private func underlyingCause(of failure: Fact) -> KnownMessage? {
-        // etcd mistakes some corruption for an interrupted write, and cuts the log there. Then it misses entries.
+        // etcd mistakes some corruption for a torn write and truncates the WAL. Then it fails on the missing entries.
         if failure.entry?.name == "lost-entries", !evidence[.walRepaired].of(failure.member).isEmpty {
             return Catalogue["log-damaged"]
         }
@@ -59,6 +63,7 @@ extension Diagnosis {
 
     // MARK: - Warnings
 
+    /// Reports the remaining warnings that state a cause.
     func findStatedCauses() {
         for group in unexplainedGroups(ranked: .cause) {
             // Lines without a subject add nothing once we've reported the same message.
@@ -79,11 +84,12 @@ extension Diagnosis {
         return clusterOverview.isHealthy && group.facts.timeSpan < group.entry.graceSeconds
     }
 
-    /// Healthy members write hints now and then. If all are healthy, only the trouble of a client counts.
+    /// If we have no cause yet, reports a message that narrows the fault down to a few possibilities.
     func findHints() {
         for group in unexplainedGroups(ranked: .hint) where outcome != .cause { reportIfSignificant(group) }
     }
 
+    /// If we have no findings at all, reports a symptom, or failing that, a known message from another program.
     func findSymptoms() {
         let fromOtherPrograms = evidence.warnings.filter { $0.context == .otherProgram && $0.entry?.rank != .notice }
         let groups = unexplainedGroups(ranked: .symptom) + messageGroups(in: fromOtherPrograms)
@@ -97,12 +103,12 @@ extension Diagnosis {
         if !facts.isEmpty { report(group.entry, citing: facts) }
     }
 
-    /// The warnings and errors that follow neither from a finding nor from what an operator did.
+    /// The warnings and errors that neither a finding nor a planned operation accounts for.
     var unexplainedWarnings: [Fact] {
         evidence.warnings.filter { fact in
             guard needsExplanation(fact) else { return false }
 
-            // A member that was stopped and has not come back is news.
+            // A shutdown is only worth mentioning if the member never came back.
             if fact.kind == .stopping { return evidence[.launched].of(fact.member).first(after: fact.time) == nil }
 
             // A planned operation excuses the members' warnings around that time, but not errors or client output.

@@ -1,28 +1,29 @@
-// LastCopyCheck.swift: one member has data that all others have lost.
+// LastCopyCheck.swift: detecting that one member has data that all the others have lost.
 //
-// Two of three members that start with empty directories are a majority. They elect a leader, agree with each other, and
-// reject the third one as corrupt or foreign:
+// If two of three members restart with empty data directories, they form a majority. They elect a leader, agree with
+// each other, and reject the third member as corrupt or as part of another cluster:
 //
 //     m1   revision 5000     "data inconsistency", "cluster ID mismatch"       the only copy
 //     m2   revision 1        healthy
 //     m3   revision 1        healthy
 //
-// Replacing the odd member would now destroy the data. This rule therefore runs before all rules that trust a majority.
-// It involves every member, so that they blame none, and Remedy.swift allows no replacement.
+// The usual fix is to replace the member that disagrees, but here that would destroy the data. So this check runs
+// before any that trust the majority. Its finding names every member, which keeps later checks from singling one out
+// and makes Remedy.swift veto a replacement.
 //
-// READ NEXT  RestoreAndQuorumChecks.swift
+// READ NEXT  RestoreCheck.swift
 
 import Catalogue
 import Evidence
 
-/// How far the data of one member reaches.
+/// How up to date one member's data is, according to its data directory or a status.
 private struct ReplicaPosition {
     let member: String
     let cluster: String?
     let revision: Int
-    /// The last entry of its log.
+    /// The index of its last known Raft log entry.
     let index: Int
-    /// Nil for a data directory.
+    /// The term from its status. Nil for a data directory.
     let term: Int?
     let fact: Fact
 
@@ -46,6 +47,7 @@ extension Diagnosis {
     /// A Raft log starts out with one entry per member, so we assume that a longer one than this has had a leader.
     private static let maxBootstrapEntries = 10
 
+    /// Looks for a last copy in three ways, leaving the least reliable for last.
     func findLastCopy() {
         guard let lastCopy = lastCopyByRevision() ?? lastCopyByStartup() ?? lastCopyByTerm() else { return }
         let holder = lastCopy.holder
@@ -73,6 +75,7 @@ extension Diagnosis {
                 entry: Catalogue["different-data"]))
     }
 
+    // MARK: - Comparing revisions
 
     /// Finds a member whose revision is higher than all the others', in a way that replication lag can't explain.
     private func lastCopyByRevision() -> LastCopy? {
@@ -135,6 +138,7 @@ extension Diagnosis {
         }
     }
 
+    // MARK: - Reading startup logs
 
     /// Finds a member that kept its data while all the others started empty and elected one of themselves.
     private func lastCopyByStartup() -> LastCopy? {

@@ -1,12 +1,17 @@
-// LatencyChecks.swift: why requests were slow, and which of them were innocent.
+// LatencyChecks.swift: telling a slow disk from a busy CPU, a paused machine or a slow network.
 //
-// "apply request took too long" names the requests that waited, and rarely the one that made them wait. "Likely from
-// slow disk" is written for every late heartbeat, whatever delayed it. Neither is believed here. A cause must account
-// for the time that was lost:
+// etcd's latency warnings are misleading. "apply request took too long" names the requests that waited, and rarely the
+// one they waited for. "likely from slow disk" appears for every late heartbeat, whatever delayed it. So we don't take
+// either at face value, and look for a cause that accounts for the lost time:
 //
-//     syncs of the log took as long as the delays                the disk
-//     a large request or maintenance ran meanwhile               that work (BlockingOperationChecks.swift)
-//     heartbeats were late, although the syncs were fast         the processor if often, a paused machine if once
+//     write-ahead log (WAL) fsyncs account for the delays    the disk
+//     a large request or maintenance ran at the time         that operation (BlockingOperationChecks.swift)
+//     heartbeats were often late, despite fast fsyncs        CPU starvation
+//     heartbeats were very late, but only once or twice      a paused machine
+//     round trips between members are slow                   the network
+//
+// Most thresholds here are judgment calls. Lower ones would catch milder faults, but also flag the occasional hiccups
+// of a healthy cluster. All durations are in seconds.
 //
 // READ NEXT  BlockingOperationChecks.swift
 
@@ -65,13 +70,14 @@ extension Diagnosis {
         lateHeartbeats.totalSeconds + Self.heartbeatAllowance * Double(lateHeartbeats.count)
     }
 
-    // MARK: Disks
+    // MARK: - Disks
 
     static let diskAdvice: [Advice] = [
         .text("Find out what else is using this disk, and give etcd a fast, dedicated one:"),
         .command("iostat -x 1; pidstat -d 1"),
     ]
 
+    /// Reports members whose logs or metrics show slow fsyncs.
     func findSlowDisks() {
         // A healthy cluster survives a single fsync of a second or two, so it takes more to report one there.
         let minLoggedSeconds = clusterOverview.isHealthy ? 2.0 : 1.0
@@ -143,8 +149,8 @@ extension Diagnosis {
                 + "a CPU core for etcd:"),
         .command("top -b -n 1 | head -n 15; cat /proc/pressure/cpu /proc/pressure/io"),
     ]
-    // MARK: Processors
 
+    /// Reports members that stalled when neither slow fsyncs nor an expensive operation explained it.
     func findStalledLeaders() {
         for member in evidence.members where !isBlamed(member) {
             let lateHeartbeats = worstBurstOfLateHeartbeats(from: member)
@@ -281,8 +287,9 @@ extension Diagnosis {
         ]
     }
 
-    // MARK: Networks
+    // MARK: - The network
 
+    /// Reports high round-trip times between members, and blames the members that all the slow links have in common.
     func findSlowNetwork() {
         // The heartbeat interval is meant to be about one round trip. etcd reports a moving average, which is far too
         // low in the first few minutes, so we halve the threshold if many requests were slow too.

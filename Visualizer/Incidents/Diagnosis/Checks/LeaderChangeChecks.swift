@@ -1,15 +1,18 @@
-// LeaderChangeChecks.swift: why the leader changed, and who was cut off.
+// LeaderChangeChecks.swift: inferring network partitions, and the reasons for leader changes, from server logs.
 //
-// A follower campaigns when it has missed heartbeats for an election timeout. Who else had no leader at that time, and
-// what the old leader did meanwhile, tell why they were missed:
+// A follower starts an election when it hasn't received the leader's heartbeats for an election timeout. Its log can't
+// say why they stopped, but comparing it with the other members' logs often can:
 //
-//     only this member had no leader                       its own network
-//     the leader stepped down for lack of a quorum         the leader's network
-//     the leader wrote nothing, and noticed seconds later  the leader was paused
-//     a member returned with a higher term                 it was cut off, and pre-vote is off
+//     only this member had no leader                          it was partitioned
+//     the leader stepped down because it lost quorum          the leader was partitioned
+//     the leader logged nothing until after it was replaced   the leader was paused
+//     a member came back with a higher term                   it was partitioned, and pre-vote is off
 //
-// Slow disks, busy processors and killed processes were ruled out before. With complete traces there's no need to
-// guess, and TraceChecks.swift takes over.
+// (Pre-vote is a dry run before an election. Without it, an isolated member raises its term on every attempt, and that
+// higher term forces the leader to step down when they reconnect.)
+//
+// Earlier checks have already looked for slow disks, CPU starvation and killed processes. With complete traces there's
+// no need to guess, and TraceChecks.swift takes over.
 //
 // READ NEXT  KeyReports.swift
 
@@ -93,10 +96,11 @@ private struct Isolation {
 extension Diagnosis {
     // MARK: - Partitioned members
 
+    /// Reports members that had no leader while the rest of the cluster did.
     func findIsolatedMembers() {
         if hasCompleteTraces { return }
 
-        // Without any sign of a leader, the others may as well be down.
+        // If nobody ever saw a leader, the other members could just as well be down.
         guard !elections.isEmpty else { return }
         let intervals = leaderlessIntervals.filter { $0.hadLeader && !isPlanned($0.start) && wasIsolated(during: $0) }
         let reconnectSigns = (evidence[.voteIgnored] + leaderDisruptions).sortedByTime.filter { !isPlanned($0.time) }
@@ -214,6 +218,7 @@ extension Diagnosis {
 
     // MARK: - Other leader changes
 
+    /// Explains the remaining unplanned elections by what the old leader logged around that time.
     func findLeaderChanges() {
         if hasCompleteTraces { return }
         var unclearElections: [Election] = []

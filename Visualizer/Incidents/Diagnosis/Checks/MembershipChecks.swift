@@ -1,7 +1,11 @@
-// MembershipChecks.swift: members with the wrong identity, and changes of membership that were refused.
+// MembershipChecks.swift: finding members with the wrong identity, and membership changes that went wrong.
 //
-// The identity of a member is in its data directory: its own ID and the ID of its cluster. Flags matter only while the
-// directory is empty. Most mistakes here come from losing, copying or keeping that directory.
+// A member's ID and cluster ID are stored in its data directory. The bootstrap flags only matter while that directory
+// is empty. So most identity problems come from losing a data directory, copying one, or keeping an old one around.
+//
+// Membership changes usually fail for a different reason: etcd rejects those that would put the quorum at risk. That
+// includes adding a voter while another is down, and promoting a learner (a non-voting member) that hasn't caught up.
+// In those cases we report the member that's holding up the change.
 //
 // READ NEXT  AvailabilityChecks.swift
 
@@ -11,6 +15,7 @@ import Evidence
 extension Diagnosis {
     // MARK: - Identity
 
+    /// Reports members that started up with another member's ID.
     func findCopiedDirectory() {
         for run in evidence.runs where !run.id.isEmpty && run.setting("name") != nil && !isBlamed(run.member) {
             let member = run.member
@@ -56,6 +61,7 @@ extension Diagnosis {
         return conflictingLeaders.isEmpty ? groups : conflictingLeaders.map { [$0.fact] }
     }
 
+    /// Reports that the queried endpoints don't all belong to one cluster, unless we've already found out why.
     func findSeveralClusters() {
         let clusters = statusesByCluster
         guard clusters.count > 1 else { return }
@@ -78,6 +84,7 @@ extension Diagnosis {
                 entry: Catalogue["other-cluster"]))
     }
 
+    /// Reports a member whose cluster ID differs from its peers'.
     func findClusterIDMismatch() {
         let mismatches = evidence[.clusterIDMismatch]
         guard let member = outlier(in: mismatches), evidence.members.contains(member) else { return }
@@ -122,7 +129,8 @@ extension Diagnosis {
 
     // MARK: - Membership changes
 
-    /// 3.5.1 to 3.5.19 did not save a promotion in the database, from which 3.6 reads the members.
+    /// Reports voters that turned back into learners after an upgrade. etcd 3.5.1 to 3.5.19 didn't save promotions in
+    /// the database, which is where 3.6 reads the member list from.
     func findDemotedVoters() {
         let failedStarts = fatalErrors.mentioning("too many learner")
         guard !failedStarts.isEmpty || !evidence[.storedMember].mentioning("is-learner").isEmpty else { return }
@@ -145,13 +153,14 @@ extension Diagnosis {
         report(Catalogue["demoted-voters"], citing: demotions + failedStarts, failedMember: failedStarts.first?.member)
     }
 
+    /// Reports the disconnected member that made etcd reject a new one.
     func findRejectedMemberAdd() {
         let clientErrors = evidence[.output].mentioning("unhealthy cluster", "not enough started members").filter {
             $0["command"]?.containsAny("member add") == true
         }
         guard let lastRejection = (evidence[.addRefused] + clientErrors).sortedByTime.last else { return }
 
-        // A cluster also refuses during its first seconds. If a new member was added afterwards, all is well.
+        // A cluster also rejects additions in its first few seconds. If a later attempt succeeded, all is well.
         let additions = evidence[.memberAdded].grouped { $0.peer }.map { $0.facts[0] }
         guard !additions.contains(where: { $0.time > lastRejection.time }) else { return }
 
@@ -181,6 +190,7 @@ extension Diagnosis {
         return !evidence[.peerActive].between(failure.time, time).contains { peer(of: $0) == member }
     }
 
+    /// Reports a learner whose promotion was rejected, or whose connections keep failing.
     func findLaggingLearner() {
         guard let id = unpromotedLearnerID else { return }
         let learner = evidence.name(of: id)

@@ -1,6 +1,11 @@
-// RestoreAndQuorumChecks.swift: restores, and a lost majority.
+// QuorumChecks.swift: detecting that a cluster has lost quorum or can't elect a leader.
 //
-// The wrong step after one of these loses data for good, so each finding says which copy to trust.
+// Electing a leader takes a quorum: a majority of the members. If too many are down, the rest campaign forever. But a
+// partitioned minority logs exactly the same thing while the majority carries on, so we only say that quorum is lost
+// if we've seen enough of the cluster to rule that out.
+//
+// If the missing members are gone for good, the operator has to rebuild the cluster from one survivor. Picking the
+// wrong one loses writes, so we also work out which has the newest data.
 //
 // READ NEXT  WatchAndLeaseChecks.swift
 
@@ -34,7 +39,6 @@ extension Diagnosis {
     private static let connectionLookback = 5.0
     /// Members don't all notice a failure at once. Events within this many seconds count as simultaneous.
     private static let detectionTolerance = 3.0
-    // MARK: Restores
 
     /// Reports that the members we can see are too few to elect a leader.
     func findLostQuorum() {
@@ -138,7 +142,7 @@ extension Diagnosis {
         return explanation
     }
 
-    /// Enough members run, but none wins. Call it last, because many causes lead to this.
+    /// Reports several members that keep campaigning without a winner. Many faults lead to this, so it's a fallback.
     func findFailingElections() {
         let intervals = stuckIntervals
         guard intervals.count > 1, outcome != .cause else { return }

@@ -1,12 +1,14 @@
-// QuotaChecks.swift: "database space exceeded", and which of its three remedies helps.
+// QuotaChecks.swift: finding out what filled the database when etcd reports "database space exceeded".
 //
-// The quota counts the whole file, which has three parts:
+// etcd rejects writes once its database file reaches a size quota. Three things take up space in that file, and each
+// needs a different fix:
 //
-//     | live keys            | old revisions            | free pages              |
-//       delete keys            compact                    defragment
+//     live keys         the current values                        raise the quota, or store less
+//     old revisions     overwritten and deleted values            compact
+//     free pages        space that compaction has released        defragment
 //
-// The largest part is the cause. A database file gives all three exactly. Metrics give the free pages. With logs
-// alone, the catalogue lists all three.
+// We report whichever is largest. A database file lets us measure all three, while metrics give us the free pages and
+// an estimate of the rest. With only logs, this check finds nothing, and the catalogue lists all three possibilities.
 //
 // READ NEXT  DivergenceChecks.swift
 

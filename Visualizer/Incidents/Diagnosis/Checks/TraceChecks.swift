@@ -1,10 +1,11 @@
-// TraceChecks.swift: findings from the timeline's intervals.
+// TraceChecks.swift: reporting the faults and outages that this project's server records in its traces.
 //
 // With only server logs, we have to guess from indirect signs whether a member was paused, partitioned or waiting for
-// its disk. Traces record the difference (Impairments.swift), so these checks just report what the timeline shows. They
-// run before the guesses, which then have nothing left to explain.
+// its disk. Traces record the difference (Impairments.swift), and the evidence has a fact for each interval in which a
+// member was impaired. These checks just report those intervals. They run before the guesses, which then have nothing
+// left to explain.
 //
-// READ NEXT  CertificateAndClockChecks.swift
+// READ NEXT  CertificateCheck.swift
 
 import Diagrams
 import Evidence
@@ -29,6 +30,7 @@ extension Diagnosis {
                 ]))
     }
 
+    /// Reports each kind of fault that the traces show for each member.
     func findTracedFaults() {
         let kinds: [Fact.Kind] = [.crashed, .vanished, .stalled, .diskWait, .silent]
         let groups = kinds.flatMap { kind in evidence[kind].grouped { $0.member } }
@@ -93,8 +95,9 @@ extension Diagnosis {
                 fault: .tracedPartition))
     }
 
+    // MARK: - Outages
 
-    /// A cluster that had an outage isn't healthy, even if we can't say why. Call it last.
+    /// Reports outages if nothing else was found. A cluster that had one isn't healthy, even if we can't say why.
     func findUnexplainedOutages() {
         // A planned restart or leadership transfer interrupts writes too, but not for long.
         let outages = evidence[.outage].filter { !isPlanned($0.start) || $0.seconds >= Self.electionTimeout }
@@ -114,7 +117,7 @@ extension Diagnosis {
                 steps: [.text("See what the members were doing:"), .command("visualizer timeline --from TRACES")]))
     }
 
-    /// What the timeline's headline says about outages, or nil if there were none.
+    /// A paragraph on how long writes were unavailable and whether they recovered. Nil if the traces show no outage.
     var outageSummary: String? {
         let outages = evidence[.outage]
         guard let last = outages.last else { return nil }

@@ -1,6 +1,8 @@
-// WatchAndLeaseChecks.swift: trouble with watches and leases, which members do not log.
+// WatchAndLeaseChecks.swift: finding clients that mishandle watches or leases.
 //
-// etcd works as designed in all these cases. The evidence is what the client saw, or a metric.
+// A watch streams changes to a client, which has to keep up with them. A lease deletes its keys unless the client keeps
+// renewing it within its time to live (TTL). When a client gets either wrong, etcd is working as designed and logs
+// nothing. So these checks rely on metrics, client output and data directories.
 //
 // READ NEXT  LatencyChecks.swift
 
@@ -31,6 +33,7 @@ extension Diagnosis {
     /// A process normally needs just one lease, so it takes far more than that to suggest a leak.
     private static let minLeakedLeases = 1000
 
+    /// Reports members with a watcher that has stopped reading its events.
     func findSlowWatchers() {
         for member in evidence.members {
             // etcd also counts a watcher as slow while it's catching up. A stuck one has a full queue as well.
@@ -76,7 +79,7 @@ extension Diagnosis {
                 ]))
     }
 
-    /// Leases expire in healthy clusters, too. It is a finding only if a client was keeping this one alive.
+    /// Reports a lease that expired while a client was still relying on it.
     func findExpiredLeases() {
         let clientErrors = evidence[.output].mentioning("expired or revoked", "requested lease not found")
         let scrape = newestMetrics.first { $0[MetricName.leasesExpired] > 0 && $0[MetricName.leasesRenewed] > 0 }
