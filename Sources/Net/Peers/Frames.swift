@@ -52,6 +52,21 @@ package struct FrameError: Error, Hashable, Sendable, CustomStringConvertible {
     init(_ description: String) { self.description = description }
 }
 
+/// The first byte of a frame on the append stream.
+private enum FrameType {
+    static let heartbeat: UInt8 = 0
+    static let continuation: UInt8 = 1
+    static let fullMessage: UInt8 = 2
+}
+
+/// The sizes of a frame's fixed-width fields, in bytes.
+enum FrameFieldSize {
+    static let type = 1
+    static let entryCount = 8
+    static let length = 8
+    static let commitIndex = 8
+}
+
 /// The last entry on an append stream.
 ///
 /// A frame 01 has no field for the term of this entry, which must be the leader's own. That is why the first append of
@@ -71,8 +86,8 @@ private struct LastEntry {
         message.index == index && message.logTerm == term && message.logTerm == message.term
     }
 
-    /// Updates the entry after a frame 02 (Peers-F1).
-    mutating func follow(_ message: Message) {
+    /// Moves to the end of an append that was sent as a full message (Peers-F1).
+    mutating func advance(past message: Message) {
         term = message.term
         index = message.entries.last?.index ?? message.index
     }
@@ -81,7 +96,7 @@ private struct LastEntry {
 /// Writes the frames of one stream.
 package struct FrameWriter {
     package let kind: StreamKind
-    private var last = LastEntry()
+    private var lastEntry = LastEntry()
     /// The number of messages written. Heartbeats are not counted.
     package private(set) var count: UInt64 = 0
 
@@ -89,34 +104,41 @@ package struct FrameWriter {
 
     package mutating func write(_ message: Message, into output: inout ByteBuffer) {
         count += 1
-        if kind == .messages { return Self.write(message, into: &output) }
-        if last.precedes(message) { return writeEntries(of: message, into: &output) }
-        output.append(2)
-        Self.write(message, into: &output)
-        last.follow(message)
+        if kind == .messages {
+            Self.writeLengthPrefixed(message, into: &output)
+        } else if lastEntry.precedes(message) {
+            writeContinuation(message, into: &output)
+        } else {
+            output.append(FrameType.fullMessage)
+            Self.writeLengthPrefixed(message, into: &output)
+            lastEntry.advance(past: message)
+        }
     }
 
-    private mutating func writeEntries(of message: Message, into output: inout ByteBuffer) {
-        output.append(1)
+    private mutating func writeContinuation(_ message: Message, into output: inout ByteBuffer) {
+        output.append(FrameType.continuation)
         output.append(bigEndian: UInt64(message.entries.count))
+
         // Elements of a span are used in place. Those of an array would be copied, with all their references.
         let entries = message.entries.span
-        for offset in entries.indices { Self.write(entries[offset], into: &output) }
+        for offset in entries.indices { Self.writeLengthPrefixed(entries[offset], into: &output) }
         output.append(bigEndian: message.commit.rawValue)
-        last.index += entries.count
+        lastEntry.index += entries.count
     }
 
-    /// Writes a length and a message.
-    static func write(_ message: some WireMessage, into output: inout ByteBuffer) {
-        let offset = output.skip(8)
+    /// Appends the message's length, followed by its protobuf encoding.
+    static func writeLengthPrefixed(_ message: some WireMessage, into output: inout ByteBuffer) {
+        // We only know the length after encoding, so leave a gap and fill it in afterward.
+        let lengthOffset = output.skip(FrameFieldSize.length)
         message.encode(into: &output)
-        output.overwrite(bigEndian: UInt64(output.count - offset - 8), at: offset)
+        let length = output.count - lengthOffset - FrameFieldSize.length
+        output.overwrite(bigEndian: UInt64(length), at: lengthOffset)
     }
 
     package func writeHeartbeat(into output: inout ByteBuffer) {
         switch kind {
-        case .messages: Self.write(Message(type: .heartbeat), into: &output)
-        case .appends: output.append(0)
+        case .messages: Self.writeLengthPrefixed(Message(type: .heartbeat), into: &output)
+        case .appends: output.append(FrameType.heartbeat)
         }
     }
 }
@@ -130,41 +152,51 @@ package struct FrameWriter {
 ///     01                     1 + 8   each entry         8, the commit index
 ///     02                     1       the message        -
 private struct FrameScanner {
-    private var hasHead = false
-    /// The length of the head and of all blocks examined so far.
-    private var length = 0
-    private var blocks: UInt64 = 0
-    private var tail = 0
+    private var hasHeader = false
+    /// The combined size of the header and the blocks whose lengths we've read.
+    private var scannedBytes = 0
+    private var remainingBlocks: UInt64 = 0
+    private var trailerBytes = 0
 
     /// Returns the length of the frame at the start of `bytes`, or nil if it is not complete. Then call this again with
     /// the same bytes and more.
     mutating func length(ofFrameIn bytes: ByteView, _ kind: StreamKind) throws(FrameError) -> Int? {
-        if !hasHead { try examineHead(bytes, kind) }
-        while blocks > 0 {
-            guard bytes.count >= length + 8 else { return nil }
-            let content: UInt64 = bytes.bigEndian(at: length)
-            guard content <= FrameReader.byteLimit, length <= FrameReader.byteLimit else {
+        if !hasHeader { try scanHeader(bytes, kind) }
+
+        // Hop from one length prefix to the next. The limit keeps a corrupt length or entry count from making the
+        // reader buffer without bound (Peers-F2).
+        while remainingBlocks > 0 {
+            guard bytes.count >= scannedBytes + FrameFieldSize.length else { return nil }
+            let blockLength: UInt64 = bytes.bigEndian(at: scannedBytes)
+            guard blockLength <= FrameReader.byteLimit, scannedBytes <= FrameReader.byteLimit else {
                 throw FrameError("a frame exceeds \(FrameReader.byteLimit) bytes")
             }
-            length += 8 + Int(content)
-            blocks -= 1
+            scannedBytes += FrameFieldSize.length + Int(blockLength)
+            remainingBlocks -= 1
         }
-        return hasHead && bytes.count >= length + tail ? length + tail : nil
+
+        let frameLength = scannedBytes + trailerBytes
+        guard hasHeader, bytes.count >= frameLength else { return nil }
+        return frameLength
     }
 
-    private mutating func examineHead(_ bytes: ByteView, _ kind: StreamKind) throws(FrameError) {
+    /// Works out the frame's layout from its header. Does nothing if the header is still incomplete.
+    private mutating func scanHeader(_ bytes: ByteView, _ kind: StreamKind) throws(FrameError) {
         switch (kind, bytes[0]) {
-        case (.messages, _): blocks = 1
-        case (.appends, 0): length = 1
-        case (.appends, 1):
-            guard bytes.count >= 9 else { return }
-            (length, blocks, tail) = (9, bytes.bigEndian(at: 1), 8)
-        case (.appends, 2):
-            length = 1
-            blocks = 1
+        case (.messages, _): remainingBlocks = 1
+        case (.appends, FrameType.heartbeat): scannedBytes = FrameFieldSize.type
+        case (.appends, FrameType.continuation):
+            let headerBytes = FrameFieldSize.type + FrameFieldSize.entryCount
+            guard bytes.count >= headerBytes else { return }
+            scannedBytes = headerBytes
+            remainingBlocks = bytes.bigEndian(at: FrameFieldSize.type)
+            trailerBytes = FrameFieldSize.commitIndex
+        case (.appends, FrameType.fullMessage):
+            scannedBytes = FrameFieldSize.type
+            remainingBlocks = 1
         case (.appends, let type): throw FrameError("there is no frame of type \(type)")
         }
-        hasHead = true
+        hasHeader = true
     }
 }
 
@@ -173,16 +205,16 @@ private struct FrameScanner {
 package struct FrameReader: ~Copyable {
     /// As in etcd. An entry can be as large as the largest request that the operator allows.
     package static let byteLimit = 512 * 1024 * 1024
-    /// The capacity that is kept after a large frame.
-    private static let keptBytes = threshold(64 << 10, atLeast: 0)
+    /// The size in bytes that the buffer shrinks back to after a large frame.
+    private static let retainedCapacity = threshold(64 << 10, atLeast: 0)
 
     private let kind: StreamKind
     private let sender: MemberID
     private let receiver: MemberID
-    private var last = LastEntry()
-    /// The beginning of a frame that is not complete.
-    private var pending = ByteBuffer()
-    private var extent = FrameScanner()
+    private var lastEntry = LastEntry()
+    /// The start of a frame whose end hasn't arrived yet.
+    private var partialFrame = ByteBuffer()
+    private var scanner = FrameScanner()
     private var count: UInt64 = 0
 
     /// A frame 01 does not contain the sender and the receiver, so the reader adds them to the message.
@@ -197,15 +229,16 @@ package struct FrameReader: ~Copyable {
     package mutating func read(
         _ bytes: ByteView, _ receive: (_ message: Message, _ position: UInt64) -> Void
     ) throws(FrameError) {
-        if pending.isEmpty {
-            let used = try readFrames(bytes, receive)
-            pending.append(bytes.dropFirst(used))
+        if partialFrame.isEmpty {
+            // We're at a frame boundary, so we can read straight from the input and only buffer what's left over.
+            let consumed = try readFrames(bytes, receive)
+            partialFrame.append(bytes.dropFirst(consumed))
         } else {
-            pending.append(bytes)
+            partialFrame.append(bytes)
             // `readFrames` does not change the buffer, so the view stays valid.
-            let used = try readFrames(pending.view, receive)
-            pending.consume(used)
-            if pending.isEmpty { pending.shrink(to: Self.keptBytes) }
+            let consumed = try readFrames(partialFrame.view, receive)
+            partialFrame.consume(consumed)
+            if partialFrame.isEmpty { partialFrame.shrink(to: Self.retainedCapacity) }
         }
     }
 
@@ -216,10 +249,12 @@ package struct FrameReader: ~Copyable {
         var position = 0
         while position < bytes.count {
             let rest = bytes.dropFirst(position)
-            guard let length = try extent.length(ofFrameIn: rest, kind) else { break }
-            extent = FrameScanner()
+            guard let length = try scanner.length(ofFrameIn: rest, kind) else { break }
+            scanner = FrameScanner()
             position += length
-            if kind == .appends, rest[0] == 1, last.term == .zero {
+
+            // A continuation is meaningless until a full message has told us where the entries belong (Peers-F2).
+            if kind == .appends, rest[0] == FrameType.continuation, lastEntry.term == .zero {
                 throw FrameError("the stream begins with entries, but without the term and index before them")
             }
             do throws(WireError) {
@@ -236,34 +271,42 @@ package struct FrameReader: ~Copyable {
     /// Returns nil for a heartbeat.
     private mutating func decode(_ frame: ByteSlice) throws(WireError) -> Message? {
         if kind == .messages {
-            let message = try Message(decoding: frame.dropFirst(8))
+            let message = try Message(decoding: frame.dropFirst(FrameFieldSize.length))
             let isHeartbeat = message.type == .heartbeat && message.from == .none && message.to == .none
             return isHeartbeat ? nil : message
         }
         switch frame[0] {
-        case 0: return nil
-        case 1: return try decodeEntries(frame)
+        case FrameType.heartbeat: return nil
+        case FrameType.continuation: return try decodeContinuation(frame)
         default:
-            let message = try Message(decoding: frame.dropFirst(9))
-            last.follow(message)
+            // The scanner has rejected unknown types, so this is a full message.
+            let message = try Message(decoding: frame.dropFirst(FrameFieldSize.type + FrameFieldSize.length))
+            lastEntry.advance(past: message)
             return message
         }
     }
 
-    private mutating func decodeEntries(_ frame: ByteSlice) throws(WireError) -> Message {
+    /// Rebuilds the append that a continuation stands for. The scanner has already checked that its lengths fit the
+    /// frame.
+    private mutating func decodeContinuation(_ frame: ByteSlice) throws(WireError) -> Message {
         var message = Message(
-            type: .app, to: receiver, from: sender, term: last.term, logTerm: last.term, index: last.index)
-        let count = Int(frame.view.bigEndian(at: 1, as: UInt64.self))
-        message.entries.reserveCapacity(count)
-        var position = 9
-        for _ in 0..<count {
-            let length = Int(frame.view.bigEndian(at: position, as: UInt64.self))
-            message.entries.append(try Entry(decoding: frame[(position + 8)..<(position + 8 + length)]))
-            position += 8 + length
+            type: .app, to: receiver, from: sender, term: lastEntry.term, logTerm: lastEntry.term,
+            index: lastEntry.index)
+
+        let entryCount = Int(frame.view.bigEndian(at: FrameFieldSize.type, as: UInt64.self))
+        message.entries.reserveCapacity(entryCount)
+        var offset = FrameFieldSize.type + FrameFieldSize.entryCount
+        for _ in 0..<entryCount {
+            let length = Int(frame.view.bigEndian(at: offset, as: UInt64.self))
+            offset += FrameFieldSize.length
+            message.entries.append(try Entry(decoding: frame[offset..<(offset + length)]))
+            offset += length
         }
-        message.commit = LogIndex(rawValue: frame.view.bigEndian(at: position))
-        // Raft rejects messages with impossible numbers, but it receives them only after this.
-        last.index.rawValue &+= UInt64(count)
+        message.commit = LogIndex(rawValue: frame.view.bigEndian(at: offset))
+
+        // The index came from the network, so wrap on overflow instead of crashing. Raft rejects impossible indexes
+        // later.
+        lastEntry.index.rawValue &+= UInt64(entryCount)
         return message
     }
 }

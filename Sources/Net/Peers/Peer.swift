@@ -24,7 +24,6 @@ internal import EventLoop
 internal import HTTP
 internal import Identifiers
 internal import RaftMessages
-internal import TLS
 internal import Trace
 
 /// What was exchanged with a peer since it was added.
@@ -42,67 +41,54 @@ package struct PeerCounters: Hashable, Sendable {
     package internal(set) var roundTrip: UInt64?
 }
 
-/// One URL of a peer, and the connections to it.
-final class PeerAddress {
-    let url: String
-    let client: HTTPClient
-
-    /// Nil if the URL is malformed, or needs TLS although no certificates are configured.
-    init?(_ url: String, of peers: Peers) {
-        let parts = url.split(separator: "/", maxSplits: 2, omittingEmptySubsequences: false)
-        guard parts.count == 3, parts[1].isEmpty else { return nil }
-        let hostAndPort = String(parts[2])
-        let endpoint: Endpoint?
-        switch parts[0] {
-        case "http:", "https:": endpoint = Endpoint(String(hostAndPort.prefix { $0 != "/" }))
-        case "unix:", "unixs:": endpoint = Endpoint("unix:" + hostAndPort)
-        default: return nil
-        }
-        let isTLS = parts[0].hasSuffix("s:")
-        guard let endpoint, !isTLS || peers.tls != nil else { return nil }
-        self.url = url
-        client = HTTPClient(to: endpoint, tls: isTLS ? peers.tls : nil, on: peers.loop)
-        client.connectTimeout = peers.options.connectTimeout
-        client.maxIdleConnections = peers.options.maxIdleConnections
-        client.source = peers.options.localAddress
-    }
-}
-
+/// The transport's state for one other member: its URLs, its channels and the appends waiting to be sent to it.
 final class Peer {
-    private static let problemLimit = 20
+    /// An append that's held back until its channel can take it.
+    private struct WaitingAppend {
+        let message: Message
+        /// The trace event that Raft emitted for the message.
+        let event: EventSequence
+    }
+
+    /// How many different failure reasons we report per outage. This bounds both log output and memory.
+    private static let maxReportedFailures = 20
+    /// How many redial intervals the peer gets to reopen a broken append stream. Waiting longer avoids more reordering
+    /// (see `mustAppendsWait`), but stalls replication for longer if the stream doesn't come back.
+    private static let redialsBeforeFallback: UInt64 = 10
 
     let id: MemberID
     /// Whether it is reached with POST requests only.
     let isRemote: Bool
     unowned let transport: Peers
     private var addresses: [PeerAddress] = []
-    /// The position of the URL to use, modulo the number of URLs.
-    private var current = 0
+    /// Which of `addresses` is in use.
+    private var addressIndex = 0
     private var readers: [StreamReader] = []
-    /// The streams that the peer has opened.
-    private var appends: StreamWriter?
-    private var messages: StreamWriter?
+    /// The outgoing streams. Each is nil unless the peer has opened it.
+    private var appendStream: StreamWriter?
+    private var messageStream: StreamWriter?
     private var pipeline: Pipeline!
-    /// Appends that wait for a congested channel, with the events that reported them in the trace. Raft's in-flight
-    /// window bounds them, and they share the entries' data with the Raft log.
-    private var waitingAppends: [(message: Message, event: EventSequence)] = []
-    /// Until when we expect the peer to reopen a broken stream for appends.
-    private var appendsExpectedUntil: UInt64 = 0
+    /// Appends that are held back, oldest first. Raft's in-flight window limits their number, and they share their
+    /// entries' data with the Raft log.
+    private var waitingAppends: [WaitingAppend] = []
+    /// When we stop waiting for the peer to reopen a broken append stream, on the event loop's clock.
+    private var appendStreamExpectedUntil: UInt64 = 0
     /// Whether the owner has found the channel for proposals congested, and needs to hear when that ends.
     private var isDrainAwaited = false
-    private var snapshot: SnapshotSender?
+    /// The snapshot transfer in progress, if any.
+    private var snapshotSender: SnapshotSender?
     private var isStopped = false
-    /// The reasons that were reported since the peer was last connected.
-    private var problems: Set<String> = []
+    /// The failure reasons we've reported since the peer last connected.
+    private var reportedFailures: Set<String> = []
     private(set) var connectedSince: UInt64?
     var counters = PeerCounters()
     /// According to its last request, or the last stream that it has accepted.
     var implementation: PeerImplementation?
 
-    init(_ id: MemberID, at urls: [String], isRemote: Bool, of owner: Peers) {
+    init(_ id: MemberID, at urls: [String], isRemote: Bool, of transport: Peers) {
         self.id = id
         self.isRemote = isRemote
-        self.transport = owner
+        self.transport = transport
         updateURLs(to: urls)
         pipeline = Pipeline(to: self)
         guard !isRemote else { return }
@@ -113,12 +99,12 @@ final class Peer {
     func stop() {
         isStopped = true
         for reader in readers { reader.stop() }
-        appends?.stop()
-        messages?.stop()
-        appends = nil
-        messages = nil
+        appendStream?.stop()
+        messageStream?.stop()
+        appendStream = nil
+        messageStream = nil
         pipeline.stop()
-        snapshot?.stop()
+        snapshotSender?.stop()
         for address in addresses { address.client.close() }
         updateConnectionState()
     }
@@ -126,27 +112,37 @@ final class Peer {
     // MARK: URLs
 
     /// The URL to use now. Nil if none can be used.
-    var address: PeerAddress? { addresses.isEmpty ? nil : addresses[current % addresses.count] }
+    var address: PeerAddress? { addresses.isEmpty ? nil : addresses[addressIndex % addresses.count] }
 
     /// Open streams stay open.
     func updateURLs(to urls: [String]) {
-        let old = addresses
-        addresses = urls.compactMap { url in old.first { $0.url.exact == url.exact } ?? PeerAddress(url, of: transport)
+        // Keep the connection pools of unchanged URLs, and close the others.
+        let oldAddresses = addresses
+        addresses = urls.compactMap { url in
+            let existing = oldAddresses.first { $0.url.exact == url.exact }
+            return existing ?? PeerAddress(url, of: transport)
         }
-        for address in old where !urls.exact.contains(address.url.exact) { address.client.close() }
-        current = 0
-        if addresses.isEmpty { logOnce("none of its peer URLs can be used: \(urls.joined(separator: ", "))") }
+        for address in oldAddresses where !urls.exact.contains(address.url.exact) { address.client.close() }
+
+        addressIndex = 0
+        if addresses.isEmpty { reportFailureOnce("none of its peer URLs can be used: \(urls.joined(separator: ", "))") }
     }
 
-    /// Uses the next URL from now on, unless another channel has already changed it.
-    func recordFailure(_ address: PeerAddress?, because reason: String) {
+    /// Reports a failed connection or request, and fails over to the peer's next URL.
+    func recordFailure(_ failedAddress: PeerAddress?, because reason: String) {
         guard !isStopped else { return }
-        if let address, address === self.address { current = (current + 1) % addresses.count }
-        logOnce(address.map { "\($0.url): \(reason)" } ?? reason)
+        guard let failedAddress else { return reportFailureOnce(reason) }
+
+        // Several channels can fail on the same URL. Only the first one moves on, or we'd skip URLs without trying
+        // them.
+        if failedAddress === address { addressIndex = (addressIndex + 1) % addresses.count }
+        reportFailureOnce("\(failedAddress.url): \(reason)")
     }
 
-    private func logOnce(_ reason: String) {
-        guard problems.count < Self.problemLimit, problems.insert(reason).inserted else { return }
+    private func reportFailureOnce(_ reason: String) {
+        guard reportedFailures.count < Self.maxReportedFailures, reportedFailures.insert(reason).inserted else {
+            return
+        }
         transport.report(.failing(id, because: reason))
     }
 
@@ -154,52 +150,57 @@ final class Peer {
 
     /// Returns nil if the message has to wait, or was dropped.
     func send(_ message: Message, reportedBy event: EventSequence) -> MessageName? {
-        guard message.type == .app, !waitingAppends.isEmpty || mustAppendsWait else { return write(message) }
+        // Only appends ever wait here. Once one is waiting, later ones queue behind it so that they stay in order.
+        let mustWait = message.type == .app && (!waitingAppends.isEmpty || mustAppendsWait)
+        guard mustWait else { return write(message) }
 
         // If Raft has gone back to an earlier entry, it'll send everything from there again, so the copies that are
         // still waiting would only waste bandwidth.
         while let last = waitingAppends.last?.message, last.index >= message.index || last.term != message.term {
             waitingAppends.removeLast()
         }
-        waitingAppends.append((message, event))
+        waitingAppends.append(WaitingAppend(message: message, event: event))
         return nil
     }
 
     func discardReplication(before term: Term) {
         waitingAppends.removeAll { $0.message.term < term }
-        if let snapshot, snapshot.term < term { snapshot.cancel() }
+        if let snapshotSender, snapshotSender.term < term { snapshotSender.cancel() }
     }
 
-    private var areMessagesCongested: Bool { messages?.isCongested ?? pipeline.isCongested }
+    /// Whether the message stream is congested or, if it isn't open, the pipeline.
+    private var isMessageChannelCongested: Bool { messageStream?.isCongested ?? pipeline.isCongested }
 
     private var mustAppendsWait: Bool {
-        if let appends { return appends.isCongested }
+        if let appendStream { return appendStream.isCongested }
 
-        // If only their own stream has broken, we give the peer a moment to reopen it. Appends that took the other
+        if isMessageChannelCongested { return true }
+
+        // If only the append stream has broken, we give the peer a moment to reopen it. Appends that took the message
         // stream would be overtaken by later ones, which the follower would reject and Raft would have to resend.
-        return areMessagesCongested || messages != nil && transport.loop.now < appendsExpectedUntil
+        return messageStream != nil && transport.loop.now < appendStreamExpectedUntil
     }
 
     /// Whether the channel for proposals is congested. If so, `drained` will be reported when that ends.
     func checkCongestion() -> Bool {
-        isDrainAwaited = areMessagesCongested
+        isDrainAwaited = isMessageChannelCongested
         return isDrainAwaited
     }
 
     /// Continues sending after a channel has made progress.
     func resumeSending() {
         while !waitingAppends.isEmpty, !mustAppendsWait {
-            let (message, event) = waitingAppends.removeFirst()
-            if let name = write(message) { transport.reportDeferredSend?(name, event) }
+            let append = waitingAppends.removeFirst()
+            if let name = write(append.message) { transport.reportDeferredSend?(name, append.event) }
         }
         if isDrainAwaited, !checkCongestion() { transport.report(.drained(id)) }
     }
 
     private func write(_ message: Message) -> MessageName? {
         let name =
-            if message.type == .app, let writer = appends {
+            if message.type == .app, let writer = appendStream {
                 writer.send(message)
-            } else if let writer = messages {
+            } else if let writer = messageStream {
                 writer.send(message)
             } else {
                 pipeline.send(message)
@@ -210,16 +211,16 @@ final class Peer {
 
     /// Returns nil if an earlier snapshot is still being sent.
     func sendSnapshot(_ message: Message, from source: any SnapshotSource) -> MessageName? {
-        guard snapshot == nil, let address else { return nil }
+        guard snapshotSender == nil, let address else { return nil }
         let sender = SnapshotSender(message, source, to: self, at: address)
-        snapshot = sender
+        snapshotSender = sender
         waitingAppends = []
         sender.start()
         return sender.name
     }
 
     func snapshotEnded(isDelivered: Bool) {
-        snapshot = nil
+        snapshotSender = nil
         transport.report(.snapshotSent(to: id, isDelivered: isDelivered))
         if !isDelivered { reportLostMessages() }
     }
@@ -230,14 +231,14 @@ final class Peer {
         counters.sendFailures += 1
 
         // The report makes Raft resend every append in flight. While their own stream is open, none of them was lost.
-        guard appends == nil else { return }
+        guard appendStream == nil else { return }
         waitingAppends = []
         transport.report(.unreachable(id))
     }
 
     func sendHeartbeat() {
-        appends?.sendHeartbeat()
-        messages?.sendHeartbeat()
+        appendStream?.sendHeartbeat()
+        messageStream?.sendHeartbeat()
     }
 
     // MARK: Streams
@@ -245,73 +246,90 @@ final class Peer {
     /// Uses a stream that the peer has opened. It replaces an older one, whose connection may be broken without our
     /// knowledge.
     func attach(_ writer: StreamWriter) {
-        if let old = replace(writer.kind, by: nil) {
-            old.stop()
+        // If we still have a stream of this kind, its connection may have broken without us noticing.
+        if let oldWriter = replaceStream(writer.kind, with: nil) {
+            oldWriter.stop()
             reportLostMessages()
         }
-        _ = replace(writer.kind, by: writer)
+        replaceStream(writer.kind, with: writer)
         updateConnectionState()
     }
 
     func detach(_ writer: StreamWriter) {
-        guard writer === appends || writer === messages else { return }
-        if writer === appends { appendsExpectedUntil = transport.loop.now + 10 * transport.options.redialInterval }
-        _ = replace(writer.kind, by: nil)
+        guard writer === appendStream || writer === messageStream else { return }
+        if writer === appendStream {
+            let gracePeriod = Self.redialsBeforeFallback * transport.options.redialInterval
+            appendStreamExpectedUntil = transport.loop.now + gracePeriod
+        }
+        replaceStream(writer.kind, with: nil)
         reportLostMessages()
         updateConnectionState()
     }
 
     /// A stream from the peer has ended because nothing arrived. If no other one is open, its machine may be off.
     func handleReadTimeout() {
-        snapshot?.shortenTimeout()
+        snapshotSender?.shortenTimeout()
         address?.client.closeIdleConnections()
+
         guard !readers.contains(where: \.isOpen) else { return }
-        for writer in [appends, messages].compactMap({ $0 }) {
+        for writer in [appendStream, messageStream].compactMap({ $0 }) {
             writer.stop()
             detach(writer)
         }
     }
 
-    /// Returns the previous writer.
-    private func replace(_ kind: StreamKind, by writer: StreamWriter?) -> StreamWriter? {
-        let old: StreamWriter?
+    /// Sets or clears one of the outgoing streams, and returns its previous writer.
+    @discardableResult
+    private func replaceStream(_ kind: StreamKind, with writer: StreamWriter?) -> StreamWriter? {
+        let oldWriter: StreamWriter?
         switch kind {
         case .appends:
-            old = appends
-            appends = writer
+            oldWriter = appendStream
+            appendStream = writer
         case .messages:
-            old = messages
-            messages = writer
+            oldWriter = messageStream
+            messageStream = writer
         }
-        return old
+        return oldWriter
     }
 
     var openStreamCount: Int {
-        (appends == nil ? 0 : 1) + (messages == nil ? 0 : 1) + readers.count { $0.isOpen }
+        var count = readers.count { $0.isOpen }
+        if appendStream != nil { count += 1 }
+        if messageStream != nil { count += 1 }
+        return count
     }
 
     /// Called after each change of the streams.
     func updateConnectionState() {
+        let wasConnected = connectedSince != nil
         let isConnected = openStreamCount > 0
-        guard isConnected != (connectedSince != nil) else { return }
-        connectedSince = isConnected ? transport.loop.now : nil
-        if isConnected { problems = [] } else { counters.disconnections += 1 }
-        transport.report(isConnected ? .connected(id) : .disconnected(id))
+        guard isConnected != wasConnected else { return }
+
+        if isConnected {
+            connectedSince = transport.loop.now
+            reportedFailures = []
+            transport.report(.connected(id))
+        } else {
+            connectedSince = nil
+            counters.disconnections += 1
+            transport.report(.disconnected(id))
+        }
     }
 
     // MARK: Measurements
 
     func probe() {
-        let begin = EventLoop.preciseNow
+        let startedAt = EventLoop.preciseNow
         transport.fetch("GET", "/raft/probing", from: id, timeout: transport.options.probeInterval) {
             [weak self] reply in
             guard let self else { return }
             counters.roundTrip = nil
-            if case .failed = reply { snapshot?.shortenTimeout() }
-            guard case .reply(200, _, let body) = reply else { return }
-            let time = EventLoop.preciseNow - begin
-            counters.roundTrip = time
-            transport.reportRoundTrip?(id, time, body)
+            if case .failed = reply { snapshotSender?.shortenTimeout() }
+            guard case .reply(PeerStatus.ok, _, let body) = reply else { return }
+            let roundTrip = EventLoop.preciseNow - startedAt
+            counters.roundTrip = roundTrip
+            transport.reportRoundTrip?(id, roundTrip, body)
         }
     }
 }

@@ -35,7 +35,11 @@ package enum PeerCall: Hashable, Sendable {
 }
 
 extension Peers {
-    private static let bodyLimit = 64 * 1024
+    /// The largest request body that we'll buffer for a call.
+    private static let maxCallBodyBytes = 64 * 1024
+    private static let promotePathPrefix = "/members/promote/"
+    /// gRPC's Unimplemented code. It's what a gRPC client would turn a 404 into, and clients don't retry it.
+    private static let grpcUnimplemented = "12"
 
     /// Sends such a request to a peer. Calls `done` once, on the loop.
     package func fetch(
@@ -46,10 +50,7 @@ extension Peers {
         if let client = self[member]?.address?.client {
             client.fetch(method, target, fields: fields, body: body, mayRepeat: mayRepeat, timeout: timeout, done: done)
         } else {
-            loop.offload {
-            } then: {
-                done(.failed("no URL of member \(member) is known"))
-            }
+            failAsynchronously("no URL of member \(member) is known", done)
         }
     }
 
@@ -64,60 +65,94 @@ extension Peers {
                 done(reply)
             }
         } else {
-            loop.offload {
-            } then: {
-                done(.failed("\(url) cannot be used"))
-            }
+            failAsynchronously("\(url) cannot be used", done)
         }
     }
+
+    /// Fails a request that couldn't be sent. Offloading an empty job ensures that `done` runs after `fetch` has
+    /// returned.
+    private func failAsynchronously(_ reason: String, _ done: @escaping (HTTPReply) -> Void) {
+        loop.offload({}, then: { done(.failed(reason)) })
+    }
+
+    // MARK: Serving calls
 
     func serveCall(_ exchange: HTTPExchange, _ path: String) {
         switch path {
-        case "/raft/probing": pass(.probing, exchange)
-        case "/members": if exchange.requireMethod("GET") { pass(.members, exchange) }
-        case "/version": if exchange.requireMethod("GET") { pass(.version, exchange) }
-        case "/downgrade/enabled": if exchange.requireMethod("GET") { pass(.isDowngradeEnabled, exchange) }
+        case "/raft/probing":
+            deliver(.probing, on: exchange)
+        case "/members":
+            guard exchange.requireMethod("GET") else { return }
+            deliver(.members, on: exchange)
+        case "/version":
+            guard exchange.requireMethod("GET") else { return }
+            deliver(.version, on: exchange)
+        case "/downgrade/enabled":
+            guard exchange.requireMethod("GET") else { return }
+            deliver(.isDowngradeEnabled, on: exchange)
         case "/members/hashkv":
-            // Only newer releases of etcd send the ID. With the hash of another cluster, they would report damaged
-            // data.
-            if let id = exchange.head.text("x-etcd-cluster-id"), id != "\(identity.cluster)" {
-                return exchange.fail(412, "cluster ID mismatch", [clusterIDHeader])
-            }
-            if exchange.requireMethod("GET") { passBody(exchange) { .hashKV($0) } }
-        case "/leases": if exchange.requireMethod("POST") { passBody(exchange) { .keepLeaseAlive($0) } }
-        case "/leases/internal": if exchange.requireMethod("POST") { passBody(exchange) { .leaseTimeToLive($0) } }
-        case _ where path.hasPrefix("/members/promote/"):
+            serveHashRequest(exchange)
+        case "/leases":
             guard exchange.requireMethod("POST") else { return }
-            let text = path.dropFirst("/members/promote/".utf8.count)
-            guard let id = UInt64(text) else {
-                return exchange.fail(404, "member \(text) not found in cluster", [clusterIDHeader])
-            }
-            pass(.promote(MemberID(rawValue: id)), exchange)
-        default: rejectUnknown(exchange, path)
+            deliverWithBody(of: exchange) { .keepLeaseAlive($0) }
+        case "/leases/internal":
+            guard exchange.requireMethod("POST") else { return }
+            deliverWithBody(of: exchange) { .leaseTimeToLive($0) }
+        case _ where path.hasPrefix(Self.promotePathPrefix):
+            servePromotion(exchange, path)
+        default:
+            rejectUnknownPath(exchange, path)
         }
     }
 
-    /// Tells a client that has confused the two ports of a member. Members never send these requests.
-    private func rejectUnknown(_ exchange: HTTPExchange, _ path: String) {
+    private func serveHashRequest(_ exchange: HTTPExchange) {
+        // A member of another cluster would mistake our hash for corruption. The header is optional, because older etcd
+        // releases don't send it.
+        if let clusterID = exchange.head.text("x-etcd-cluster-id"), clusterID != "\(identity.cluster)" {
+            return exchange.fail(PeerStatus.preconditionFailed, "cluster ID mismatch", [clusterIDHeader])
+        }
+        guard exchange.requireMethod("GET") else { return }
+        deliverWithBody(of: exchange) { .hashKV($0) }
+    }
+
+    private func servePromotion(_ exchange: HTTPExchange, _ path: String) {
+        guard exchange.requireMethod("POST") else { return }
+
+        // This member ID is decimal, unlike the hexadecimal ones in headers and stream paths.
+        let idText = path.dropFirst(Self.promotePathPrefix.utf8.count)
+        guard let id = UInt64(idText) else {
+            return exchange.fail(PeerStatus.notFound, "member \(idText) not found in cluster", [clusterIDHeader])
+        }
+        deliver(.promote(MemberID(rawValue: id)), on: exchange)
+    }
+
+    /// Rejects a request for a path we don't serve. If it looks like a client has mistaken the peer port for the client
+    /// port, the response says so.
+    private func rejectUnknownPath(_ exchange: HTTPExchange, _ path: String) {
         let advice =
             "this is the peer port, which serves only other members. Clients need an endpoint from "
             + "--listen-client-urls, usually with port 2379"
+
         if exchange.head.text("content-type")?.hasPrefix("application/grpc") == true {
-            // 12 is Unimplemented, as which a client of gRPC reports a 404. It does not repeat such a call.
-            let status = [("content-type", "application/grpc"), ("grpc-status", "12"), ("grpc-message", advice)]
-            return exchange.respond(200, status)
+            let headers = [
+                ("content-type", "application/grpc"), ("grpc-status", Self.grpcUnimplemented), ("grpc-message", advice),
+            ]
+            return exchange.respond(PeerStatus.ok, headers)
         }
-        let isForAPI = path.hasPrefix("/v3") || path.hasPrefix("/v2")
-        exchange.fail(404, "404 page not found" + (isForAPI ? "\n" + advice : ""))
+
+        let isClientAPIPath = path.hasPrefix("/v3") || path.hasPrefix("/v2")
+        exchange.fail(PeerStatus.notFound, "404 page not found" + (isClientAPIPath ? "\n" + advice : ""))
     }
 
-    private func pass(_ call: PeerCall, _ exchange: HTTPExchange) {
+    private func deliver(_ call: PeerCall, on exchange: HTTPExchange) {
         delegate?.peers(self, received: call, on: exchange)
     }
 
-    private func passBody(_ exchange: HTTPExchange, _ call: @escaping (ByteSlice) -> PeerCall) {
-        exchange.receiver = BodyCollector(upTo: Self.bodyLimit) { [weak self] body in
-            if let self { pass(call(body), exchange) } else { exchange.reset(.cancel) }
+    /// Waits for the whole request body, then delivers the call that `makeCall` builds from it.
+    private func deliverWithBody(of exchange: HTTPExchange, _ makeCall: @escaping (ByteSlice) -> PeerCall) {
+        exchange.receiver = BodyCollector(upTo: Self.maxCallBodyBytes) { [weak self] body in
+            guard let self else { return exchange.reset(.cancel) }
+            deliver(makeCall(body), on: exchange)
         }
     }
 }

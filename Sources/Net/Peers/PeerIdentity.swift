@@ -42,24 +42,28 @@ package struct PeerIdentity: Sendable {
 
     /// The header fields of a request.
     func requestHeaders(naming connection: ConnectionID, position: UInt64? = nil) -> [(String, String)] {
-        var fields = [
-            ("X-Etcd-Cluster-ID", "\(cluster)"), ("X-Min-Cluster-Version", Self.minimumVersion),
-            ("X-PeerURLs", urls.joined(separator: ",")), ("X-Server-From", "\(member)"), ("X-Server-Version", version),
+        var headers = [
+            ("X-Etcd-Cluster-ID", "\(cluster)"),
+            ("X-Min-Cluster-Version", Self.minimumVersion),
+            ("X-PeerURLs", urls.joined(separator: ",")),
+            ("X-Server-From", "\(member)"),
+            ("X-Server-Version", version),
             ("X-Trace-Connection", String(connection.rawValue, radix: 16)),
         ]
-        if let position { fields.append(("X-Trace-Position", "\(position)")) }
-        return fields
+        if let position { headers.append(("X-Trace-Position", "\(position)")) }
+        return headers
     }
 
     /// Whether a member that sent these fields and this one can be in the same cluster. A missing field means version
     /// 2, which did not send it.
     func isCompatible(with head: HeaderList) -> Bool {
-        let theirs = MajorMinorVersion(head.text("x-server-version")) ?? .two
-        let theirMinimum = MajorMinorVersion(head.text("x-min-cluster-version")) ?? .two
-        guard let own = MajorMinorVersion(version), let minimum = MajorMinorVersion(Self.minimumVersion) else {
-            return false
-        }
-        return theirs >= minimum && theirMinimum <= own
+        // etcd 2.0 didn't send these headers, so that's the version we assume if they're missing.
+        let peerVersion = MajorMinorVersion(head.text("x-server-version")) ?? .etcd2
+        let peerMinimum = MajorMinorVersion(head.text("x-min-cluster-version")) ?? .etcd2
+
+        guard let localVersion = MajorMinorVersion(version) else { return false }
+        guard let localMinimum = MajorMinorVersion(Self.minimumVersion) else { return false }
+        return peerVersion >= localMinimum && localVersion >= peerMinimum
     }
 }
 
@@ -71,7 +75,11 @@ package enum PeerImplementation: Hashable, Sendable {
 
     /// Only this server gives its connections a number.
     init(of head: HeaderList) {
-        self = ConnectionID(in: head) == nil ? .etcd(head.text("x-server-version") ?? "") : .thisServer
+        if ConnectionID(in: head) == nil {
+            self = .etcd(head.text("x-server-version") ?? "")
+        } else {
+            self = .thisServer
+        }
     }
 }
 
@@ -80,7 +88,7 @@ private struct MajorMinorVersion: Comparable {
     let major: Int
     let minor: Int
 
-    static let two = MajorMinorVersion(major: 2, minor: 0)
+    static let etcd2 = MajorMinorVersion(major: 2, minor: 0)
 
     private init(major: Int, minor: Int) {
         self.major = major

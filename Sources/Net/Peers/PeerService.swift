@@ -29,20 +29,22 @@ internal import RaftMessages
 internal import Trace
 
 extension Peers: HTTPService {
+    private static let streamPathPrefix = "/raft/stream/"
+
     package func serve(_ exchange: HTTPExchange) {
-        // A member that is still starting has no ID yet, so nothing can be checked.
-        if delegate == nil { return exchange.fail(503, "this member is not ready") }
+        // The delegate is set once the member has started. Until then, we have no IDs to check a request against.
+        if delegate == nil { return exchange.fail(PeerStatus.serviceUnavailable, "this member is not ready") }
+
         let path = exchange.path.lossyText
-        if path.hasPrefix("/raft/stream/") {
+        if path.hasPrefix(Self.streamPathPrefix) {
             guard exchange.requireMethod("GET") else { return }
-            openStream(exchange, path.dropFirst("/raft/stream/".utf8.count))
-        } else if path == "/raft" || path == "/raft/snapshot" {
-            guard exchange.requireMethod("POST") else { return }
-            if let (status, text) = rejection(to: exchange.head) {
-                return exchange.fail(status, text, [clusterIDHeader])
-            }
-            addSender(of: exchange)
-            if path == "/raft" { receiveMessage(exchange) } else { receiveSnapshot(exchange) }
+            openStream(exchange, path.dropFirst(Self.streamPathPrefix.utf8.count))
+        } else if path == "/raft" {
+            guard admitPost(exchange) else { return }
+            receiveMessage(exchange)
+        } else if path == "/raft/snapshot" {
+            guard admitPost(exchange) else { return }
+            receiveSnapshot(exchange)
         } else {
             serveCall(exchange, path)
         }
@@ -50,57 +52,88 @@ extension Peers: HTTPService {
 
     var clusterIDHeader: (String, String) { ("x-etcd-cluster-id", "\(identity.cluster)") }
 
-    private func rejection(to head: HeaderList) -> (Int, String)? {
-        if !identity.isCompatible(with: head) { return (412, "incompatible version") }
+    // MARK: The sender
+
+    /// Checks the sender's version and cluster ID. Returns nil if both are acceptable.
+    private func validateIdentity(in head: HeaderList) -> PeerRejection? {
+        if !identity.isCompatible(with: head) {
+            return PeerRejection(status: PeerStatus.preconditionFailed, reason: "incompatible version")
+        }
         if head.text("x-etcd-cluster-id") != "\(identity.cluster)" {
             if let sender = sender(in: head) { checkClusterID(of: sender, head) }
-            return (412, "cluster ID mismatch")
+            return PeerRejection(status: PeerStatus.preconditionFailed, reason: "cluster ID mismatch")
+        }
+        return nil
+    }
+
+    private func sender(in head: HeaderList) -> MemberID? {
+        guard let text = head.text("x-server-from") else { return nil }
+        return Self.parseMemberID(text)
+    }
+
+    private static func parseMemberID(_ hexadecimal: some StringProtocol) -> MemberID? {
+        guard let number = UInt64(hexadecimal, radix: 16) else { return nil }
+        return MemberID(rawValue: number)
+    }
+
+    /// If we don't know the sender yet, remembers the URLs in its headers so that Raft's replies can reach it by POST.
+    private func addRemote(_ sender: MemberID, advertisedIn head: HeaderList) {
+        guard let urls = head.text("x-peerurls"), !urls.isEmpty else { return }
+        addRemote(sender, at: urls.split(separator: ",").map(String.init))
+    }
+
+    // MARK: Streams
+
+    /// Accepts or rejects a stream request. `subpath` holds the stream's name and the sender's ID, separated by a
+    /// slash.
+    private func openStream(_ exchange: HTTPExchange, _ subpath: Substring) {
+        let components = subpath.split(separator: "/", omittingEmptySubsequences: false)
+        let kind = StreamKind.allCases.first { $0.name.exact == components[0].exact }
+        let sender = components.count == 2 ? Self.parseMemberID(components[1]) : nil
+
+        if let rejection = validateStreamRequest(exchange.head, kind: kind, sender: sender) {
+            let headers = [clusterIDHeader, ("x-server-version", identity.version)]
+            return exchange.fail(rejection.status, rejection.reason, headers)
+        }
+
+        guard let kind, let sender, let peer = self[sender] else { return }
+        peer.implementation = PeerImplementation(of: exchange.head)
+        peer.attach(StreamWriter(kind, to: peer, on: exchange))
+    }
+
+    /// Runs the checks listed at the top of this file, and returns nil if they all pass. `kind` and `sender` are nil if
+    /// they couldn't be parsed. An unknown sender is rejected, but is added as a remote.
+    private func validateStreamRequest(_ head: HeaderList, kind: StreamKind?, sender: MemberID?) -> PeerRejection? {
+        if let rejection = validateIdentity(in: head) { return rejection }
+        guard kind != nil else { return PeerRejection(status: PeerStatus.notFound, reason: "invalid path") }
+        guard let sender else { return PeerRejection(status: PeerStatus.notFound, reason: "invalid from") }
+        if isRemoved(sender) { return PeerRejection(status: PeerStatus.gone, reason: "removed member") }
+        guard let peer = self[sender], !peer.isRemote else {
+            addRemote(sender, advertisedIn: head)
+            return PeerRejection(status: PeerStatus.notFound, reason: "error sender not found")
+        }
+        guard head.text("x-raft-to") == "\(identity.member)" else {
+            return PeerRejection(status: PeerStatus.preconditionFailed, reason: "to field mismatch")
         }
         return nil
     }
 
     // MARK: Streams
 
-    private func openStream(_ exchange: HTTPExchange, _ path: Substring) {
-        let parts = path.split(separator: "/", omittingEmptySubsequences: false)
-        let kind = StreamKind.allCases.first { $0.name.exact == parts[0].exact }
-        let sender = parts.count == 2 ? UInt64(parts[1], radix: 16).map { MemberID(rawValue: $0) } : nil
-        let objection = rejection(to: exchange.head) ?? rejection(to: exchange.head, kind, sender)
-        if let (status, text) = objection {
-            return exchange.fail(status, text, [clusterIDHeader, ("x-server-version", identity.version)])
+    /// Checks a POST's method and headers, and records what they say about its sender. Returns false if it has rejected
+    /// the request.
+    private func admitPost(_ exchange: HTTPExchange) -> Bool {
+        guard exchange.requireMethod("POST") else { return false }
+        if let rejection = validateIdentity(in: exchange.head) {
+            exchange.fail(rejection.status, rejection.reason, [clusterIDHeader])
+            return false
         }
-        guard let kind, let sender, let peer = self[sender] else { return }
-        peer.implementation = PeerImplementation(of: exchange.head)
-        peer.attach(StreamWriter(kind, to: peer, on: exchange))
-    }
-
-    private func rejection(to head: HeaderList, _ kind: StreamKind?, _ sender: MemberID?) -> (Int, String)? {
-        guard kind != nil else { return (404, "invalid path") }
-        guard let sender else { return (404, "invalid from") }
-        if isRemoved(sender) { return (410, "removed member") }
-        guard let peer = self[sender], !peer.isRemote else {
-            addSender(sender, head)
-            return (404, "error sender not found")
+        if let sender = sender(in: exchange.head) {
+            addRemote(sender, advertisedIn: exchange.head)
+            self[sender]?.implementation = PeerImplementation(of: exchange.head)
         }
-        return head.text("x-raft-to") == "\(identity.member)" ? nil : (412, "to field mismatch")
+        return true
     }
-
-    private func addSender(of exchange: HTTPExchange) {
-        guard let sender = sender(in: exchange.head) else { return }
-        addSender(sender, exchange.head)
-        self[sender]?.implementation = PeerImplementation(of: exchange.head)
-    }
-
-    private func sender(in head: HeaderList) -> MemberID? {
-        head.text("x-server-from").flatMap { UInt64($0, radix: 16) }.map(MemberID.init(rawValue:))
-    }
-
-    /// Makes it possible to reply to a member that is not known yet.
-    private func addSender(_ sender: MemberID, _ head: HeaderList) {
-        guard let urls = head.text("x-peerurls"), !urls.isEmpty else { return }
-        addRemote(sender, at: urls.split(separator: ",").map(String.init))
-    }
-
     // MARK: Messages with POST requests
 
     private func receiveSnapshot(_ exchange: HTTPExchange) {
@@ -111,25 +144,34 @@ extension Peers: HTTPService {
     private func receiveMessage(_ exchange: HTTPExchange) {
         exchange.receiver = BodyCollector(upTo: FrameReader.byteLimit) { [weak self] body in
             guard let self else { return exchange.reset(.cancel) }
-            do throws(WireError) {
-                let message = try Message(decoding: body)
-                // Without its database, a snapshot is useless.
-                if message.type == .snap { return exchange.fail(400, "wrong raft message type", [clusterIDHeader]) }
-                if let (status, text) = rejection(to: message) { return exchange.fail(status, text, [clusterIDHeader]) }
-                self[message.from]?.counters.receivedBytes += UInt64(body.count)
-                receive(message, as: MessageName(in: exchange.head))
-                exchange.respond(204, [clusterIDHeader])
-            } catch {
-                exchange.fail(400, "error unmarshalling raft message", [clusterIDHeader])
+            guard let message = try? Message(decoding: body) else {
+                return exchange.fail(PeerStatus.badRequest, "error unmarshalling raft message", [clusterIDHeader])
             }
+
+            // A snapshot message is useless without its database, so it has to use the snapshot endpoint.
+            if message.type == .snap {
+                return exchange.fail(PeerStatus.badRequest, "wrong raft message type", [clusterIDHeader])
+            }
+            if let rejection = validate(message) {
+                return exchange.fail(rejection.status, rejection.reason, [clusterIDHeader])
+            }
+
+            self[message.from]?.counters.receivedBytes += UInt64(body.count)
+            receive(message, as: MessageName(in: exchange.head))
+            exchange.respond(PeerStatus.noContent, [clusterIDHeader])
         }
     }
 
-    /// Messages that are only used inside a member pass this check. `receive` ignores them, as etcd does.
-    func rejection(to message: Message) -> (Int, String)? {
+    /// Checks a posted message's sender and recipient. Returns nil if both are acceptable.
+    func validate(_ message: Message) -> PeerRejection? {
         if message.isLocal { return nil }
-        if isRemoved(message.from) { return (500, "error processing raft message") }
-        return message.to == identity.member ? nil : (412, "to field mismatch")
+        if isRemoved(message.from) {
+            return PeerRejection(status: PeerStatus.internalServerError, reason: "error processing raft message")
+        }
+        guard message.to == identity.member else {
+            return PeerRejection(status: PeerStatus.preconditionFailed, reason: "to field mismatch")
+        }
+        return nil
     }
 }
 
@@ -140,22 +182,6 @@ extension MessageName {
             return nil
         }
         self.init(connection, UInt64(position))
-    }
-}
-
-extension HTTPExchange {
-    /// Responds with an error in the format of Go's HTTP library.
-    func fail(_ status: Int, _ text: String, _ fields: [(String, String)] = []) {
-        let body = ByteSlice(utf8: text + "\n")
-        let type = [("content-type", "text/plain; charset=utf-8"), ("x-content-type-options", "nosniff")]
-        respond(status, type + fields, body: body.view)
-    }
-
-    /// Rejects the request if it has another method.
-    func requireMethod(_ method: StaticString) -> Bool {
-        if self.method.equals(method) { return true }
-        fail(405, "Method Not Allowed", [("allow", "\(method)")])
-        return false
     }
 }
 

@@ -120,6 +120,9 @@ package final class Peers {
     /// Anyone who knows the cluster ID can become a remote (see `addRemote`) by sending a request, so we cap the
     /// number.
     private static let peerLimit = 100
+    /// How long a removed member's connections stay open, in nanoseconds (see `remove`).
+    private static let removalGracePeriod: UInt64 = 1_000_000_000
+    private static let nanosecondsPerMillisecond: UInt64 = 1_000_000
 
     /// What this member says about itself. Change the URLs here when the cluster does.
     package var identity: PeerIdentity
@@ -136,12 +139,12 @@ package final class Peers {
     private var peers: [MemberID: Peer] = [:]
     private var removed: Set<MemberID> = []
     /// Removed members whose connections are still open.
-    private var leaving: [MemberID: Peer] = [:]
-    /// The other clusters that were reported.
-    private var otherClusters: Set<ClusterID> = []
+    private var leavingPeers: [MemberID: Peer] = [:]
+    /// The IDs of other clusters that we've already reported a mismatch with.
+    private var reportedClusters: Set<ClusterID> = []
     private var reports: [PeerReport] = []
     /// Whether `finishTurn` will be called at the end of this turn.
-    private var isRegistered = false
+    private var isRegisteredForEndOfTurn = false
     private var timers: [Timer] = []
 
     /// `tls` is for connections to `https` URLs. It should offer no application protocols (ALPN): some versions of etcd
@@ -151,11 +154,11 @@ package final class Peers {
         self.options = options
         self.tls = tls
         self.loop = loop
-        every(options.heartbeatInterval) { $0.sendHeartbeat() }
-        every(options.probeInterval) { $0.probe() }
+        repeatForEachPeer(every: options.heartbeatInterval) { $0.sendHeartbeat() }
+        repeatForEachPeer(every: options.probeInterval) { $0.probe() }
     }
 
-    private func every(_ interval: UInt64, _ action: @escaping (Peer) -> Void) {
+    private func repeatForEachPeer(every interval: UInt64, _ action: @escaping (Peer) -> Void) {
         let timer = Timer(on: loop) { [unowned self] in
             for peer in peers.values { action(peer) }
         }
@@ -195,8 +198,8 @@ package final class Peers {
     /// streams. During that time, both sides use POST requests. The others call the joining member a REMOTE, as in
     /// etcd: a peer to which they open no streams.
     package func addRemote(_ member: MemberID, at urls: [String]) {
-        guard peers[member] == nil, !removed.contains(member), member != identity.member, peers.count < Self.peerLimit
-        else { return }
+        let isUnknown = peers[member] == nil && !removed.contains(member) && member != identity.member
+        guard isUnknown, peers.count < Self.peerLimit else { return }
         peers[member] = Peer(member, at: urls, isRemote: true, of: self)
     }
 
@@ -206,17 +209,17 @@ package final class Peers {
     package func remove(_ member: MemberID) {
         removed.insert(member)
         guard let peer = peers.removeValue(forKey: member) else { return }
-        leaving[member] = peer
-        after(nanoseconds: 1_000_000_000) { $0.leaving.removeValue(forKey: member)?.stop() }
+        leavingPeers[member] = peer
+        after(nanoseconds: Self.removalGracePeriod) { $0.leavingPeers.removeValue(forKey: member)?.stop() }
     }
 
     func isRemoved(_ member: MemberID) -> Bool { removed.contains(member) }
 
     /// Closes all connections. No method may be called afterwards.
     package func close() {
-        for peer in [peers.values, leaving.values].joined() { peer.stop() }
+        for peer in [peers.values, leavingPeers.values].joined() { peer.stop() }
         peers = [:]
-        leaving = [:]
+        leavingPeers = [:]
         timers = []
     }
 
@@ -231,7 +234,9 @@ package final class Peers {
     @discardableResult
     package func send(_ message: Message, reportedBy event: EventSequence = .none) -> MessageName? {
         precondition(message.type != .snap, "a snapshot is sent with its database: use `sendSnapshot`")
-        if faults != nil, isHeld(.to, message.to, then: { $0.sendDelayed(message, reportedBy: event) }) { return nil }
+        if faults != nil, isInterceptedByFault(.to, message.to, then: { $0.sendDelayed(message, reportedBy: event) }) {
+            return nil
+        }
         return peers[message.to]?.send(message, reportedBy: event)
     }
 
@@ -253,8 +258,8 @@ package final class Peers {
     /// Sends a message of type `snap`, followed by the database that `localAddress` provides. Reports the result later.
     @discardableResult
     package func sendSnapshot(_ message: Message, from source: any SnapshotSource) -> MessageName? {
-        let isLost = faults != nil && faults?.delay(.to, message.to) == nil
-        if !isLost, let name = peers[message.to]?.sendSnapshot(message, from: source) { return name }
+        let isDroppedByFault = faults != nil && faults?.delay(.to, message.to) == nil
+        if !isDroppedByFault, let name = peers[message.to]?.sendSnapshot(message, from: source) { return name }
         report(.snapshotSent(to: message.to, isDelivered: false))
         return nil
     }
@@ -263,7 +268,7 @@ package final class Peers {
     func receive(_ message: Message, as name: MessageName?) {
         guard !message.isLocal, message.to == identity.member, !isRemoved(message.from) else { return }
         if faults != nil,
-            isHeld(.from, message.from, then: { $0.delegate?.peers($0, received: message, as: name) })
+            isInterceptedByFault(.from, message.from, then: { $0.delegate?.peers($0, received: message, as: name) })
         {
             return
         }
@@ -271,12 +276,14 @@ package final class Peers {
     }
 
     /// Whether an injected fault drops or delays a message. If it's only delayed, `deliver` is called later.
-    private func isHeld(
+    private func isInterceptedByFault(
         _ direction: Fault.Direction, _ peer: MemberID, then deliver: @escaping (Peers) -> Void
     ) -> Bool {
-        guard let delay = faults?.delay(direction, peer) else { return true }
-        if delay == 0 { return false }
-        after(nanoseconds: UInt64(delay) * 1_000_000) { if !$0.isRemoved(peer) { deliver($0) } }
+        guard let delayMilliseconds = faults?.delay(direction, peer) else { return true }
+        if delayMilliseconds == 0 { return false }
+        after(nanoseconds: UInt64(delayMilliseconds) * Self.nanosecondsPerMillisecond) { transport in
+            if !transport.isRemoved(peer) { deliver(transport) }
+        }
         return true
     }
 
@@ -288,6 +295,7 @@ package final class Peers {
             timer = nil
             if let self { action(self) }
         }
+
         // Timers count from the beginning of the turn, which can be long ago on a busy machine.
         timer?.start(after: nanoseconds + (EventLoop.preciseNow - loop.now))
     }
@@ -305,27 +313,30 @@ package final class Peers {
 
     /// Compares the cluster in the header of a request or response with that of this member.
     func checkClusterID(of member: MemberID, _ head: HeaderList) {
-        guard let id = head.text("x-etcd-cluster-id").flatMap({ UInt64($0, radix: 16) }).map(ClusterID.init(rawValue:)),
-            id != identity.cluster, otherClusters.count < Self.peerLimit, otherClusters.insert(id).inserted
-        else { return }
-        report(.inOtherCluster(member, id))
+        guard let text = head.text("x-etcd-cluster-id"), let number = UInt64(text, radix: 16) else { return }
+        let cluster = ClusterID(rawValue: number)
+        guard cluster != identity.cluster else { return }
+
+        // Report each cluster once. The IDs come from the network, so we cap how many we remember.
+        guard reportedClusters.count < Self.peerLimit, reportedClusters.insert(cluster).inserted else { return }
+        report(.inOtherCluster(member, cluster))
     }
 
     /// Queues a report until the end of the turn, so the delegate is never called reentrantly (Peers-D1).
     func report(_ report: PeerReport) {
         if case .unreachable = report, reports.contains(report) { return }
         reports.append(report)
-        guard !isRegistered else { return }
-        isRegistered = true
+        guard !isRegisteredForEndOfTurn else { return }
+        isRegisteredForEndOfTurn = true
         loop.atEndOfTurn(self)
     }
 }
 
 extension Peers: TurnParticipant {
     package func finishTurn() {
-        isRegistered = false
-        let current = reports
+        isRegisteredForEndOfTurn = false
+        let batch = reports
         reports = []
-        for report in current { delegate?.peers(self, reports: report) }
+        for report in batch { delegate?.peers(self, reports: report) }
     }
 }

@@ -28,24 +28,25 @@ final class Pipeline {
         let body: ByteSlice
     }
 
-    /// The messages that reads cause. A newer one makes an older one of the same type redundant (Raft/Reads.swift).
-    private static let replaceable: [MessageType] = [.heartbeat, .heartbeatResp, .readIndex, .readIndexResp]
+    /// The message types that linearizable reads generate. A newer one makes an older one of the same type redundant
+    /// (Raft/Reads.swift).
+    private static let replaceableTypes: [MessageType] = [.heartbeat, .heartbeatResp, .readIndex, .readIndexResp]
 
     private unowned let peer: Peer
-    /// The number of the connection in traces. All POST requests to the peer share it.
-    private let name = ConnectionID.random()
-    private var count: UInt64 = 0
+    /// Traces treat all of the pipeline's requests as one connection, with this ID.
+    private let connectionID = ConnectionID.random()
+    private var lastPosition: UInt64 = 0
     private var queue: [Post] = []
-    private var inProgress = 0
-    /// The size of the messages that are queued or in progress.
-    private var byteCount = 0
+    private var postsInFlight = 0
+    /// The total size of the messages that are queued or in flight.
+    private var pendingBytes = 0
     private var isStopped = false
 
     init(to peer: Peer) { self.peer = peer }
 
     var isCongested: Bool {
         queue.count >= peer.transport.options.maxQueuedPosts / 2
-            || byteCount >= peer.transport.options.congestionThresholdBytes
+            || pendingBytes >= peer.transport.options.congestionThresholdBytes
     }
 
     func stop() {
@@ -56,48 +57,49 @@ final class Pipeline {
     /// Returns nil if too many messages wait already.
     func send(_ message: Message) -> MessageName? {
         guard queue.count < peer.transport.options.maxQueuedPosts, peer.address != nil else { return nil }
-        count += 1
-        let post = Post(type: message.type, position: count, body: message.encoded())
-        byteCount += post.body.count
+        lastPosition += 1
+        let post = Post(type: message.type, position: lastPosition, body: message.encoded())
+        pendingBytes += post.body.count
 
         // Reads can produce messages faster than we can post them, and would crowd out the writes if all were queued.
-        if Self.replaceable.contains(post.type), let older = queue.firstIndex(where: { $0.type == post.type }) {
-            byteCount -= exchange(&queue[older], with: post).body.count
+        if Self.replaceableTypes.contains(post.type), let index = queue.firstIndex(where: { $0.type == post.type }) {
+            pendingBytes -= queue[index].body.count
+            queue[index] = post
         } else {
             queue.append(post)
         }
         postNext()
-        return MessageName(name, count)
+        return MessageName(connectionID, lastPosition)
     }
 
     private func postNext() {
-        guard !isStopped, !queue.isEmpty, inProgress < peer.transport.options.maxConcurrentPosts,
-            let address = peer.address
-        else { return }
+        guard !isStopped, !queue.isEmpty else { return }
+        guard postsInFlight < peer.transport.options.maxConcurrentPosts, let address = peer.address else { return }
+
         let post = queue.removeFirst()
-        inProgress += 1
-        let fields = peer.transport.identity.requestHeaders(naming: name, position: post.position)
+        postsInFlight += 1
+        let headers = peer.transport.identity.requestHeaders(naming: connectionID, position: post.position)
         address.client.fetch(
-            "POST", "/raft", fields: fields + [("Content-Type", "application/protobuf")], body: post.body,
+            "POST", "/raft", fields: headers + [("Content-Type", "application/protobuf")], body: post.body,
             mayRepeat: false, timeout: peer.transport.options.postTimeout
         ) { [weak self] reply in
             guard let self, !isStopped else { return }
-            inProgress -= 1
-            byteCount -= post.body.count
-            finish(post, address, reply)
+            postsInFlight -= 1
+            pendingBytes -= post.body.count
+            handleReply(reply, to: post, from: address)
             postNext()
             peer.resumeSending()
         }
     }
 
-    private func finish(_ post: Post, _ address: PeerAddress, _ reply: HTTPReply) {
+    private func handleReply(_ reply: HTTPReply, to post: Post, from address: PeerAddress) {
         switch reply {
-        case .reply(204, _, _): peer.counters.sentBytes += UInt64(post.body.count)
-        case .reply(403, _, _): peer.transport.report(.wasRemoved)
+        case .reply(PeerStatus.noContent, _, _): peer.counters.sentBytes += UInt64(post.body.count)
+        case .reply(PeerStatus.forbidden, _, _): peer.transport.report(.wasRemoved)
         case .reply(let status, let head, let body):
             peer.transport.checkClusterID(of: peer.id, head)
-            peer.recordFailure(
-                address, because: "rejected a message with status \(status): \(body.lossyText.prefix { $0 != "\n" })")
+            let firstLine = body.lossyText.prefix { $0 != "\n" }
+            peer.recordFailure(address, because: "rejected a message with status \(status): \(firstLine)")
             peer.reportLostMessages()
         case .failed(let reason, _):
             peer.recordFailure(address, because: reason)

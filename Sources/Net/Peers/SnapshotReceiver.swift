@@ -30,8 +30,8 @@ internal import Trace
 /// Stores the image of a database. The closures must be called on the loop. Their argument is an error for the log, or
 /// nil if everything went well.
 package protocol SnapshotSink: AnyObject {
-    /// Append a part to the file.
-    func write(_ part: ByteSlice, done: @escaping (_ failure: String?) -> Void)
+    /// Appends a chunk to the file.
+    func write(_ chunk: ByteSlice, done: @escaping (_ failure: String?) -> Void)
     /// The image is complete: make it durable.
     func finish(done: @escaping (_ failure: String?) -> Void)
     /// The image will never be complete: delete it. Also called after `write` or `finish` has failed.
@@ -45,44 +45,48 @@ extension SnapshotSink {
 }
 
 final class SnapshotReceiver: HTTPReceiver {
-    /// The message contains the members of the cluster as JSON, a few hundred bytes for each.
-    private static let messageLimit = 64 * 1024 * 1024
+    /// Limits how much we buffer for the Raft message. Real ones are far smaller, with a few hundred bytes of JSON per
+    /// member.
+    private static let maxMessageBytes = 64 * 1024 * 1024
 
-    private weak var owner: Peers?
+    private weak var transport: Peers?
     private var message: Message?
     private var sink: (any SnapshotSink)?
-    /// Received bytes of the message, then of the image.
-    private var waiting = ByteBuffer()
-    /// How many bytes in `waiting` belong to the image. The connection is allowed to receive as many again after they
-    /// are stored.
-    private var held = 0
-    private var isStoring = false
-    private var hasAll = false
+    /// Bytes that have arrived but haven't been decoded or passed to the sink yet.
+    private var buffer = ByteBuffer()
+    /// How many bytes in `buffer` count against the connection's flow control limit. Once they're written, we call
+    /// `consume` to let that many more arrive.
+    private var unconsumedBytes = 0
+    private var isSinkBusy = false
+    private var isBodyComplete = false
     private var hasFailed = false
 
-    init(for owner: Peers) { self.owner = owner }
+    init(for transport: Peers) { self.transport = transport }
 
     func exchange(_ exchange: HTTPExchange, receivedBody bytes: ByteView) {
         guard !hasFailed else { return }
-        waiting.append(bytes)
+        buffer.append(bytes)
         if message == nil {
             exchange.consume(bytes.count)
             readMessage(exchange)
         } else {
-            held += bytes.count
+            unconsumedBytes += bytes.count
         }
         storeNext(exchange)
     }
 
     func exchangeReceivedEnd(_ exchange: HTTPExchange, trailers: HeaderList?) {
         guard !hasFailed else { return }
-        hasAll = true
-        if message == nil { return fail(exchange, 400, "failed to decode raft message (unexpected EOF)") }
+        isBodyComplete = true
+        if message == nil {
+            return fail(exchange, PeerStatus.badRequest, "failed to decode raft message (unexpected EOF)")
+        }
         storeNext(exchange)
     }
 
     func exchangeEnded(_ exchange: HTTPExchange, because code: HTTP2ErrorCode) {
-        guard !hasAll else { return }
+        // If the whole database has arrived, we can finish storing it without the connection.
+        guard !isBodyComplete else { return }
         hasFailed = true
         abandon()
     }
@@ -90,73 +94,101 @@ final class SnapshotReceiver: HTTPReceiver {
     // MARK: The message
 
     private func readMessage(_ exchange: HTTPExchange) {
-        guard waiting.count >= 8 else { return }
-        let length: UInt64 = waiting.view.bigEndian(at: 0)
-        guard length <= Self.messageLimit else {
-            return fail(exchange, 400, "failed to decode raft message (it has \(length) bytes)")
+        let messageStart = FrameFieldSize.length
+        guard buffer.count >= messageStart else { return }
+        let length: UInt64 = buffer.view.bigEndian(at: 0)
+        guard length <= Self.maxMessageBytes else {
+            return fail(exchange, PeerStatus.badRequest, "failed to decode raft message (it has \(length) bytes)")
         }
-        guard waiting.count - 8 >= length else { return }
-        let bytes = ByteSlice(copying: waiting.view[8..<(8 + Int(length))])
-        waiting.consume(8 + Int(length))
+
+        let messageEnd = messageStart + Int(length)
+        guard buffer.count >= messageEnd else { return }
+        let bytes = ByteSlice(copying: buffer.view[messageStart..<messageEnd])
+        buffer.consume(messageEnd)
         do throws(WireError) {
-            begin(try Message(decoding: bytes), exchange)
+            openSink(for: try Message(decoding: bytes), exchange)
         } catch {
-            fail(exchange, 400, "failed to decode raft message (\(error))")
+            fail(exchange, PeerStatus.badRequest, "failed to decode raft message (\(error))")
         }
     }
 
-    private func begin(_ message: Message, _ exchange: HTTPExchange) {
+    /// Validates the message and asks the delegate where to store the database.
+    private func openSink(for message: Message, _ exchange: HTTPExchange) {
         self.message = message
-        guard let owner else { return fail(exchange, 500, "failed to process raft message (this member stops)") }
-        guard message.type == .snap else { return fail(exchange, 400, "wrong raft message type") }
-        if let (status, text) = owner.rejection(to: message) { return fail(exchange, status, text) }
-        sink = owner.delegate?.peers(owner, willReceiveSnapshot: message)
-        if sink == nil { fail(exchange, 500, "failed to save KV snapshot (this member accepts none now)") }
+        guard let transport else {
+            return fail(exchange, PeerStatus.internalServerError, "failed to process raft message (this member stops)")
+        }
+        guard message.type == .snap else { return fail(exchange, PeerStatus.badRequest, "wrong raft message type") }
+        if let rejection = transport.validate(message) { return fail(exchange, rejection.status, rejection.reason) }
+        sink = transport.delegate?.peers(transport, willReceiveSnapshot: message)
+        if sink == nil {
+            fail(exchange, PeerStatus.internalServerError, "failed to save KV snapshot (this member accepts none now)")
+        }
     }
 
     // MARK: The image
 
     /// Stores what has arrived since the last call, or ends the image (Peers-S1).
     private func storeNext(_ exchange: HTTPExchange) {
-        guard !isStoring, !hasFailed, let sink else { return }
-        if waiting.isEmpty, !hasAll { return }
-        isStoring = true
-        if waiting.isEmpty { return sink.finish { [self] in finished($0, exchange) } }
-        let part = waiting.slice()
-        if let message { owner?[message.from]?.counters.receivedBytes += UInt64(part.count) }
-        let count = held
-        waiting.removeAll()
-        held = 0
-        sink.write(part) { [self] failure in
-            isStoring = false
-            if let failure { return fail(exchange, 500, "failed to save KV snapshot (\(failure))") }
+        guard !isSinkBusy, !hasFailed, let sink else { return }
+        if !buffer.isEmpty {
+            writeBuffer(to: sink, exchange)
+        } else if isBodyComplete {
+            isSinkBusy = true
+            sink.finish { [self] failure in
+                isSinkBusy = false
+                if let failure {
+                    return fail(exchange, PeerStatus.internalServerError, "failed to save KV snapshot (\(failure))")
+                }
+                deliverSnapshot(exchange)
+            }
+        }
+    }
+
+    /// Passes everything in the buffer to the sink as one chunk.
+    private func writeBuffer(to sink: any SnapshotSink, _ exchange: HTTPExchange) {
+        isSinkBusy = true
+        let chunk = buffer.slice()
+        if let message { transport?[message.from]?.counters.receivedBytes += UInt64(chunk.count) }
+        let bytesToConsume = unconsumedBytes
+        buffer.removeAll()
+        unconsumedBytes = 0
+
+        sink.write(chunk) { [self] failure in
+            isSinkBusy = false
+            if let failure {
+                return fail(exchange, PeerStatus.internalServerError, "failed to save KV snapshot (\(failure))")
+            }
+
             if hasFailed { return abandon() }
-            exchange.consume(count)
+            exchange.consume(bytesToConsume)
             storeNext(exchange)
         }
     }
 
-    private func finished(_ failure: String?, _ exchange: HTTPExchange) {
-        isStoring = false
-        if let failure { return fail(exchange, 500, "failed to save KV snapshot (\(failure))") }
+    /// Passes the snapshot message on to Raft and acknowledges it, now that the database is durable.
+    private func deliverSnapshot(_ exchange: HTTPExchange) {
         if let data = sink?.derivedData { message?.snapshot?.data = data }
         sink = nil
-        guard let owner, let message else { return }
-        // The sender may have been removed during the transfer (Peers-D3).
-        if let (status, text) = owner.rejection(to: message) { return fail(exchange, status, text) }
-        owner.receive(message, as: MessageName(in: exchange.head))
-        exchange.respond(204, [owner.clusterIDHeader])
+        guard let transport, let message else { return }
+
+        // Validate again, since the sender may have been removed during the transfer (Peers-D3).
+        if let rejection = transport.validate(message) { return fail(exchange, rejection.status, rejection.reason) }
+        transport.receive(message, as: MessageName(in: exchange.head))
+        exchange.respond(PeerStatus.noContent, [transport.clusterIDHeader])
     }
 
-    private func fail(_ exchange: HTTPExchange, _ status: Int, _ text: String) {
+    /// Abandons the transfer and responds with an error.
+    private func fail(_ exchange: HTTPExchange, _ status: Int, _ reason: String) {
         hasFailed = true
         abandon()
-        exchange.fail(status, text, owner.map { [$0.clusterIDHeader] } ?? [])
+        guard let transport else { return exchange.fail(status, reason) }
+        exchange.fail(status, reason, [transport.clusterIDHeader])
     }
 
     private func abandon() {
-        waiting = ByteBuffer()
-        guard !isStoring, let sink else { return }
+        buffer = ByteBuffer()
+        guard !isSinkBusy, let sink else { return }
         self.sink = nil
         sink.abandon()
     }

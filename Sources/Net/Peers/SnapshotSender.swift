@@ -37,18 +37,24 @@ package protocol SnapshotSource: AnyObject {
 }
 
 final class SnapshotSender: HTTP1ResponseHandler {
+    /// After the last chunk, the timeout grows by this factor, because the receiver has to fsync the whole database
+    /// before it responds.
+    private static let fsyncTimeoutFactor: UInt64 = 5
+    private static let nanosecondsPerSecond: UInt64 = 1_000_000_000
+
     let name = MessageName(.random(), 1)
     private let message: Message
     private var source: (any SnapshotSource)?
     private unowned let peer: Peer
     private let address: PeerAddress
     private var connection: HTTP1ClientConnection?
-    private var isReading = false
+    private var isReadingChunk = false
     private var status = 0
-    private let alarm = Deadline()
+    /// Fails the transfer if it stalls.
+    private let progressDeadline = Deadline()
     /// How long the alarm was last set for, in nanoseconds.
     private var timeout: UInt64 = 0
-    private var isEnded = false
+    private var hasEnded = false
 
     var term: Term { message.term }
 
@@ -57,35 +63,37 @@ final class SnapshotSender: HTTP1ResponseHandler {
         self.source = source
         self.peer = peer
         self.address = address
-        alarm.action = { [unowned self] in
-            end("the snapshot made no progress for \(timeout / 1_000_000_000) s")
+        progressDeadline.action = { [unowned self] in
+            end(failure: "the snapshot made no progress for \(timeout / Self.nanosecondsPerSecond) s")
         }
     }
 
     func start() {
-        noteProgress()
+        resetTimeout()
         address.client.connection(fresh: true) { [weak self] result in
             switch result {
-            case .failure(let error): self?.end("\(error)")
+            case .failure(let error): self?.end(failure: "\(error)")
             case .success(let connection):
-                guard let self, !isEnded else { return connection.close() }
-                request(on: connection)
+                guard let self, !hasEnded else { return connection.close() }
+                sendRequest(on: connection)
             }
         }
     }
 
-    private func request(on connection: HTTP1ClientConnection) {
+    /// Sends the request headers and the Raft message. The database follows in `requestDrained`.
+    private func sendRequest(on connection: HTTP1ClientConnection) {
         self.connection = connection
-        let fields = peer.transport.identity.requestHeaders(naming: name.connection, position: name.ordinal)
+        let headers = peer.transport.identity.requestHeaders(naming: name.connection, position: name.ordinal)
         connection.request(
-            "POST", "/raft/snapshot", fields: fields + [("Content-Type", "application/octet-stream")],
+            "POST", "/raft/snapshot", fields: headers + [("Content-Type", "application/octet-stream")],
             body: .parts(length: nil), handler: self)
-        var head = ByteBuffer()
-        FrameWriter.write(message, into: &head)
-        connection.write(head.view)
+
+        var encodedMessage = ByteBuffer()
+        FrameWriter.writeLengthPrefixed(message, into: &encodedMessage)
+        connection.write(encodedMessage.view)
     }
 
-    private func noteProgress() { expectProgress(within: peer.transport.options.snapshotTimeout) }
+    private func resetTimeout() { expectProgress(within: peer.transport.options.snapshotTimeout) }
 
     /// Shortens the timeout until the next sign of progress, because another connection to the peer has gone silent.
     ///
@@ -97,23 +105,26 @@ final class SnapshotSender: HTTP1ResponseHandler {
 
     private func expectProgress(within nanoseconds: UInt64) {
         timeout = nanoseconds
-        peer.transport.loop.deadlines.arm(alarm, after: nanoseconds)
+        peer.transport.loop.deadlines.arm(progressDeadline, after: nanoseconds)
     }
 
     /// Everything was sent so far, so read the next part.
     func requestDrained(_ connection: HTTP1ClientConnection) {
-        guard !isEnded, !isReading, let source else { return }
-        noteProgress()
+        guard !hasEnded, !isReadingChunk, let source else { return }
+        resetTimeout()
         connection.markAsPeerConnection()
-        isReading = true
-        source.readNext { [self] part in
-            isReading = false
-            guard !isEnded else { return }
-            guard let part else { return end("the database cannot be read") }
-            peer.counters.sentBytes += UInt64(part.count)
-            guard part.isEmpty else { return connection.write(part.view) }
-            connection.finishBody()
-            expectProgress(within: 5 * peer.transport.options.snapshotTimeout)
+        isReadingChunk = true
+        source.readNext { [self] chunk in
+            isReadingChunk = false
+            guard !hasEnded else { return }
+            guard let chunk else { return end(failure: "the database cannot be read") }
+            peer.counters.sentBytes += UInt64(chunk.count)
+            if chunk.isEmpty {
+                connection.finishBody()
+                expectProgress(within: Self.fsyncTimeoutFactor * peer.transport.options.snapshotTimeout)
+            } else {
+                connection.write(chunk.view)
+            }
         }
     }
 
@@ -122,38 +133,41 @@ final class SnapshotSender: HTTP1ResponseHandler {
     func response(_ connection: HTTP1ClientConnection, head: HeaderList) { status = head[":status"]?.decimal ?? 0 }
 
     func response(_ connection: HTTP1ClientConnection, body bytes: ByteView) {
-        guard status != 204 else { return }
-        end("rejected the snapshot with status \(status): \(bytes.lossyText.prefix { $0 != "\n" })")
+        guard status != PeerStatus.noContent else { return }
+        let firstLine = bytes.lossyText.prefix { $0 != "\n" }
+        end(failure: "rejected the snapshot with status \(status): \(firstLine)")
     }
 
     func responseEnded(_ connection: HTTP1ClientConnection) {
-        end(status == 204 ? nil : "rejected the snapshot with status \(status)")
+        end(failure: status == PeerStatus.noContent ? nil : "rejected the snapshot with status \(status)")
     }
 
-    func responseFailed(_ connection: HTTP1ClientConnection, reason: String) { end(reason) }
+    func responseFailed(_ connection: HTTP1ClientConnection, reason: String) { end(failure: reason) }
 
     // MARK: The end
 
-    /// The peer was removed, or this member stops.
-    func stop() { end("the connections to this member were closed") }
+    /// Fails the transfer because all connections to the peer are being closed, for example after its removal or at
+    /// shutdown.
+    func stop() { end(failure: "the connections to this member were closed") }
 
     /// Gives up on a snapshot that's no longer needed, without blaming the peer's URL.
     func cancel() { finish(isDelivered: false) }
 
-    /// `failure` is nil if the peer has stored the image.
-    private func end(_ failure: String?) {
-        guard !isEnded else { return }
-        if status == 403 { peer.transport.report(.wasRemoved) }
+    /// Ends the transfer and records any failure against the peer's URL. `failure` is nil if the peer has stored the
+    /// snapshot.
+    private func end(failure: String?) {
+        guard !hasEnded else { return }
+        if status == PeerStatus.forbidden { peer.transport.report(.wasRemoved) }
         if let failure { peer.recordFailure(address, because: failure) }
         finish(isDelivered: failure == nil)
     }
 
     /// Reports the result once (Peers-D2).
     private func finish(isDelivered: Bool) {
-        guard !isEnded else { return }
-        isEnded = true
+        guard !hasEnded else { return }
+        hasEnded = true
         source = nil
-        peer.transport.loop.deadlines?.cancel(alarm)
+        peer.transport.loop.deadlines?.cancel(progressDeadline)
         connection?.close()
         peer.snapshotEnded(isDelivered: isDelivered)
     }

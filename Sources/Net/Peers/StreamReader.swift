@@ -24,21 +24,22 @@ internal import RaftMessages
 internal import Trace
 
 final class StreamReader: HTTP1ResponseHandler {
-    /// How much of the explanation in a rejection is kept.
-    private static let explanationBytes = 1024
+    /// How much of an error response's body we keep for the server's logs.
+    private static let maxRejectionBytes = 1024
 
     private let kind: StreamKind
     private unowned let peer: Peer
-    private let redial = Deadline()
+    private let redialDeadline = Deadline()
     private var dialedAt: UInt64 = 0
-    private var receivedAt: UInt64 = 0
+    /// When data last arrived on the open stream, on the event loop's clock.
+    private var lastReceivedAt: UInt64 = 0
     private var address: PeerAddress?
     private var connection: HTTP1ClientConnection?
-    /// The number of the connection in traces.
-    private var name = ConnectionID.random()
-    private var frames: FrameReader
+    /// Identifies the current connection in traces.
+    private var connectionID = ConnectionID.random()
+    private var frameReader: FrameReader
     private var status = 0
-    private var explanation = ByteBuffer()
+    private var rejectionBody = ByteBuffer()
     private var isStopped = false
     /// Whether the peer has accepted the stream.
     private(set) var isOpen = false
@@ -46,14 +47,14 @@ final class StreamReader: HTTP1ResponseHandler {
     init(_ kind: StreamKind, from peer: Peer) {
         self.kind = kind
         self.peer = peer
-        frames = FrameReader(kind, from: peer.id, to: peer.transport.identity.member)
-        redial.action = { [unowned self] in dial() }
+        frameReader = FrameReader(kind, from: peer.id, to: peer.transport.identity.member)
+        redialDeadline.action = { [unowned self] in dial() }
     }
 
     func stop() {
         isStopped = true
         isOpen = false
-        peer.transport.loop.deadlines?.cancel(redial)
+        peer.transport.loop.deadlines?.cancel(redialDeadline)
         connection?.close()
         connection = nil
     }
@@ -64,47 +65,52 @@ final class StreamReader: HTTP1ResponseHandler {
         guard !isStopped else { return }
         dialedAt = peer.transport.loop.now
         address = peer.address
-        guard let address else { return waitToDial() }
+        guard let address else { return scheduleRedial() }
         address.client.connection(fresh: true) { [weak self] result in
             switch result {
-            case .failure(let error): self?.ended("\(error)")
+            case .failure(let error): self?.handleFailure("\(error)")
             case .success(let connection):
                 guard let self, !isStopped else { return connection.close() }
-                request(on: connection)
+                requestStream(on: connection)
             }
         }
     }
 
-    private func request(on connection: HTTP1ClientConnection) {
+    /// Clears the state left over from the previous connection and sends the GET request.
+    private func requestStream(on connection: HTTP1ClientConnection) {
         let identity = peer.transport.identity
         self.connection = connection
-        name = .random()
-        frames = FrameReader(kind, from: peer.id, to: identity.member)
+        connectionID = .random()
+        frameReader = FrameReader(kind, from: peer.id, to: identity.member)
         status = 0
-        explanation = ByteBuffer()
+        rejectionBody = ByteBuffer()
         connection.inactivityTimeout = peer.transport.options.readTimeout
         connection.request(
             "GET", "/raft/stream/\(kind.name)/\(identity.member)",
-            fields: identity.requestHeaders(naming: name) + [("X-Raft-To", "\(peer.id)")], handler: self)
+            fields: identity.requestHeaders(naming: connectionID) + [("X-Raft-To", "\(peer.id)")], handler: self)
     }
 
-    private func waitToDial() {
+    /// Schedules the next attempt. The interval counts from the start of the previous attempt, so a long-lived stream
+    /// is reopened without that delay.
+    private func scheduleRedial() {
         let loop = peer.transport.loop
         let due = dialedAt + peer.transport.options.redialInterval
-        loop.deadlines?.arm(redial, after: due > loop.now ? due - loop.now : 0)
+        loop.deadlines?.arm(redialDeadline, after: due > loop.now ? due - loop.now : 0)
     }
 
-    private func ended(_ reason: String) {
+    /// Records that the stream has ended or couldn't be opened, and schedules another attempt.
+    private func handleFailure(_ reason: String) {
         guard !isStopped else { return }
         connection = nil
         peer.counters.receiveFailures += 1
         if isOpen {
             isOpen = false
-            if peer.transport.loop.now - receivedAt >= peer.transport.options.readTimeout { peer.handleReadTimeout() }
+            let hasTimedOut = peer.transport.loop.now - lastReceivedAt >= peer.transport.options.readTimeout
+            if hasTimedOut { peer.handleReadTimeout() }
             peer.updateConnectionState()
         }
         peer.recordFailure(address, because: reason)
-        waitToDial()
+        scheduleRedial()
     }
 
     // MARK: The response
@@ -112,33 +118,37 @@ final class StreamReader: HTTP1ResponseHandler {
     func response(_ connection: HTTP1ClientConnection, head: HeaderList) {
         guard connection === self.connection else { return }
         status = head[":status"]?.decimal ?? 0
-        guard status == 200 else { return peer.transport.checkClusterID(of: peer.id, head) }
+        guard status == PeerStatus.ok else { return peer.transport.checkClusterID(of: peer.id, head) }
+
         // Messages can arrive on this stream before the peer has made a request, and its version decides what it may get.
         peer.implementation = PeerImplementation(of: head)
         isOpen = true
         connection.markAsPeerConnection()
-        receivedAt = peer.transport.loop.now
+        lastReceivedAt = peer.transport.loop.now
         peer.updateConnectionState()
     }
 
     func response(_ connection: HTTP1ClientConnection, body bytes: ByteView) {
         guard connection === self.connection else { return }
+
         guard isOpen else {
-            explanation.append(bytes.prefix(min(bytes.count, Self.explanationBytes - explanation.count)))
+            let spaceLeft = Self.maxRejectionBytes - rejectionBody.count
+            rejectionBody.append(bytes.prefix(min(bytes.count, spaceLeft)))
             return
         }
+
         peer.counters.receivedBytes += UInt64(bytes.count)
-        receivedAt = peer.transport.loop.now
+        lastReceivedAt = peer.transport.loop.now
         do throws(FrameError) {
-            try frames.read(bytes) { message, position in
+            try frameReader.read(bytes) { message, position in
                 // The owner may have removed the peer because of an earlier message. Without its database, a snapshot
                 // is useless.
                 if !isStopped, message.type != .snap {
-                    peer.transport.receive(message, as: MessageName(name, position))
+                    peer.transport.receive(message, as: MessageName(connectionID, position))
                 }
             }
         } catch {
-            ended("the \(kind.name) stream is malformed: \(error)")
+            handleFailure("the \(kind.name) stream is malformed: \(error)")
             connection.close()
         }
     }
@@ -146,17 +156,19 @@ final class StreamReader: HTTP1ResponseHandler {
     func responseEnded(_ connection: HTTP1ClientConnection) {
         guard connection === self.connection else { return }
         connection.close()
-        if status == 200 { return ended("the peer ended the \(kind.name) stream") }
-        if status == 410 {
+
+        switch status {
+        case PeerStatus.ok: handleFailure("the peer ended the \(kind.name) stream")
+        case PeerStatus.gone:
             peer.transport.report(.wasRemoved)
-            return stop()
+            stop()
+        default:
+            let firstLine = rejectionBody.view.lossyText.prefix { $0 != "\n" }
+            handleFailure("rejected the \(kind.name) stream with status \(status): \(firstLine)")
         }
-        ended(
-            "rejected the \(kind.name) stream with status \(status): \(explanation.view.lossyText.prefix { $0 != "\n" })"
-        )
     }
 
     func responseFailed(_ connection: HTTP1ClientConnection, reason: String) {
-        if connection === self.connection { ended(reason) }
+        if connection === self.connection { handleFailure(reason) }
     }
 }

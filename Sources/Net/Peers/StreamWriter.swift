@@ -21,30 +21,32 @@ internal import Trace
 final class StreamWriter: HTTPReceiver {
     private let exchange: HTTPExchange
     private unowned let peer: Peer
-    /// The number of the connection in traces.
-    private let name: ConnectionID
-    private var frames: FrameWriter
+    /// Identifies the connection in traces.
+    private let connectionID: ConnectionID
+    private var frameWriter: FrameWriter
     private var isStopped = false
 
-    var kind: StreamKind { frames.kind }
+    var kind: StreamKind { frameWriter.kind }
     var isCongested: Bool { exchange.outgoingBytes >= peer.transport.options.congestionThresholdBytes }
 
     /// Accepts the request. `peer` must `attach` the writer.
     init(_ kind: StreamKind, to peer: Peer, on exchange: HTTPExchange) {
         self.exchange = exchange
         self.peer = peer
-        // etcd sends no number. It records no trace either, so a random number is enough to distinguish the connections
-        // in ours.
-        name = ConnectionID(in: exchange.head) ?? .random()
-        frames = FrameWriter(kind)
+
+        // etcd doesn't send a connection ID. It records no trace to match ours against either, so a random ID will do.
+        connectionID = ConnectionID(in: exchange.head) ?? .random()
+        frameWriter = FrameWriter(kind)
         exchange.receiver = self
         exchange.connection.markAsPeerConnection()
+
         let head = HeaderList()
-        head.append(":status", number: 200)
+        head.append(":status", number: PeerStatus.ok)
         head.append("x-etcd-cluster-id", "\(peer.transport.identity.cluster)")
         head.append("x-server-version", peer.transport.identity.version)
-        // Repeating the number tells another member of this server that we are one, too (`PeerImplementation`).
-        if let number = exchange.head.text("x-trace-connection") { head.append("x-trace-connection", number) }
+
+        // Echoing the connection ID tells the peer that we run this server rather than etcd (`PeerImplementation`).
+        if let requestedID = exchange.head.text("x-trace-connection") { head.append("x-trace-connection", requestedID) }
         exchange.start(head)
     }
 
@@ -59,20 +61,24 @@ final class StreamWriter: HTTPReceiver {
     func send(_ message: Message) -> MessageName? {
         guard exchange.outgoingBytes < peer.transport.options.maxQueuedBytes else { return nil }
         exchange.send { buffer in
-            let before = buffer.count
-            frames.write(message, into: &buffer)
-            peer.counters.sentBytes += UInt64(buffer.count - before)
+            let sizeBefore = buffer.count
+            frameWriter.write(message, into: &buffer)
+            peer.counters.sentBytes += UInt64(buffer.count - sizeBefore)
         }
-        return MessageName(name, frames.count)
+        return MessageName(connectionID, frameWriter.count)
     }
 
     /// Tells the peer that the connection still works, even if there are no messages.
     func sendHeartbeat() {
         guard exchange.outgoingBytes < peer.transport.options.maxQueuedBytes else { return }
-        exchange.send { frames.writeHeartbeat(into: &$0) }
+        exchange.send { frameWriter.writeHeartbeat(into: &$0) }
     }
 
-    func exchangeDrained(_ exchange: HTTPExchange) { if !isStopped { peer.resumeSending() } }
+    // MARK: Connection events
+
+    func exchangeDrained(_ exchange: HTTPExchange) {
+        if !isStopped { peer.resumeSending() }
+    }
 
     /// A GET request has no body.
     func exchange(_ exchange: HTTPExchange, receivedBody bytes: ByteView) {}

@@ -18,37 +18,56 @@ internal import Peers
 internal import ServerSettings
 
 extension Peers {
+    /// A response with HTTP status 200.
+    struct SuccessfulReply {
+        let headers: HeaderList
+        let body: ByteSlice
+    }
+
     /// Returns when all have replied or the time limit is reached. Call this before the loop runs.
     func queryRunningMembers(_ settings: Settings) throws(SettingsError) -> RunningMembers {
         var running = RunningMembers()
         let urls = try settings.otherPeers()
-        let lists = fetchAll(to: "/members", from: urls)
-        running.replies = urls.compactMap { lists[$0.exact] }.compactMap { fields, body in
-            RunningCluster(members: body.view, clusterID: fields["x-etcd-cluster-id"]?.lossyText ?? "")
+        let memberLists = fetchAll("/members", from: urls)
+        running.replies = urls.compactMap { url in
+            guard let reply = memberLists[url.exact] else { return nil }
+            return RunningCluster(headers: reply.headers, body: reply.body)
         }
+
         guard settings.initialClusterState == "existing", let cluster = running.replies.first else { return running }
-        let members = cluster.members.filter { !$0.clientURLs.isEmpty }.flatMap(\.peerURLs)
-        running.versions = fetchAll(to: "/version", from: members).values.compactMap { _, body in
-            (try? JSONValue(parsing: body.view))?["etcdcluster"]?.string
+        let startedMembers = cluster.members.filter { !$0.clientURLs.isEmpty }
+        let versionReplies = fetchAll("/version", from: startedMembers.flatMap(\.peerURLs))
+        running.versions = versionReplies.values.compactMap { reply in
+            guard let json = try? JSONValue(parsing: reply.body.view) else { return nil }
+            return json["etcdcluster"]?.string
         }
         return running
     }
 
     /// The successful replies, by URL. Runs the event loop until all requests have ended, so it must not run already.
     func fetchAll(
-        to path: String, from urls: [String], body: ByteSlice? = nil, timeout: UInt64? = nil
-    ) -> [ByteSlice: (fields: HeaderList, body: ByteSlice)] {
+        _ path: String, from urls: [String], body: ByteSlice? = nil, timeout: UInt64? = nil
+    ) -> [ByteSlice: SuccessfulReply] {
         guard !urls.isEmpty else { return [:] }
-        var replies: [ByteSlice: (fields: HeaderList, body: ByteSlice)] = [:]
-        var missing = urls.count
+        var replies: [ByteSlice: SuccessfulReply] = [:]
+        var outstanding = urls.count
         for url in urls {
             fetch("GET", path, at: url, body: body, timeout: timeout ?? options.connectTimeout) { [loop] reply in
-                if case .reply(200, let fields, let body) = reply { replies[url.exact] = (fields, body) }
-                missing -= 1
-                if missing == 0 { loop.stop() }
+                if case .reply(status: 200, let headers, let body) = reply {
+                    replies[url.exact] = SuccessfulReply(headers: headers, body: body)
+                }
+                outstanding -= 1
+                if outstanding == 0 { loop.stop() }
             }
         }
         loop.run()
         return replies
+    }
+}
+
+extension RunningCluster {
+    /// Parses a response to GET /members. Returns nil if it's malformed or lists no members.
+    init?(headers: HeaderList, body: ByteSlice) {
+        self.init(members: body.view, clusterID: headers["x-etcd-cluster-id"]?.lossyText ?? "")
     }
 }

@@ -24,7 +24,7 @@ extension Settings {
     /// Sets the initial cluster, if the flags say where to find it. This can take until all members have started.
     mutating func discoverCluster(_ log: ServerLog) throws(SettingsError) {
         if !discovery.domain.isEmpty {
-            initialCluster = try clusterInDNS()
+            initialCluster = try lookUpInitialCluster()
             log.info("got bootstrap from DNS for etcd-server") { $0.text("cluster", initialCluster) }
         } else if !discovery.url.isEmpty {
             // If the flag were ignored, each member would start a cluster of its own.
@@ -38,20 +38,29 @@ extension Settings {
         }
     }
 
-    private func clusterInDNS() throws(SettingsError) -> String {
-        let (found, errors) = DNSEndpoint.lookUp("etcd-server", in: discovery.domain, service: discovery.serviceName)
-        guard !found.isEmpty else {
+    /// Builds a value for `--initial-cluster` from the SRV records. Throws if there are none, or if this member isn't
+    /// among them.
+    private func lookUpInitialCluster() throws(SettingsError) -> String {
+        let (endpoints, errors) = DNSEndpoint.lookUp(
+            "etcd-server", in: discovery.domain, service: discovery.serviceName)
+        guard !endpoints.isEmpty else {
             let reasons = errors.map { "error querying DNS SRV records for \($0.records): \($0.error)" }
             throw SettingsError(reasons.joined(separator: "; "))
         }
-        var others = 0
-        let entries = found.map { member in
-            if advertisePeers.contains(where: { Self.isSameAddress($0.description, member.url) }) {
-                return "\(name)=\(member.url)"
+
+        // Give our own name to the records that point at this member, and number the rest.
+        var entries: [String] = []
+        var nextPlaceholder = 0
+        for endpoint in endpoints {
+            let isThisMember = advertisePeers.contains { Self.isSameAddress($0.description, endpoint.url) }
+            if isThisMember {
+                entries.append("\(name)=\(endpoint.url)")
+            } else {
+                entries.append("\(nextPlaceholder)=\(endpoint.url)")
+                nextPlaceholder += 1
             }
-            others += 1
-            return "\(others - 1)=\(member.url)"
         }
+
         guard entries.contains(where: { $0.hasPrefix(name + "=") }) else {
             throw SettingsError(
                 "cannot find local etcd member \"\(name)\" in SRV records: \(entries.joined(separator: ",")). One of these "

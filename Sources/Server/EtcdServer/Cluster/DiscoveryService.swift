@@ -30,82 +30,99 @@ internal import ServerSettings
 internal import TLS
 
 struct DiscoveryService {
-    private typealias Registered = (keys: [KeyValue], revision: Revision)
+    /// The members that had registered as of one revision.
+    private struct Registrations {
+        /// One key-value pair per member, oldest first.
+        let members: [KeyValue]
+        let revision: Revision
+    }
 
     private let client: EtcdCaller
     private let log: ServerLog
     /// The keys of this cluster begin with this.
     private let prefix: String
-    private let ownKey: ByteSlice
-    /// This member as in `--initial-cluster`.
-    private let ownEntry: String
+    private let registrationKey: ByteSlice
+    /// This member's name and peer URLs, in the format of `--initial-cluster`.
+    private let registrationValue: String
 
     init(_ settings: Settings, _ log: ServerLog) throws(SettingsError) {
         do throws(ClientSettingsError) {
             client = try EtcdCaller(settings.discovery.clientSettings)
-        } catch { throw SettingsError("--discovery-endpoints: \(error)") }
+        } catch {
+            throw SettingsError("--discovery-endpoints: \(error)")
+        }
         self.log = log
         prefix = "/_etcd/registry/\(settings.discovery.token)"
         let urls = settings.advertisePeers.map(\.description)
         let id = Bootstrap.memberID(peerURLs: urls, token: settings.discovery.token) { Digest.sha1.of($0) }
-        ownKey = ByteSlice(utf8: "\(prefix)/members/\(id)")
-        ownEntry = urls.map { "\(settings.name)=\($0)" }.joined(separator: ",")
+        registrationKey = ByteSlice(utf8: "\(prefix)/members/\(id)")
+        registrationValue = urls.map { "\(settings.name)=\($0)" }.joined(separator: ",")
     }
 
     /// Registers this member, waits for the others, and returns the value for `--initial-cluster`.
     func join() throws(SettingsError) -> String {
         defer { client.close() }
-        let size = try clusterSize()
-        try checkClusterHasRoom(in: try registered(), size)
-        _ = try ask(PutRequest(key: ownKey, value: ByteSlice(utf8: ownEntry)))
+        let size = try fetchClusterSize()
+        try checkClusterHasRoom(try fetchRegistrations(), size: size)
+        _ = try callWithRetries(PutRequest(key: registrationKey, value: ByteSlice(utf8: registrationValue)))
+
         while true {
-            let registered = try registered()
-            try checkClusterHasRoom(in: registered, size)
-            if registered.keys.count >= size {
-                return registered.keys.prefix(size).map(\.value.lossyText).joined(separator: ",")
+            // Check for room again, since another member may have taken the last slot just before we registered.
+            let registrations = try fetchRegistrations()
+            try checkClusterHasRoom(registrations, size: size)
+            if registrations.members.count >= size {
+                let initialMembers = registrations.members.prefix(size)
+                return initialMembers.map(\.value.lossyText).joined(separator: ",")
             }
+
             log.info("waiting for peers from discovery service") {
                 $0.number("cluster-size", size)
-                $0.number("found-peers", registered.keys.count)
+                $0.number("found-peers", registrations.members.count)
             }
-            try waitForChange(after: registered.revision)
+            try waitForChange(after: registrations.revision)
         }
     }
 
-    private func clusterSize() throws(SettingsError) -> Int {
+    /// Reads the number of initial members, which the operator must have stored beforehand.
+    private func fetchClusterSize() throws(SettingsError) -> Int {
         let key = "\(prefix)/_config/size"
-        guard let stored = try ask(RangeRequest(key: ByteSlice(utf8: key))).kvs.first else {
-            throw failure("size key not found", "Store the number of members first: etcdctl put \(key) 3")
+        guard let sizeEntry = try callWithRetries(RangeRequest(key: ByteSlice(utf8: key))).kvs.first else {
+            throw discoveryError("size key not found", "Store the number of members first: etcdctl put \(key) 3")
         }
-        guard let size = Int(stored.value.lossyText), size > 0 else {
-            throw failure("size key is bad", "\(key) must be a number above 0, and is \(stored.value)")
+        guard let size = Int(sizeEntry.value.lossyText), size > 0 else {
+            throw discoveryError("size key is bad", "\(key) must be a number above 0, and is \(sizeEntry.value)")
         }
         return size
     }
 
-    /// The keys of the members, in the order in which they were created.
-    private func registered() throws(SettingsError) -> Registered {
-        var request = RangeRequest(key: ByteSlice(utf8: "\(prefix)/members/"))
-        request.rangeEnd = ByteSlice(utf8: "\(prefix)/members0")
+    /// The bounds of the key range that holds the registrations. "0" is the character after "/", so the range covers
+    /// exactly the keys under "members/".
+    private var memberKeysStart: ByteSlice { ByteSlice(utf8: "\(prefix)/members/") }
+    private var memberKeysEnd: ByteSlice { ByteSlice(utf8: "\(prefix)/members0") }
+
+    private func fetchRegistrations() throws(SettingsError) -> Registrations {
+        var request = RangeRequest(key: memberKeysStart)
+        request.rangeEnd = memberKeysEnd
         request.sortTarget = .create
         request.sortOrder = .ascend
-        let reply = try ask(request)
-        return (reply.kvs, reply.header?.revision ?? .zero)
+        let reply = try callWithRetries(request)
+        return Registrations(members: reply.kvs, revision: reply.header?.revision ?? .zero)
     }
 
     /// Throws if other members have already filled the cluster.
-    private func checkClusterHasRoom(in registered: Registered, _ size: Int) throws(SettingsError) {
-        let first = registered.keys.prefix(size)
-        guard first.count == size, !first.contains(where: { $0.key == ownKey }) else { return }
-        throw failure(
+    private func checkClusterHasRoom(_ registrations: Registrations, size: Int) throws(SettingsError) {
+        let initialMembers = registrations.members.prefix(size)
+        let includesThisMember = initialMembers.contains { $0.key == registrationKey }
+        if initialMembers.count < size || includesThisMember { return }
+        throw discoveryError(
             "cluster is full",
             "\(size) other members have registered with this token. Add this one with `etcdctl member add`, or use a new token "
                 + "for a new cluster")
     }
 
     private func waitForChange(after revision: Revision) throws(SettingsError) {
-        var request = WatchCreateRequest(key: ByteSlice(utf8: "\(prefix)/members/"))
-        request.rangeEnd = ByteSlice(utf8: "\(prefix)/members0")
+        var request = WatchCreateRequest(key: memberKeysStart)
+        request.rangeEnd = memberKeysEnd
         request.startRevision = revision.next
         var watcher: Watcher?
         let result = client.wait { done in
@@ -115,42 +132,50 @@ struct DiscoveryService {
             }
         }
         watcher?.cancel()
-        if case .failure(let status) = result { throw failure(status.message, "Start this member again") }
+        if case .failure(let status) = result { throw discoveryError(status.message, "Start this member again") }
     }
 
-    /// Makes a call, and repeats it while the other cluster is unavailable, because it may be started later.
-    private func ask<Request: UnaryRequest>(_ request: Request) throws(SettingsError) -> Request.Response {
+    /// Sends a request, retrying for as long as the discovery service is unavailable. It may simply not have started
+    /// yet.
+    private func callWithRetries<Request: UnaryRequest>(_ request: Request) throws(SettingsError) -> Request.Response {
         while true {
             do throws(GRPCStatus) {
                 return try client.call(request)
             } catch {
                 guard error.code == .unavailable || error.code == .deadlineExceeded else {
-                    throw failure(error.message, "Check the flags that begin with --discovery")
+                    throw discoveryError(error.message, "Check the flags that begin with --discovery")
                 }
                 log.warn("retry connecting to discovery service") { $0.error(error) }
             }
         }
     }
 
-    private func failure(_ reason: String, _ advice: String) -> SettingsError {
+    private func discoveryError(_ reason: String, _ advice: String) -> SettingsError {
         SettingsError("failed to join discovery cluster (discovery: \(reason)). \(advice)")
     }
 }
 
 extension Discovery {
+    /// The shortest interval between keepalive pings, in nanoseconds. It matches the gRPC library that etcd uses.
+    private static let minimumKeepaliveTime: UInt64 = 10_000_000_000
+
     fileprivate var clientSettings: ClientSettings {
-        var settings = ClientSettings(
-            endpoints: endpoints.map { usesPlainText || $0.contains("://") ? $0 : "https://\($0)" })
+        let urls = endpoints.map { endpoint in
+            let needsTLSScheme = !usesPlainText && !endpoint.contains("://")
+            return needsTLSScheme ? "https://\(endpoint)" : endpoint
+        }
+        var settings = ClientSettings(endpoints: urls)
         settings.connectTimeout = UInt64(max(0, dialTimeout))
         settings.requestTimeout = UInt64(max(0, requestTimeout))
-        // Pings are at least 10 seconds apart, as in the gRPC library that etcd uses.
-        settings.keepalive.time = UInt64(max(10_000_000_000, keepaliveTime))
+        settings.keepalive.time = max(Self.minimumKeepaliveTime, UInt64(max(0, keepaliveTime)))
         settings.keepalive.timeout = UInt64(max(0, keepaliveTimeout))
         settings.tls = TLSFiles(certificate: certificate, key: key, trustedCA: trustedCA)
         settings.skipsVerification = skipsVerification
+
         if !user.isEmpty {
             let parts = user.split(separator: ":", maxSplits: 1).map(String.init)
-            settings.user = (parts[0], parts.count == 2 ? parts[1] : password)
+            let userPassword = parts.count == 2 ? parts[1] : password
+            settings.user = (parts[0], userPassword)
         }
         return settings
     }

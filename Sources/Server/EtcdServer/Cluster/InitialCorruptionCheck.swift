@@ -30,30 +30,41 @@ internal import Peers
 internal import ServerSettings
 
 extension Peers {
+    private static let nanosecondsPerMillisecond: UInt64 = 1_000_000
+
     /// Throws if a majority of the members that reply has other data than this one. Call this before the loop runs.
     func runInitialCorruptionCheck(
         of member: inout Member, with members: [ClusterPeer], _ settings: Settings, _ log: ServerLog
     ) throws {
-        let own = try member.keyspaceHash()
-        let others = members.filter { $0.id != member.id }
+        let localHash = try member.keyspaceHash()
+        let otherMembers = members.filter { $0.id != member.id }
         log.info("starting initial corruption check") { $0.text("local-member-id", "\(member.id)") }
         let replies = fetchAll(
-            to: KeyspaceHash.httpPath, from: others.flatMap(\.peerURLs), body: own.requestBody,
-            timeout: settings.requestMilliseconds * 1_000_000)
-        let hashes = others.compactMap { peer in
-            peer.peerURLs.lazy.compactMap { replies[$0.exact] }.first { $0.fields.isFromCluster(of: member) }
-                .flatMap { HashReport(status: 200, body: $0.body, at: own.revision) }
+            KeyspaceHash.httpPath, from: otherMembers.flatMap(\.peerURLs), body: localHash.requestBody,
+            timeout: settings.requestMilliseconds * Self.nanosecondsPerMillisecond)
+
+        // A peer with several URLs may have replied more than once, but only counts once.
+        let peerHashes = otherMembers.compactMap { peer -> HashReport? in
+            let peerReplies = peer.peerURLs.compactMap { replies[$0.exact] }
+            guard let reply = peerReplies.first(where: { $0.headers.isFromCluster(of: member) }) else { return nil }
+            return HashReport(status: 200, body: reply.body, at: localHash.revision)
         }
-        let comparable = hashes.filter { $0.compacted == own.compacted }
-        let different = comparable.count { $0.hash != own.hash }
-        guard different > 0, 2 * different >= comparable.count + 1 else {
+
+        // The hash covers the history since the last compaction, so we can't compare with a peer that has compacted at
+        // a different revision (MVCC/KeyspaceHash.swift).
+        let comparable = peerHashes.filter { $0.compacted == localHash.compacted }
+        let disagreeing = comparable.count { $0.hash != localHash.hash }
+
+        // This member counts toward its own hash, which needs a strict majority. A tie doesn't show who's right.
+        let agreeing = comparable.count - disagreeing + 1
+        if agreeing > disagreeing {
             return log.info("initial corruption checking passed; no corruption") {
                 $0.text("local-member-id", "\(member.id)")
                 $0.number("compared-members", comparable.count)
             }
         }
         throw StartupError(
-            "\(member.id) found data inconsistency with peers: at revision \(own.revision), \(different) of "
+            "\(member.id) found data inconsistency with peers: at revision \(localHash.revision), \(disagreeing) of "
                 + "\(comparable.count) other members have different data. Remove this member with `etcdctl member "
                 + "remove \(member.id)`, and add it again with an empty directory. It will then get its data from the "
                 + "others.")
@@ -64,7 +75,8 @@ extension HeaderList {
     /// Whether a response is from a member of the same cluster. While the members of an old cluster are replaced by
     /// those of a new one, both use the same addresses.
     func isFromCluster(of member: borrowing Member) -> Bool {
-        self["x-etcd-cluster-id"].map { $0.lossyText == "\(member.cluster)" } ?? true
+        guard let clusterID = self["x-etcd-cluster-id"] else { return true }
+        return clusterID.lossyText == "\(member.cluster)"
     }
 }
 
@@ -86,8 +98,8 @@ extension HashReport {
         }
         guard status == 200, let json = try? JSONValue(parsing: body.view), json.members != nil else { return nil }
         let hash: UInt32 = json["hash"]?.integer() ?? 0
-        self.init(
-            hash: hash, compacted: Revision(rawValue: json["compact_revision"]?.integer() ?? 0),
-            revision: Revision(rawValue: json["header"]?["revision"]?.integer() ?? 0))
+        let compacted = Revision(rawValue: json["compact_revision"]?.integer() ?? 0)
+        let peerRevision = Revision(rawValue: json["header"]?["revision"]?.integer() ?? 0)
+        self.init(hash: hash, compacted: compacted, revision: peerRevision)
     }
 }

@@ -34,6 +34,11 @@ internal import ServerSettings
 internal import Trace
 
 final class PeerMessages: PeersDelegate {
+    private static let versionTimeoutMilliseconds: UInt64 = 5_000
+    private static let nanosecondsPerMillisecond: UInt64 = 1_000_000
+    /// Stands in for the HTTP status when a forwarded request got no response.
+    private static let noResponseStatus = 0
+
     private unowned let server: EtcdServer
     private let log: ServerLog
     private let peers: Peers
@@ -60,7 +65,7 @@ final class PeerMessages: PeersDelegate {
         peers.identity.member = server.member.id
         peers.identity.cluster = server.member.cluster
         peers.delegate = self
-        peers.reportDeferredSend = { [weak self] in self?.reportTransmission($0, $1) }
+        peers.reportDeferredSend = { [weak self] name, event in self?.reportTransmission(name, event) }
         updatePeers()
         wipedMemberCheck.queryPeers()
     }
@@ -113,7 +118,8 @@ final class PeerMessages: PeersDelegate {
     /// Makes up a trace name for a message that an etcd member sent by POST. A name normally links a message's send and
     /// receive events, but etcd records no trace, so this one only has to be unique.
     private func randomMessageName() -> MessageName? {
-        server.member.trace.isOn ? MessageName(ConnectionID(rawValue: .random(in: 1 ... .max)), 1) : nil
+        guard server.member.trace.isOn else { return nil }
+        return MessageName(ConnectionID(rawValue: .random(in: 1 ... .max)), 1)
     }
 
     /// Records in the trace that a message was written to a connection. `sent` is Raft's event for that message.
@@ -125,7 +131,8 @@ final class PeerMessages: PeersDelegate {
     /// Records any new or changed peer names in the trace.
     private func reportNames() {
         for peer in server.member.membership.peers where peer.id != server.member.id && !peer.name.isEmpty {
-            if reportedNames.updateValue(peer.name, forKey: peer.id)?.exact == peer.name.exact { continue }
+            let previousName = reportedNames.updateValue(peer.name, forKey: peer.id)
+            if previousName?.exact == peer.name.exact { continue }
             server.member.trace.emit(MemberNamed(peer: peer.id, name: peer.name))
         }
     }
@@ -171,7 +178,7 @@ final class PeerMessages: PeersDelegate {
 
     /// Asks the other members for their server versions, which the leader uses to decide the cluster version.
     func requestVersions() {
-        askOthers("/version", timeout: 5_000) { status, body in
+        queryOtherMembers("/version", timeout: Self.versionTimeoutMilliseconds) { status, body in
             status == 200 ? Self.serverVersion(in: body) : nil
         } then: { [unowned self] versions in
             server.member.versionsReported(versions, into: &server.output)
@@ -179,40 +186,42 @@ final class PeerMessages: PeersDelegate {
     }
 
     /// Asks the other members for their keyspace hashes at the same revision as ours, to detect corruption.
-    func requestHashes(_ own: KeyspaceHash) {
-        askOthers(KeyspaceHash.httpPath, body: own.requestBody, timeout: server.settings.requestMilliseconds) {
-            HashReport(status: $0, body: $1, at: own.revision)
+    func requestHashes(_ localHash: KeyspaceHash) {
+        let timeout = server.settings.requestMilliseconds
+        queryOtherMembers(KeyspaceHash.httpPath, body: localHash.requestBody, timeout: timeout) { status, body in
+            HashReport(status: status, body: body, at: localHash.revision)
         } then: { [unowned self] hashes in
-            server.member.hashesReported(hashes, comparedWith: own)
+            server.member.hashesReported(hashes, comparedWith: localHash)
         }
     }
 
-    /// Sends a GET request to all other members in parallel and parses each response with `read`. Once every request
+    /// Sends a GET request to all other members in parallel and parses each response with `parse`. Once every request
     /// has finished or failed, calls `prepareForInput` and then `done` with the usable results. `timeout` is in
     /// milliseconds.
     ///
     /// If there are no other members, `done` is never called.
-    private func askOthers<Found>(
+    private func queryOtherMembers<Answer>(
         _ target: String, body: ByteSlice? = nil, timeout: UInt64,
-        _ read: @escaping (_ status: Int, ByteSlice) -> Found?,
-        then done: @escaping ([MemberID: Found]) -> Void
+        _ parse: @escaping (_ status: Int, ByteSlice) -> Answer?,
+        then done: @escaping ([MemberID: Answer]) -> Void
     ) {
-        let others = server.member.membership.peers.map(\.id).filter { $0 != server.member.id }
-        var found: [MemberID: Found] = [:]
-        var outstanding = others.count
-        let cluster = ("x-etcd-cluster-id", "\(server.member.cluster)")
-        for id in others {
-            peers.fetch("GET", target, from: id, fields: [cluster], body: body, timeout: timeout * 1_000_000) {
+        let otherMembers = server.member.membership.peers.map(\.id).filter { $0 != server.member.id }
+        var answers: [MemberID: Answer] = [:]
+        var outstanding = otherMembers.count
+        let clusterHeader = ("x-etcd-cluster-id", "\(server.member.cluster)")
+        for id in otherMembers {
+            let timeoutNanoseconds = timeout * Self.nanosecondsPerMillisecond
+            peers.fetch("GET", target, from: id, fields: [clusterHeader], body: body, timeout: timeoutNanoseconds) {
                 [unowned self] reply in
                 // Check the cluster ID too. While one cluster is replacing another, a member of the other cluster may
                 // be answering at this peer URL. Errors don't carry the ID, so we also send ours for the peer to check.
-                if case .reply(let status, let fields, let body) = reply, fields.isFromCluster(of: server.member) {
-                    found[id] = read(status, body)
+                if case .reply(let status, let headers, let body) = reply, headers.isFromCluster(of: server.member) {
+                    answers[id] = parse(status, body)
                 }
                 outstanding -= 1
                 guard outstanding == 0 else { return }
                 server.prepareForInput()
-                done(found)
+                done(answers)
             }
         }
     }
@@ -220,15 +229,17 @@ final class PeerMessages: PeersDelegate {
     /// Forwards a learner promotion to the leader, since only the leader knows whether the learner has caught up. We
     /// include the client's token because the leader checks the user's permissions again.
     func forwardPromotion(_ request: RequestID, of learner: MemberID) {
-        let token = server.calls[request].flatMap { $0.token?.lossyText }
+        var headers: [(String, String)] = []
+        if let token = server.calls[request]?.token { headers.append(("authorization", token.lossyText)) }
         let path = "/members/promote/\(learner.rawValue)"
-        let fields = token.map { [("authorization", $0)] } ?? []
-        peers.fetch("POST", path, from: server.member.leader, fields: fields) { [unowned self] reply in
+        peers.fetch("POST", path, from: server.member.leader, fields: headers) { [unowned self] reply in
             server.prepareForInput()
             switch reply {
             case .reply(let status, _, let body):
                 server.member.promotionForwarded(request, status: status, body: body.view, into: &server.output)
-            case .failed: server.member.promotionForwarded(request, status: 0, body: ByteView(), into: &server.output)
+            case .failed:
+                server.member.promotionForwarded(
+                    request, status: Self.noResponseStatus, body: ByteView(), into: &server.output)
             }
         }
     }
@@ -242,13 +253,15 @@ final class PeerMessages: PeersDelegate {
             case .reply(let status, _, let body):
                 server.member.receivedLeaseResponse(request, status: status, body: body, into: &server.output)
             case .failed:
-                server.member.receivedLeaseResponse(request, status: 0, body: ByteSlice(), into: &server.output)
+                server.member.receivedLeaseResponse(
+                    request, status: Self.noResponseStatus, body: ByteSlice(), into: &server.output)
             }
         }
     }
 
     /// Extracts the server version from a response like `{"etcdserver":"3.5.1","etcdcluster":"3.5.0"}`.
     private static func serverVersion(in body: ByteSlice) -> String? {
-        (try? JSONValue(parsing: body.view))?["etcdserver"]?.string
+        guard let json = try? JSONValue(parsing: body.view) else { return nil }
+        return json["etcdserver"]?.string
     }
 }

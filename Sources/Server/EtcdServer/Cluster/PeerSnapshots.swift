@@ -35,7 +35,7 @@ internal import Work
 final class PeerSnapshots {
     private unowned let server: EtcdServer
     /// Counts incoming transfers, so that each one gets its own temporary file.
-    private var lastTransfer: UInt64 = 0
+    private var incomingTransferCount: UInt64 = 0
 
     init(of server: EtcdServer) { self.server = server }
 
@@ -80,24 +80,27 @@ final class PeerSnapshots {
             server.metrics.receivedSnapshots[message.from]?.end(at: server.loop.now, succeeded: false)
             return nil
         }
-        lastTransfer += 1
-        return IncomingDatabase(message, at: server.disks.directory.incomingDatabase(lastTransfer), for: server)
+        incomingTransferCount += 1
+        return IncomingDatabase(
+            message, at: server.disks.directory.incomingDatabase(incomingTransferCount), for: server)
     }
 }
 
 /// The leader's side of a transfer. Reads a pinned version of the database and unpins it on deinit.
 private final class OutgoingDatabase: SnapshotSource {
-    private static let partBytes = threshold(256 * 1024, atLeast: 4096)
+    /// How much to read at a time. Larger chunks need fewer trips to the thread pool, but more memory.
+    private static let chunkBytes = threshold(256 * 1024, atLeast: 4096)
 
     private unowned let server: EtcdServer
     private let version: FrozenVersion
-    private var copy: DatabaseCopy
-    private let began = EventLoop.preciseNow
+    /// How far we've read through the pinned version.
+    private var cursor: DatabaseCopy
+    private let startedAt = EventLoop.preciseNow
 
     init(_ version: FrozenVersion, of server: EtcdServer) {
         self.server = server
         self.version = version
-        copy = DatabaseCopy(of: version, in: server.disks.database.mapping)
+        cursor = DatabaseCopy(of: version, in: server.disks.database.mapping)
     }
 
     /// Reads the next chunk on a pool thread, then calls `done` on the event loop.
@@ -105,22 +108,21 @@ private final class OutgoingDatabase: SnapshotSource {
         // The pool thread advances its own copy of the cursor, so the threads share no mutable state. The completion
         // closure retains `self`, which keeps the version pinned even if the transfer is aborted. Otherwise the leader
         // could reuse its pages in the middle of the read.
-        let current = copy
-        server.loop.offload {
-            var copy = current
-            let part = copy.read(upTo: Self.partBytes)
-            return (copy, part)
-        } then: { [self] read in
+        server.loop.offload { [cursor] in
+            var advancedCursor = cursor
+            let chunk = advancedCursor.read(upTo: Self.chunkBytes)
+            return (cursor: advancedCursor, chunk: chunk)
+        } then: { [self] result in
             // If the file was truncated during the read, this chunk may contain zeros. Calling `prepareForInput` makes
             // the server check for that at the end of the turn, and exit rather than send it (EtcdServer-E2).
             server.prepareForInput()
-            copy = read.0
-            done(read.1)
+            cursor = result.cursor
+            done(result.chunk)
         }
     }
 
     deinit {
-        server.metrics.databaseCopies.add(EventLoop.preciseNow &- began)
+        server.metrics.databaseCopies.add(EventLoop.preciseNow &- startedAt)
         server.prepareForInput()
         server.member.unpin(version)
     }
@@ -132,9 +134,9 @@ private final class IncomingDatabase: SnapshotSink {
     private let message: Message
     private let path: String
     private var file: OpenFile?
-    private var size = 0
+    private var bytesWritten = 0
     private(set) var derivedData: ByteSlice?
-    private let began = EventLoop.preciseNow
+    private let startedAt = EventLoop.preciseNow
 
     init(_ message: Message, at path: String, for server: EtcdServer) {
         self.message = message
@@ -143,21 +145,21 @@ private final class IncomingDatabase: SnapshotSink {
     }
 
     /// Appends a chunk on a pool thread. The first chunk creates the file.
-    func write(_ part: ByteSlice, done: @escaping (_ failure: String?) -> Void) {
-        let opened = file
+    func write(_ chunk: ByteSlice, done: @escaping (_ failure: String?) -> Void) {
+        let existingFile = file
         let path = path
-        let offset = size
+        let offset = bytesWritten
         server.loop.offload {
             Result { () throws(DiskError) in
-                let file = if let opened { opened } else { try FileSystem().open(path, .replacing) }
-                try file.write(part.view, at: offset)
+                let file = if let existingFile { existingFile } else { try FileSystem().open(path, .replacing) }
+                try file.write(chunk.view, at: offset)
                 return file
             }
         } then: { [self] result in
             switch result {
             case .success(let file):
                 self.file = file
-                size += part.count
+                bytesWritten += chunk.count
                 done(nil)
             case .failure(let error): done("\(error)")
             }
@@ -166,18 +168,18 @@ private final class IncomingDatabase: SnapshotSink {
 
     func finish(done: @escaping (_ failure: String?) -> Void) {
         file = nil
-        guard let snapshot = message.snapshot, snapshot.data.isEmpty else { return keep(done: done) }
+        guard let snapshot = message.snapshot, snapshot.data.isEmpty else { return makeDurable(done: done) }
 
         // The leader left out the member list. Fill it in from the database, so that from here on this is an ordinary
         // snapshot and gets an ordinary snapshot file.
-        let owner = Metadata(nodeID: server.member.id, clusterID: server.member.cluster)
+        let identity = Metadata(nodeID: server.member.id, clusterID: server.member.cluster)
         server.loop.offload { [directory = server.disks.directory, path] in
-            Result { try Self.members(at: snapshot.metadata, of: owner, in: directory.inspectDatabase(path)) }
+            Result { try Self.readMembership(at: snapshot.metadata, of: identity, in: directory.inspectDatabase(path)) }
         } then: { [self] result in
             switch result {
             case .success(let members):
                 derivedData = members.snapshotData
-                keep(done: done)
+                makeDurable(done: done)
             case .failure(let error):
                 server.log.warn("rejected a database snapshot") { $0.text("error", "\(error)") }
                 done("\(error)")
@@ -186,24 +188,27 @@ private final class IncomingDatabase: SnapshotSink {
     }
 
     /// Reads the members from a received database. Throws unless they're the members as of the snapshot.
-    private static func members(
-        at snapshot: SnapshotMetadata, of owner: Metadata, in database: DatabaseFile<FileSystem>
+    private static func readMembership(
+        at snapshot: SnapshotMetadata, of identity: Metadata, in database: DatabaseFile<FileSystem>
     ) throws -> Membership {
         defer { withExtendedLifetime(database) {} }
-        let members = try Membership(clusterID: owner.clusterID, ownID: owner.nodeID, storedIn: database.backend())
-        guard members.loadedAt <= snapshot.index, members.voters == snapshot.confState.voters.sorted(),
-            members.learners == snapshot.confState.learners.sorted()
+        let members = try Membership(
+            clusterID: identity.clusterID, ownID: identity.nodeID, storedIn: database.backend())
+        let hasSameVoters = members.voters == snapshot.confState.voters.sorted()
+        let hasSameLearners = members.learners == snapshot.confState.learners.sorted()
+        guard members.loadedAt <= snapshot.index, hasSameVoters, hasSameLearners
         else { throw StorageError("the leader's database does not match its snapshot at entry \(snapshot.index)") }
         return members
     }
 
-    private func keep(done: @escaping (_ failure: String?) -> Void) {
+    /// Has the storage thread that writes database pages fsync the file and rename it to INDEX.snap.db.
+    private func makeDurable(done: @escaping (_ failure: String?) -> Void) {
         // Calling `done` passes the snapshot message to Raft, so the database must be durable first. Once the follower
         // records the snapshot in its WAL, its Raft log starts there. If a crash then lost this file, the follower
         // would have neither the earlier entries nor the state they produced.
-        server.disks.keepDatabase(at: path, of: message) { [server, began, sender = message.from] failure in
+        server.disks.keepDatabase(at: path, of: message) { [server, startedAt, sender = message.from] failure in
             if failure == nil {
-                server.metrics.receivedDatabases.add(EventLoop.preciseNow &- began)
+                server.metrics.receivedDatabases.add(EventLoop.preciseNow &- startedAt)
                 server.metrics.receivedSnapshots[sender]?.end(at: server.loop.now, succeeded: true)
             }
             done(failure)

@@ -22,73 +22,90 @@ internal import RaftMessages
 
 final class PeerVersions {
     private unowned let server: EtcdServer
-    /// The state at the last update.
-    private var reported: Versions?
-    private var possibleUpgrade: ClusterVersion?
-    private var refused: [MemberID: ClusterVersion] = [:]
+    /// The member's version state as of the last `update`. Nil before the first one.
+    private var latestVersions: Versions?
+    /// The upgrade target that we last suggested in the server's logs, if any.
+    private var suggestedUpgrade: ClusterVersion?
+    /// The incompatible peers that we've warned about, and the version each was running.
+    private var warnedPeers: [MemberID: ClusterVersion] = [:]
 
     init(of server: EtcdServer) { self.server = server }
 
     /// Call this when the membership may have changed.
     func update() {
-        let old = reported
-        let new = server.member.versions
-        reported = new
-        server.peers.identity.version = new.announced.text
-        if let from = old?.cluster, let to = new.cluster, from != to {
+        let previous = latestVersions
+        let current = server.member.versions
+        latestVersions = current
+        server.peers.identity.version = current.announced.text
+
+        if let oldVersion = previous?.cluster, let newVersion = current.cluster, oldVersion != newVersion {
             server.log.info("updated cluster version") {
-                $0.text("from", from.short)
-                $0.text("to", to.short)
+                $0.text("from", oldVersion.short)
+                $0.text("to", newVersion.short)
             }
         }
-        if let target = new.downgrade, new.storage == target, old?.storage != target {
+
+        // During a downgrade, tell the operator as soon as the older version could start from this data directory.
+        if let target = current.downgrade, current.storage == target, previous?.storage != target {
             server.log.info("The server is ready to downgrade") { $0.text("target-version", target.description) }
         }
-        if let target = old?.downgrade, new.downgrade == nil {
-            let isDone = new.announced.version == target
-            server.log.info(isDone ? "the cluster has been downgraded" : "the downgrade was canceled") {
+
+        // A downgrade has just ended. If this member isn't announcing the target version, it was canceled.
+        if let target = previous?.downgrade, current.downgrade == nil {
+            let isComplete = current.announced.version == target
+            server.log.info(isComplete ? "the cluster has been downgraded" : "the downgrade was canceled") {
                 $0.text("target-version", target.description)
             }
         }
     }
 
+    // MARK: Suggesting an upgrade
+
     /// Says once that only this member's setting, and that of others like it, keeps the cluster at its version. Call
     /// this for each tick.
     func reportPossibleUpgrade() {
-        guard let versions = reported, let cluster = versions.cluster, versions.announced.version == cluster,
-            cluster < ClusterVersion.supported.upperBound, versions.downgrade == nil
-        else { return }
-        var possible = ClusterVersion.supported.upperBound
-        for peer in server.member.membership.peers where peer.id != server.member.id {
-            switch server.peers.implementation(of: peer.id) {
-            case .thisServer: break
-            case .etcd(let text): possible = min(possible, ClusterVersion(text) ?? cluster)
-            case nil: return
-            }
-        }
-        guard possible > cluster, possible != possibleUpgrade else { return }
-        possibleUpgrade = possible
+        guard let versions = latestVersions, let clusterVersion = versions.cluster else { return }
+        let isHoldingClusterBack =
+            versions.announced.version == clusterVersion && clusterVersion < ClusterVersion.supported.upperBound
+        guard isHoldingClusterBack, versions.downgrade == nil else { return }
+
+        guard let target = highestCommonVersion(fallback: clusterVersion) else { return }
+        guard target > clusterVersion, target != suggestedUpgrade else { return }
+        suggestedUpgrade = target
         server.log.info("only --cluster-version holds back an upgrade of the cluster") {
-            $0.text("cluster-version", cluster.short)
-            $0.text("possible-version", possible.short)
-            $0.text("advice", "To upgrade, restart each member of this server with --cluster-version=\(possible.short)")
+            $0.text("cluster-version", clusterVersion.short)
+            $0.text("possible-version", target.short)
+            $0.text("advice", "To upgrade, restart each member of this server with --cluster-version=\(target.short)")
         }
     }
 
+    /// Returns the highest version that every member's binary supports, or nil if there's a peer we haven't heard from.
+    /// An etcd peer whose version can't be parsed counts as `fallback`.
+    private func highestCommonVersion(fallback: ClusterVersion) -> ClusterVersion? {
+        var highest = ClusterVersion.supported.upperBound
+        for peer in server.member.membership.peers where peer.id != server.member.id {
+            switch server.peers.implementation(of: peer.id) {
+            case .thisServer: break
+            case .etcd(let versionText): highest = min(highest, ClusterVersion(versionText) ?? fallback)
+            case nil: return nil
+            }
+        }
+        return highest
+    }
+
+    // MARK: Incompatible peers
+
     /// Whether to ignore a message, because it could lead to entries that its sender cannot read.
     func shouldDrop(_ message: Message) -> Bool {
-        guard case .etcd(let text)? = server.peers.implementation(of: message.from), let version = ClusterVersion(text),
-            let versions = reported
-        else { return false }
-        let isReply = message.type == .appResp || message.type == .heartbeatResp
-        guard
-            versions.excludes(version)
-                || isReply && versions.hasUnreadableEntries(for: version, after: server.member.raft.log.base.index)
-        else { return false }
-        if refused.updateValue(version, forKey: message.from) != version {
+        guard case .etcd(let versionText)? = server.peers.implementation(of: message.from) else { return false }
+        guard let peerVersion = ClusterVersion(versionText), let versions = latestVersions else { return false }
+        guard risksUnreadableEntries(message, from: peerVersion, versions) else { return false }
+
+        let lastWarnedVersion = warnedPeers.updateValue(peerVersion, forKey: message.from)
+        if lastWarnedVersion != peerVersion {
             server.log.warn("sending no entries to a member, because its version of etcd would panic on them") {
                 $0.text("remote-peer-id", "\(message.from)")
-                $0.text("remote-peer-version", text)
+                $0.text("remote-peer-version", versionText)
                 $0.text("cluster-version", versions.cluster?.short ?? "not_decided")
                 $0.text(
                     "advice",
@@ -97,5 +114,17 @@ final class PeerVersions {
             }
         }
         return true
+    }
+
+    private func risksUnreadableEntries(_ message: Message, from peerVersion: ClusterVersion, _ versions: Versions)
+        -> Bool
+    {
+        // If the peer can't read the entries that this member proposes, no message is safe. We mustn't even follow it,
+        // because as our leader it would commit them.
+        if versions.excludes(peerVersion) { return true }
+
+        // Otherwise, it's enough to drop the replies that prompt a leader to send more of its Raft log.
+        guard message.type == .appResp || message.type == .heartbeatResp else { return false }
+        return versions.hasUnreadableEntries(for: peerVersion, after: server.member.raft.log.base.index)
     }
 }

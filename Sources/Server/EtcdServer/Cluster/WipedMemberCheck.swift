@@ -30,11 +30,19 @@ internal import Membership
 internal import Peers
 
 final class WipedMemberCheck {
+    private enum QueryState {
+        case idle
+        case awaitingReply
+    }
+
+    /// The revision of a keyspace that has never been written to.
+    private static let initialRevision = Revision(rawValue: 1)
+
     private unowned let server: EtcdServer
-    /// The peers that have not replied yet, and whether a request to them is in progress.
-    private var ignoredPeers: [MemberID: Bool] = [:]
+    /// The peers that haven't given a usable reply yet.
+    private var ignoredPeers: [MemberID: QueryState] = [:]
     /// The peers that we've logged a warning about.
-    private var reportedPeers: Set<MemberID> = []
+    private var warnedPeers: Set<MemberID> = []
 
     init(of server: EtcdServer) { self.server = server }
 
@@ -42,49 +50,67 @@ final class WipedMemberCheck {
 
     /// Call this once the first entries are applied, and before any message is received.
     func prepare() {
-        guard hasOnlyFirstEntries else { return }
-        ignoredPeers = Dictionary(
-            uniqueKeysWithValues: server.member.membership.peers.filter { $0.id != server.member.id }.map {
-                ($0.id, false)
-            })
+        guard hasOnlyBootstrapEntries else { return }
+        let otherMembers = server.member.membership.peers.filter { $0.id != server.member.id }
+        ignoredPeers = Dictionary(uniqueKeysWithValues: otherMembers.map { ($0.id, QueryState.idle) })
     }
 
-    /// Each member of a new cluster begins its log with one entry for each member. All later entries are from a leader.
-    private var hasOnlyFirstEntries: Bool {
+    /// Whether the Raft log has no entries from a leader yet. Bootstrapping starts it with one entry per initial
+    /// member.
+    private var hasOnlyBootstrapEntries: Bool {
         server.member.lastEntry.rawValue <= UInt64(server.member.membership.peers.count)
     }
 
-    /// The first entries write no key, so a later revision than the first comes from a snapshot.
-    private var isRestored: Bool { hasOnlyFirstEntries && server.member.revision.rawValue > 1 }
+    /// Whether this member was just restored from a backup. Bootstrap entries don't write keys, so nothing else could
+    /// have advanced the revision.
+    private var isRestored: Bool { hasOnlyBootstrapEntries && server.member.revision > Self.initialRevision }
 
     /// Asks the peers that have not replied yet, unless a request is in progress. Call this for each tick.
     func queryPeers() {
         if ignoredPeers.isEmpty { return }
-        // From now on, the peers may know this member's URLs although it has lost nothing.
-        guard hasOnlyFirstEntries else { return ignoredPeers.keys.sorted().forEach(accept) }
-        for (peer, isAsking) in ignoredPeers where !isAsking {
-            ignoredPeers[peer] = true
-            let wasConnected = server.peers.connectedSince(peer) != nil
-            let timeout = server.peers.options.connectTimeout
-            server.peers.fetch("GET", "/members", from: peer, timeout: timeout) { [unowned self] reply in
-                guard hasOnlyFirstEntries, ignoredPeers[peer] != nil else { return }
-                ignoredPeers[peer] = false
-                // It's normal for a peer to be down. But one that has connected to us should be reachable.
-                if wasConnected, case .failed(let reason, _) = reply { warn(about: peer, reason) }
-                // An etcd member that has just started can reply with an empty list.
-                guard case .reply(200, let fields, let body) = reply,
-                    let cluster = RunningCluster(
-                        members: body.view, clusterID: fields["x-etcd-cluster-id"]?.lossyText ?? ""),
-                    // At this address, a member of an older cluster may still run.
-                    cluster.id == server.member.cluster
-                else { return }
-                if let own = server.member.membership[server.member.id],
-                    let objection = cluster.objection(toReturnOf: own, isRestored: isRestored)
-                {
-                    server.shutdown.stopNow(because: objection)
-                }
-                accept(peer)
-            }
+
+        // The check ends once this member has entries from a leader. From then on, peers may know its client URLs from
+        // the current run, so their replies would prove nothing.
+        guard hasOnlyBootstrapEntries else {
+            for peer in ignoredPeers.keys.sorted() { accept(peer) }
+            return
+        }
+        for (peer, state) in ignoredPeers where state == .idle { query(peer) }
+    }
+
+    /// Requests a peer's member list. If no usable reply arrives, a later tick tries again.
+    private func query(_ peer: MemberID) {
+        ignoredPeers[peer] = .awaitingReply
+        let wasConnected = server.peers.connectedSince(peer) != nil
+        let timeout = server.peers.options.connectTimeout
+        server.peers.fetch("GET", "/members", from: peer, timeout: timeout) { [unowned self] reply in
+            guard hasOnlyBootstrapEntries, ignores(peer) else { return }
+            ignoredPeers[peer] = .idle
+
+            // It's normal for a peer to be down. But one that has connected to us should be reachable.
+            if wasConnected, case .failed(let reason, _) = reply { warn(about: peer, reason) }
+            guard let cluster = parseMemberList(reply) else { return }
+            exitIfAlreadyKnown(to: cluster)
+            accept(peer)
+        }
+    }
+
+    /// Returns the peer's view of our cluster, or nil if the reply doesn't provide one.
+    private func parseMemberList(_ reply: HTTPReply) -> RunningCluster? {
+        guard case .reply(status: 200, let headers, let body) = reply else { return nil }
+
+        // An etcd member that has only just started can reply with an empty list, which parses as nil.
+        guard let cluster = RunningCluster(headers: headers, body: body) else { return nil }
+
+        // A member of an older cluster may still be running at the peer's URL.
+        return cluster.id == server.member.cluster ? cluster : nil
+    }
+
+    /// Exits the process if the cluster has seen this member run before.
+    private func exitIfAlreadyKnown(to cluster: RunningCluster) {
+        guard let localMember = server.member.membership[server.member.id] else { return }
+        if let reason = cluster.objection(toReturnOf: localMember, isRestored: isRestored) {
+            server.shutdown.stopNow(because: reason)
         }
     }
 
@@ -94,7 +120,7 @@ final class WipedMemberCheck {
     }
 
     private func warn(about peer: MemberID, _ reason: String) {
-        guard reportedPeers.insert(peer).inserted else { return }
+        guard warnedPeers.insert(peer).inserted else { return }
         server.log.warn("ignoring a peer's Raft messages until this member can connect to it") {
             $0.text("remote-peer-id", "\(peer)")
             $0.texts("remote-peer-urls", server.member.membership[peer]?.peerURLs ?? [])
