@@ -1,25 +1,24 @@
-// Frames.swift: Raft messages as bytes on a stream.
+// Frames.swift: the wire format of the streams that carry Raft messages between members.
 //
-// Members keep two streams open in each direction, and each has its own format. The MESSAGE STREAM carries any message:
+// A stream is just bytes, so each message is wrapped in a frame that shows where it ends. There are two streams in each
+// direction, with different formats. Sizes below are in bytes, and integers are big-endian.
 //
-//     +----------------+---------+
-//     | length (8)     | Message |       all numbers in this file are big-endian
-//     +----------------+---------+
+// The message stream can carry any message. Its keepalive is a Raft heartbeat with no sender or receiver.
 //
-// The APPEND STREAM (`msgapp` in etcd) carries only entries for the log. A leader that replicates steadily sends them
-// in order, so each message begins where the one before ended. Such a message needs no header of its own:
+//     length (8) | Message
 //
-//     00                                                       heartbeat: the connection still works
-//     01 | n (8) | n times: length (8), Entry | commit (8)     entries that follow the last one sent
-//     02 | length (8) | Message                                any other append
+// The append stream (`msgapp` in etcd) only carries appends, which replicate log entries. In steady state, each append
+// starts where the previous one ended. Both ends track that position (`LastEntry`), so such an append can leave out
+// everything but its entries and the commit index. The first byte gives the frame's type:
 //
-// Both ends therefore keep the position of the last entry (`LastEntry`), and frame 01 means: append these entries after
-// that one. The message stream has a heartbeat as well: a Raft heartbeat without sender and receiver.
+//     00                                                       heartbeat: keeps an idle connection alive
+//     01 | n (8) | n times: length (8), Entry | commit (8)     continuation: entries that follow the last one sent
+//     02 | length (8) | Message                                full message: any other append
 //
-// RULES    Peers-F1  Writer and reader update the position of the last entry in the same way, by each frame.
-//          Peers-F2  A message or an entry larger than `byteLimit` is an error, as is an entry that begins more than
-//              `byteLimit` bytes after the start of its frame, and a frame 01 before the first frame 02.
-// COST     Writing copies each entry once. Reading allocates one block for each frame, which the entries share.
+// RULES    Peers-F1  The writer and the reader update `LastEntry` in the same way after each frame.
+//          Peers-F2  It's an error if a message or entry is larger than `byteLimit`, if an entry starts more than
+//              `byteLimit` bytes into its frame, or if a continuation arrives before the first full message.
+// COST     Writing copies each entry once. Reading allocates one block per frame, which its entries share.
 // SHOWN BY  FrameTests
 // READ NEXT  Peer.swift
 
@@ -31,12 +30,12 @@ internal import Work
 
 /// The two streams on which a member sends messages to another one.
 package enum StreamKind: CaseIterable, Sendable {
-    /// For all messages.
+    /// Can carry any message except a snapshot.
     case messages
-    /// For entries.
+    /// Only carries appends.
     case appends
 
-    /// The name in the path of the request that opens the stream.
+    /// The stream's name in the URL path that opens it.
     package var name: String {
         switch self {
         case .messages: "message"
@@ -45,7 +44,7 @@ package enum StreamKind: CaseIterable, Sendable {
     }
 }
 
-/// Bytes that are not a valid frame.
+/// Thrown when a stream contains a malformed frame.
 package struct FrameError: Error, Hashable, Sendable, CustomStringConvertible {
     package let description: String
 
@@ -67,21 +66,21 @@ enum FrameFieldSize {
     static let commitIndex = 8
 }
 
-/// The last entry on an append stream.
+/// The index of the last entry sent on an append stream, and the term of the leader that sent it.
 ///
-/// A frame 01 has no field for the term of this entry, which must be the leader's own. That is why the first append of
-/// a term is a frame 02:
+/// A continuation has no term fields, so it can only follow an entry from the leader's own term. That's why the first
+/// append of a term is always a full message:
 ///
-///     leader sends                                 frame     both ends keep
-///     entry 22 after entry 21 of an earlier term   02        term 3, index 22
-///     nothing new, commit 22                       01        term 3, index 22
-///     entries 23 and 24 after entry 22             01        term 3, index 24
-///     entry 22 again, because it was lost          02        term 3, index 22
+///     the leader sends                             frame           both ends remember
+///     entry 22 after entry 21 of an earlier term   full message    term 3, index 22
+///     nothing new, commit 22                       continuation    term 3, index 22
+///     entries 23 and 24 after entry 22             continuation    term 3, index 24
+///     entry 22 again, because it was lost          full message    term 3, index 22
 private struct LastEntry {
     var term = Term.zero
     var index = LogIndex.zero
 
-    /// Whether the entries of `message` follow this one, so that a frame 01 can represent the message.
+    /// Whether `message` starts right after this entry, in the same term, and so can be sent as a continuation.
     func precedes(_ message: Message) -> Bool {
         message.index == index && message.logTerm == term && message.logTerm == message.term
     }
@@ -93,7 +92,7 @@ private struct LastEntry {
     }
 }
 
-/// Writes the frames of one stream.
+/// Encodes the messages of one stream as frames.
 package struct FrameWriter {
     package let kind: StreamKind
     private var lastEntry = LastEntry()
@@ -102,6 +101,7 @@ package struct FrameWriter {
 
     package init(_ kind: StreamKind) { self.kind = kind }
 
+    /// Appends a frame for `message` to `output`, in the most compact form that the stream allows.
     package mutating func write(_ message: Message, into output: inout ByteBuffer) {
         count += 1
         if kind == .messages {
@@ -119,7 +119,7 @@ package struct FrameWriter {
         output.append(FrameType.continuation)
         output.append(bigEndian: UInt64(message.entries.count))
 
-        // Elements of a span are used in place. Those of an array would be copied, with all their references.
+        // A span lets us encode each entry in place. Indexing the array would copy the entry and retain its references.
         let entries = message.entries.span
         for offset in entries.indices { Self.writeLengthPrefixed(entries[offset], into: &output) }
         output.append(bigEndian: message.commit.rawValue)
@@ -143,14 +143,16 @@ package struct FrameWriter {
     }
 }
 
-/// Finds the end of a frame that arrives in parts. Each frame consists of a head, blocks with a length in front, and a
-/// tail:
+/// Finds the end of a frame without decoding it. The scanner remembers its progress, so a frame that arrives in many
+/// chunks is still only scanned once.
 ///
-///     frame                  head    blocks             tail
-///     of a message stream    -       the message        -
-///     00                     1       -                  -
-///     01                     1 + 8   each entry         8, the commit index
-///     02                     1       the message        -
+/// It treats every frame as a header, some length-prefixed blocks and a trailer:
+///
+///     frame                    header              blocks          trailer
+///     on the message stream    -                   the message     -
+///     heartbeat                type                -               -
+///     continuation             type, entry count   one per entry   commit index
+///     full message             type                the message     -
 private struct FrameScanner {
     private var hasHeader = false
     /// The combined size of the header and the blocks whose lengths we've read.
@@ -158,8 +160,8 @@ private struct FrameScanner {
     private var remainingBlocks: UInt64 = 0
     private var trailerBytes = 0
 
-    /// Returns the length of the frame at the start of `bytes`, or nil if it is not complete. Then call this again with
-    /// the same bytes and more.
+    /// Returns the length of the frame at the start of `bytes`, or nil if it's incomplete. In that case, call this
+    /// again from the same starting point once more bytes have arrived.
     mutating func length(ofFrameIn bytes: ByteView, _ kind: StreamKind) throws(FrameError) -> Int? {
         if !hasHeader { try scanHeader(bytes, kind) }
 
@@ -200,10 +202,11 @@ private struct FrameScanner {
     }
 }
 
-/// Reads the frames of one stream. The bytes arrive in parts that have nothing to do with frames, so the reader
-/// collects an incomplete frame. It examines the length of each entry once.
+/// Decodes the frames of one stream. The network can split a frame anywhere, so the reader buffers an incomplete one
+/// until the rest arrives.
 package struct FrameReader: ~Copyable {
-    /// As in etcd. An entry can be as large as the largest request that the operator allows.
+    /// The maximum size of a message or entry, as in etcd. It's generous because an entry can be as large as the
+    /// largest request that the operator allows.
     package static let byteLimit = 512 * 1024 * 1024
     /// The size in bytes that the buffer shrinks back to after a large frame.
     private static let retainedCapacity = threshold(64 << 10, atLeast: 0)
@@ -215,9 +218,10 @@ package struct FrameReader: ~Copyable {
     /// The start of a frame whose end hasn't arrived yet.
     private var partialFrame = ByteBuffer()
     private var scanner = FrameScanner()
+    /// The number of messages decoded, not counting heartbeats.
     private var count: UInt64 = 0
 
-    /// A frame 01 does not contain the sender and the receiver, so the reader adds them to the message.
+    /// Continuations leave out the sender and receiver, so the reader fills them in from these arguments.
     package init(_ kind: StreamKind, from sender: MemberID, to receiver: MemberID) {
         self.kind = kind
         self.sender = sender
@@ -242,7 +246,8 @@ package struct FrameReader: ~Copyable {
         }
     }
 
-    /// Returns the length of all complete frames.
+    /// Delivers the messages in all the complete frames at the start of `bytes`, and returns how many bytes they took
+    /// up.
     private mutating func readFrames(
         _ bytes: ByteView, _ receive: (Message, UInt64) -> Void
     ) throws(FrameError) -> Int {
@@ -268,7 +273,7 @@ package struct FrameReader: ~Copyable {
         return position
     }
 
-    /// Returns nil for a heartbeat.
+    /// Decodes one complete frame. Returns nil for a stream heartbeat, which isn't meant for Raft.
     private mutating func decode(_ frame: ByteSlice) throws(WireError) -> Message? {
         if kind == .messages {
             let message = try Message(decoding: frame.dropFirst(FrameFieldSize.length))

@@ -1,4 +1,7 @@
-// Peer.swift: one other member, and the channels to it.
+// Peer.swift: manages the connections to one other member, and picks a channel for each outgoing message.
+//
+// The transport (Peers.swift) has one `Peer` for each other member. A message takes the first channel that can carry
+// it:
 //
 //                          +-- StreamWriter (appends)     when the peer has opened this stream
 //     Peer.send(message) --+-- StreamWriter (messages)    when the peer has opened this stream
@@ -11,13 +14,13 @@
 // (Member/Writes/ProposalBatches.swift). Heartbeats, votes and responses go ahead of them. Appends that are still
 // waiting when their term ends are discarded.
 //
-// A member can have several URLs. All channels use the same one until it fails, then they use the next.
+// A peer can have several URLs. All channels use the same one until it fails, and then move on to the next.
 //
-// CONNECTED means that at least one stream is open in either direction. When a peer's machine loses power, no
-// connection is closed. The streams on which this member receives end after five seconds without heartbeats, and then
-// this member closes those on which it sends, too. If the peer still runs, it opens new ones.
+// A peer counts as connected while at least one stream is open in either direction. If its machine loses power, nothing
+// closes those streams. The incoming ones time out after five seconds without a heartbeat, and we then close the
+// outgoing ones too. If the peer is still running, it'll open new ones.
 //
-// READ NEXT  StreamReader.swift
+// READ NEXT  PeerAddress.swift
 
 import Bytes
 internal import EventLoop
@@ -26,9 +29,9 @@ internal import Identifiers
 internal import RaftMessages
 internal import Trace
 
-/// What was exchanged with a peer since it was added.
+/// Traffic statistics for one peer, counted since it was added.
 package struct PeerCounters: Hashable, Sendable {
-    /// Bytes of messages and snapshots, without HTTP and TLS.
+    /// Bytes of messages and snapshots, not counting HTTP and TLS overhead.
     package internal(set) var sentBytes: UInt64 = 0
     package internal(set) var receivedBytes: UInt64 = 0
     /// Messages that were dropped or not accepted.
@@ -37,7 +40,7 @@ package struct PeerCounters: Hashable, Sendable {
     package internal(set) var receiveFailures: UInt64 = 0
     /// How often the last open stream was lost.
     package internal(set) var disconnections: UInt64 = 0
-    /// The latest measurement, in nanoseconds. Nil if the peer did not respond.
+    /// The latest round-trip time in nanoseconds. Nil before the first probe, or if the latest one failed.
     package internal(set) var roundTrip: UInt64?
 }
 
@@ -57,12 +60,13 @@ final class Peer {
     private static let redialsBeforeFallback: UInt64 = 10
 
     let id: MemberID
-    /// Whether it is reached with POST requests only.
+    /// Whether the peer is a remote, which has no streams and is only reached by POST (see `Peers.addRemote`).
     let isRemote: Bool
     unowned let transport: Peers
     private var addresses: [PeerAddress] = []
     /// Which of `addresses` is in use.
     private var addressIndex = 0
+    /// The incoming streams, which we open.
     private var readers: [StreamReader] = []
     /// The outgoing streams. Each is nil unless the peer has opened it.
     private var appendStream: StreamWriter?
@@ -73,16 +77,17 @@ final class Peer {
     private var waitingAppends: [WaitingAppend] = []
     /// When we stop waiting for the peer to reopen a broken append stream, on the event loop's clock.
     private var appendStreamExpectedUntil: UInt64 = 0
-    /// Whether the owner has found the channel for proposals congested, and needs to hear when that ends.
+    /// Whether `checkCongestion` last returned true, in which case we owe the delegate a `drained` report.
     private var isDrainAwaited = false
     /// The snapshot transfer in progress, if any.
     private var snapshotSender: SnapshotSender?
     private var isStopped = false
     /// The failure reasons we've reported since the peer last connected.
     private var reportedFailures: Set<String> = []
+    /// When the peer connected, on the event loop's clock. Nil while no stream is open.
     private(set) var connectedSince: UInt64?
     var counters = PeerCounters()
-    /// According to its last request, or the last stream that it has accepted.
+    /// Which server the peer runs, according to its latest Raft request or stream response. Nil until we've seen one.
     var implementation: PeerImplementation?
 
     init(_ id: MemberID, at urls: [String], isRemote: Bool, of transport: Peers) {
@@ -96,6 +101,7 @@ final class Peer {
         for reader in readers { reader.dial() }
     }
 
+    /// Closes all connections to the peer for good, and fails any snapshot transfer in progress.
     func stop() {
         isStopped = true
         for reader in readers { reader.stop() }
@@ -114,7 +120,7 @@ final class Peer {
     /// The URL to use now. Nil if none can be used.
     var address: PeerAddress? { addresses.isEmpty ? nil : addresses[addressIndex % addresses.count] }
 
-    /// Open streams stay open.
+    /// Replaces the peer's URLs. Streams that are already open aren't affected.
     func updateURLs(to urls: [String]) {
         // Keep the connection pools of unchanged URLs, and close the others.
         let oldAddresses = addresses
@@ -148,7 +154,7 @@ final class Peer {
 
     // MARK: Messages to the peer
 
-    /// Returns nil if the message has to wait, or was dropped.
+    /// Sends a message and returns its trace name. Returns nil if the message has to wait or was dropped.
     func send(_ message: Message, reportedBy event: EventSequence) -> MessageName? {
         // Only appends ever wait here. Once one is waiting, later ones queue behind it so that they stay in order.
         let mustWait = message.type == .app && (!waitingAppends.isEmpty || mustAppendsWait)
@@ -163,6 +169,7 @@ final class Peer {
         return nil
     }
 
+    /// Drops waiting appends and cancels the snapshot transfer, if they're from a term before `term`.
     func discardReplication(before term: Term) {
         waitingAppends.removeAll { $0.message.term < term }
         if let snapshotSender, snapshotSender.term < term { snapshotSender.cancel() }
@@ -187,7 +194,8 @@ final class Peer {
         return isDrainAwaited
     }
 
-    /// Continues sending after a channel has made progress.
+    /// Sends as many waiting appends as possible, and reports `drained` if it's due. A channel calls this when its
+    /// backlog shrinks.
     func resumeSending() {
         while !waitingAppends.isEmpty, !mustAppendsWait {
             let append = waitingAppends.removeFirst()
@@ -196,6 +204,7 @@ final class Peer {
         if isDrainAwaited, !checkCongestion() { transport.report(.drained(id)) }
     }
 
+    /// Hands a message to the best available channel. Returns nil if the channel dropped it.
     private func write(_ message: Message) -> MessageName? {
         let name =
             if message.type == .app, let writer = appendStream {
@@ -209,7 +218,8 @@ final class Peer {
         return name
     }
 
-    /// Returns nil if an earlier snapshot is still being sent.
+    /// Starts a snapshot transfer, which supersedes any waiting appends. Returns nil if another transfer is in progress
+    /// or the peer has no usable URL.
     func sendSnapshot(_ message: Message, from source: any SnapshotSource) -> MessageName? {
         guard snapshotSender == nil, let address else { return nil }
         let sender = SnapshotSender(message, source, to: self, at: address)
@@ -225,7 +235,8 @@ final class Peer {
         if !isDelivered { reportLostMessages() }
     }
 
-    /// Messages were accepted by a channel but probably did not arrive.
+    /// Records that a channel accepted messages but probably didn't deliver them, and tells Raft if appends may be
+    /// among them.
     func reportLostMessages() {
         guard !isStopped else { return }
         counters.sendFailures += 1
@@ -243,8 +254,7 @@ final class Peer {
 
     // MARK: Streams
 
-    /// Uses a stream that the peer has opened. It replaces an older one, whose connection may be broken without our
-    /// knowledge.
+    /// Starts using an outgoing stream that the peer has just opened.
     func attach(_ writer: StreamWriter) {
         // If we still have a stream of this kind, its connection may have broken without us noticing.
         if let oldWriter = replaceStream(writer.kind, with: nil) {
@@ -255,6 +265,7 @@ final class Peer {
         updateConnectionState()
     }
 
+    /// Stops using an outgoing stream whose connection has closed. Does nothing if it has already been replaced.
     func detach(_ writer: StreamWriter) {
         guard writer === appendStream || writer === messageStream else { return }
         if writer === appendStream {
@@ -266,11 +277,13 @@ final class Peer {
         updateConnectionState()
     }
 
-    /// A stream from the peer has ended because nothing arrived. If no other one is open, its machine may be off.
+    /// Handles a timeout on an incoming stream. The peer's machine may have died, leaving our other connections to it
+    /// dead but open.
     func handleReadTimeout() {
         snapshotSender?.shortenTimeout()
         address?.client.closeIdleConnections()
 
+        // Once no incoming stream is left, give up on the outgoing ones too.
         guard !readers.contains(where: \.isOpen) else { return }
         for writer in [appendStream, messageStream].compactMap({ $0 }) {
             writer.stop()
@@ -293,6 +306,7 @@ final class Peer {
         return oldWriter
     }
 
+    /// The number of open streams in both directions, from 0 to 4.
     var openStreamCount: Int {
         var count = readers.count { $0.isOpen }
         if appendStream != nil { count += 1 }
@@ -300,7 +314,7 @@ final class Peer {
         return count
     }
 
-    /// Called after each change of the streams.
+    /// Tells the delegate if the peer has just connected or disconnected. Call it whenever a stream opens or closes.
     func updateConnectionState() {
         let wasConnected = connectedSince != nil
         let isConnected = openStreamCount > 0
@@ -319,6 +333,7 @@ final class Peer {
 
     // MARK: Measurements
 
+    /// Measures the round-trip time to the peer. A failed probe also suggests that a snapshot transfer won't finish.
     func probe() {
         let startedAt = EventLoop.preciseNow
         transport.fetch("GET", "/raft/probing", from: id, timeout: transport.options.probeInterval) {

@@ -1,16 +1,17 @@
 // PeerCall.swift: requests on the peer port that are not Raft messages.
 //
-// Starting members and leaders ask others about the cluster, and members forward some requests to the leader. `fetch`
-// sends such requests. The receiving side of this module only recognizes them. Its owner responds:
+// Some things bypass Raft: members query each other about the cluster, and followers forward requests that only the
+// leader can answer. `fetch` sends these requests. On the receiving side, `serveCall` parses each one into a `PeerCall`
+// and leaves the response to the transport's delegate.
 //
-//     GET  /members                 joining member: the members of the cluster
-//     GET  /version                 leader, every 4 s: finds the version that the whole cluster can use
-//     GET  /raft/probing            every member, every 4 s: measures the time of a round trip (any method)
-//     GET  /downgrade/enabled       joining member: whether a downgrade is in progress
-//     GET  /members/hashkv          corruption check: {"revision":5}
-//     POST /members/promote/<ID>    promote a learner; only the leader knows whether it is ready
-//     POST /leases                  renew a lease; only the leader counts its time
-//     POST /leases/internal         the remaining time of a lease
+//     GET  /members                 A starting member asks for the member list.
+//     GET  /version                 The leader asks every 4 s, to find a version that the whole cluster supports.
+//     GET  /raft/probing            Every member measures the round-trip time every 4 s. Any method is accepted.
+//     GET  /downgrade/enabled       A joining member asks whether a downgrade is in progress.
+//     GET  /members/hashkv          A corruption check asks for the keyspace hash at a revision.
+//     POST /members/promote/<ID>    Promotes a learner. Only the leader knows whether it has caught up.
+//     POST /leases                  Renews a lease. Only the leader tracks lease expiry.
+//     POST /leases/internal         Asks for a lease's remaining time to live.
 //
 // SHOWN BY  CheckTests, test_etcdctl_advice.py
 
@@ -20,12 +21,13 @@ package import HTTP
 internal import HTTP2Session
 package import Identifiers
 
+/// A parsed request for one of the endpoints listed above.
 package enum PeerCall: Hashable, Sendable {
     case members
     case version
     case probing
     case isDowngradeEnabled
-    /// The body is JSON.
+    /// The body is JSON, such as `{"revision":5}`.
     case hashKV(ByteSlice)
     case promote(MemberID)
     /// The body is a `LeaseKeepAliveRequest`.
@@ -41,7 +43,8 @@ extension Peers {
     /// gRPC's Unimplemented code. It's what a gRPC client would turn a 404 into, and clients don't retry it.
     private static let grpcUnimplemented = "12"
 
-    /// Sends such a request to a peer. Calls `done` once, on the loop.
+    /// Sends an HTTP request to a known peer, and calls `done` exactly once on the event loop. `fields` are extra
+    /// headers, `mayRepeat` says whether the request is safe to retry, and `timeout` is in nanoseconds.
     package func fetch(
         _ method: String, _ target: String, from member: MemberID, fields: [(String, String)] = [],
         body: ByteSlice? = nil, mayRepeat: Bool = true, timeout: UInt64 = 5_000_000_000,
@@ -54,7 +57,8 @@ extension Peers {
         }
     }
 
-    /// The same for a URL whose member is not known yet.
+    /// Sends an HTTP request to a peer URL on a temporary connection. This works at startup, before any peers have been
+    /// added.
     package func fetch(
         _ method: String, _ target: String, at url: String, body: ByteSlice? = nil, timeout: UInt64,
         done: @escaping (HTTPReply) -> Void
@@ -77,6 +81,7 @@ extension Peers {
 
     // MARK: Serving calls
 
+    /// Routes a request to the delegate, or rejects it if its path or method is wrong.
     func serveCall(_ exchange: HTTPExchange, _ path: String) {
         switch path {
         case "/raft/probing":
@@ -133,6 +138,7 @@ extension Peers {
             "this is the peer port, which serves only other members. Clients need an endpoint from "
             + "--listen-client-urls, usually with port 2379"
 
+        // gRPC reports errors in the headers of a successful HTTP response.
         if exchange.head.text("content-type")?.hasPrefix("application/grpc") == true {
             let headers = [
                 ("content-type", "application/grpc"), ("grpc-status", Self.grpcUnimplemented), ("grpc-message", advice),

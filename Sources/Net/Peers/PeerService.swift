@@ -1,24 +1,25 @@
-// PeerService.swift: responds to the requests of other members.
+// PeerService.swift: validates and routes the HTTP requests that arrive on the peer port.
 //
-// The peer port serves these paths:
+// This is the server side of the peer transport (Peers.swift). It handles these paths:
 //
-//     GET  /raft/stream/message/<ID>, /raft/stream/msgapp/<ID>     StreamWriter
-//     POST /raft                                                   one message
-//     POST /raft/snapshot                                          SnapshotReceiver
-//     all others                                                   the owner, as a PeerCall
+//     GET  /raft/stream/message/<ID>, /raft/stream/msgapp/<ID>     opens a stream to the sender (StreamWriter.swift)
+//     POST /raft                                                   delivers one Raft message
+//     POST /raft/snapshot                                          delivers a snapshot (SnapshotReceiver.swift)
+//     anything else                                                isn't Raft traffic (PeerCall.swift)
 //
-// Before a request is accepted, it is checked. The order of the checks, the status codes and the texts are those of
-// etcd, because its members log them and act on some of them:
+// Raft trusts the messages it's given, so we first check for misconfigured and removed senders. The order of the
+// checks, the status codes and the error texts all match etcd's, because etcd members log them and act on some of them.
+// A stream request can fail in these ways, of which the first two apply unchanged to a POST:
 //
-//     412  incompatible version          one of the two members is too old for the other
-//     412  cluster ID mismatch           the member belongs to another cluster: it was started with wrong URLs
-//     404  invalid path, invalid from    no such stream; no member ID
-//     410  removed member                it was removed from the cluster and stops when it reads this
-//     404  error sender not found        this member has not applied the change that adds the sender
-//     412  to field mismatch             the URL belongs to another member than the sender believes
+//     412  incompatible version          One of the two members is too old for the other.
+//     412  cluster ID mismatch           The sender belongs to another cluster, and was given the wrong URLs.
+//     404  invalid path, invalid from    The path has an unknown stream name or a malformed member ID.
+//     410  removed member                The sender has been removed from the cluster, and stops when it sees this.
+//     404  error sender not found        We haven't applied the membership change that adds the sender yet.
+//     412  to field mismatch             The sender expected a different member at this URL.
 //
 // SHOWN BY  CheckTests, RealMemberTests
-// READ NEXT  PeerCall.swift
+// READ NEXT  PeerRejection.swift
 
 internal import Bytes
 package import HTTP
@@ -31,6 +32,7 @@ internal import Trace
 extension Peers: HTTPService {
     private static let streamPathPrefix = "/raft/stream/"
 
+    /// Handles a request as soon as its headers have arrived.
     package func serve(_ exchange: HTTPExchange) {
         // The delegate is set once the member has started. Until then, we have no IDs to check a request against.
         if delegate == nil { return exchange.fail(PeerStatus.serviceUnavailable, "this member is not ready") }
@@ -50,6 +52,7 @@ extension Peers: HTTPService {
         }
     }
 
+    /// The response header that tells the sender which cluster it has reached.
     var clusterIDHeader: (String, String) { ("x-etcd-cluster-id", "\(identity.cluster)") }
 
     // MARK: The sender
@@ -118,7 +121,7 @@ extension Peers: HTTPService {
         return nil
     }
 
-    // MARK: Streams
+    // MARK: Posted messages and snapshots
 
     /// Checks a POST's method and headers, and records what they say about its sender. Returns false if it has rejected
     /// the request.
@@ -134,13 +137,14 @@ extension Peers: HTTPService {
         }
         return true
     }
-    // MARK: Messages with POST requests
 
     private func receiveSnapshot(_ exchange: HTTPExchange) {
+        // Turn on backpressure, so the database arrives no faster than we can write it to disk.
         exchange.holdsBody = true
         exchange.receiver = SnapshotReceiver(for: self)
     }
 
+    /// Waits for the whole request body, then decodes it as a Raft message and delivers it.
     private func receiveMessage(_ exchange: HTTPExchange) {
         exchange.receiver = BodyCollector(upTo: FrameReader.byteLimit) { [weak self] body in
             guard let self else { return exchange.reset(.cancel) }
@@ -164,6 +168,7 @@ extension Peers: HTTPService {
 
     /// Checks a posted message's sender and recipient. Returns nil if both are acceptable.
     func validate(_ message: Message) -> PeerRejection? {
+        // Like etcd, we accept message types that are only used inside a member, and then ignore them (`receive`).
         if message.isLocal { return nil }
         if isRemoved(message.from) {
             return PeerRejection(status: PeerStatus.internalServerError, reason: "error processing raft message")
@@ -176,7 +181,7 @@ extension Peers: HTTPService {
 }
 
 extension MessageName {
-    /// The name of a message in a POST request. Nil if an etcd member sent it.
+    /// Reads a posted message's trace name from the request headers. Returns nil if there isn't one, as with etcd.
     init?(in head: HeaderList) {
         guard let connection = ConnectionID(in: head), let position = head["x-trace-position"]?.decimal else {
             return nil
@@ -186,8 +191,8 @@ extension MessageName {
 }
 
 extension HTTPLimits {
-    /// For the port that serves other members. There is no gRPC, and a member that reads nothing for 5 seconds is
-    /// disconnected, so that its streams can be opened again.
+    /// The limits for the peer port. It doesn't serve gRPC, so it has no ping policy. A peer that reads nothing for 5
+    /// seconds is disconnected, so that its streams can be reopened.
     package static var peers: HTTPLimits {
         var limits = HTTPLimits()
         limits.pings = nil

@@ -44,18 +44,19 @@ internal import Work
 
 /// Handles what arrives from peers, and makes the decisions that need more knowledge than the transport has.
 package protocol PeersDelegate: AnyObject {
-    /// A message for this member. `name` identifies it in traces. It is nil if an etcd member has sent the message
-    /// with a POST request.
+    /// Delivers a Raft message to this member. `name` identifies it in traces, and is nil if an etcd member sent the
+    /// message by POST.
     func peers(_ peers: Peers, received message: Message, as name: MessageName?)
     /// Reports something that matters to Raft, the server's logs or the metrics. Called at the end of a turn.
     func peers(_ peers: Peers, reports report: PeerReport)
-    /// A peer begins to send the database that belongs to `message`, whose type is `snap`. Return where to store it, or
-    /// nil to reject it. After the database is stored, `message` is received like any other.
+    /// Called when a peer starts sending the database for the snapshot in `message`. Return a sink to store it in, or
+    /// nil to reject it. Once the database is stored, `message` is delivered like any other.
     func peers(_ peers: Peers, willReceiveSnapshot message: Message) -> (any SnapshotSink)?
-    /// Another member or a tool has sent a request that contains no Raft message. Respond to it now or later.
+    /// Delivers a request that isn't a Raft message. The delegate can respond on `exchange` now or later.
     func peers(_ peers: Peers, received call: PeerCall, on exchange: HTTPExchange)
 }
 
+/// A transport event that the delegate needs to know about.
 package enum PeerReport: Hashable, Sendable {
     /// The first stream to or from this peer was opened.
     case connected(MemberID)
@@ -65,55 +66,56 @@ package enum PeerReport: Hashable, Sendable {
     case unreachable(MemberID)
     /// The congestion that `checkCongestion` found has ended.
     case drained(MemberID)
-    /// The snapshot for this peer was stored there, or not.
+    /// A snapshot transfer has ended. `isDelivered` is true if the peer acknowledged storing it.
     case snapshotSent(to: MemberID, isDelivered: Bool)
     /// Another member says that this member was removed from the cluster. It can never return.
     case wasRemoved
     /// The peer belongs to a different cluster, so one side rejected the other's request. Reported once per cluster.
     case inOtherCluster(MemberID, ClusterID)
-    /// Why a peer cannot be reached, for the log. Each reason is reported at most once until the peer is connected
-    /// again.
+    /// The peer can't be reached. The reason is meant for the server's logs, and isn't repeated until the peer has
+    /// reconnected.
     case failing(MemberID, because: String)
 }
 
-/// The connections of this member to all others. Belongs to one event loop.
+/// The peer transport, which manages this member's connections to all the others. Use it only on its event loop.
 ///
-/// In traces, the sender and the receiver of a message both record it. They identify it by the number of its connection
-/// and its position there (`MessageName`), so that the two events can be matched. The member that opens the connection
-/// chooses the number and sends it in a header field, which etcd ignores.
+/// When tracing is on, both the sender and the receiver record each message. So that the two events can be matched,
+/// they identify it by a connection ID and its position on that connection (`MessageName`). The member that opens the
+/// connection picks the ID and sends it in an HTTP header, which etcd ignores.
 package final class Peers {
-    /// All times are in nanoseconds.
+    /// Timeouts and buffer limits. All times are in nanoseconds.
     package struct Options: Sendable {
         /// The time between two attempts to open a stream.
         package var redialInterval: UInt64 = 100_000_000
-        /// For connecting, including the TLS handshake. etcd uses one second more than the election timeout.
+        /// The timeout for connecting, including the TLS handshake. etcd uses the election timeout plus one second.
         package var connectTimeout: UInt64 = 2_000_000_000
-        /// A stream is closed if nothing has arrived for this time.
+        /// An incoming stream is closed if nothing arrives on it for this long.
         package var readTimeout: UInt64 = 5_000_000_000
-        /// How often a heartbeat is sent on each stream. The other end closes the stream after three missing ones.
+        /// How often each stream carries a keepalive heartbeat, which is separate from Raft's heartbeats. The receiver
+        /// times out after missing three.
         package var heartbeatInterval: UInt64 = 5_000_000_000 / 3
         /// How often the round-trip time is measured.
         package var probeInterval: UInt64 = 4_000_000_000
-        /// For a message that is sent with a POST request.
+        /// The timeout for sending one message by POST.
         package var postTimeout: UInt64 = 10_000_000_000
-        /// How long the transfer of a snapshot may stall. After the last byte, the receiver gets five times as long to
-        /// fsync the whole database.
+        /// How long a snapshot transfer may stall. After the last byte, the receiver gets five times as long to fsync
+        /// the whole database.
         package var snapshotTimeout: UInt64 = 60_000_000_000
-        /// A channel is congested while it has this many unsent bytes.
+        /// A stream or pipeline is congested while it has at least this many unsent bytes.
         package var congestionThresholdBytes = threshold(Socket.flushBytes, atLeast: 1)
         /// A stream drops messages while it has this many unsent bytes. This is a last resort for the message types
         /// that bypass backpressure.
         package var maxQueuedBytes = threshold(32 << 20, atLeast: 1000)
-        /// How many messages wait for a POST request.
+        /// How many messages can be queued in a peer's pipeline before it drops new ones.
         package var maxQueuedPosts = threshold(64, atLeast: 2)
-        /// How many POST requests are in progress at the same time.
+        /// How many POST requests a peer's pipeline can have in flight.
         package var maxConcurrentPosts = 4
         /// How many idle connections to each peer are kept for reuse.
         package var maxIdleConnections = 8
-        /// The address from which this member connects to others. Nil lets the system choose.
+        /// The source address for outgoing connections. Nil lets the operating system choose.
         package var localAddress: SocketAddress?
 
-        /// etcd's values.
+        /// Creates the default options, which follow etcd's.
         package init() {}
     }
 
@@ -124,7 +126,7 @@ package final class Peers {
     private static let removalGracePeriod: UInt64 = 1_000_000_000
     private static let nanosecondsPerMillisecond: UInt64 = 1_000_000
 
-    /// What this member says about itself. Change the URLs here when the cluster does.
+    /// How this member identifies itself to its peers. The owner keeps it up to date.
     package var identity: PeerIdentity
     package let options: Options
     package let loop: EventLoop
@@ -132,9 +134,9 @@ package final class Peers {
     package weak var delegate: (any PeersDelegate)?
     /// The network faults that clients have injected. Nil unless the operator has enabled fault injection.
     package var faults: Faults?
-    /// Receives the time until a member responded, in nanoseconds, and its reply, every few seconds.
+    /// Called after each successful probe, with the peer, the round-trip time in nanoseconds and the response body.
     package var reportRoundTrip: ((MemberID, UInt64, ByteSlice) -> Void)?
-    /// Receives the name of a message that had to wait, when it's finally sent, and the event that was passed to `send`.
+    /// Called when a delayed message is finally sent, with its trace name and the event that was passed to `send`.
     package var reportDeferredSend: ((MessageName, EventSequence) -> Void)?
     private var peers: [MemberID: Peer] = [:]
     private var removed: Set<MemberID> = []
@@ -142,6 +144,7 @@ package final class Peers {
     private var leavingPeers: [MemberID: Peer] = [:]
     /// The IDs of other clusters that we've already reported a mismatch with.
     private var reportedClusters: Set<ClusterID> = []
+    /// Reports waiting for the end of the turn.
     private var reports: [PeerReport] = []
     /// Whether `finishTurn` will be called at the end of this turn.
     private var isRegisteredForEndOfTurn = false
@@ -173,11 +176,11 @@ package final class Peers {
 
     subscript(_ member: MemberID) -> Peer? { peers[member] }
 
-    /// Nil until the peer has opened a stream or posted a message.
+    /// Returns which server a peer runs, or nil if we haven't had a stream or a posted message to learn that from.
     package func implementation(of member: MemberID) -> PeerImplementation? { peers[member]?.implementation }
 
-    /// Adds a member of the cluster and begins to open streams to it. If it is known already, only its URLs change.
-    /// Ignores this member itself and members that were removed.
+    /// Adds a cluster member and starts opening streams to it. If it has already been added, this only updates its
+    /// URLs. Does nothing for the local member or a removed one.
     ///
     /// Because the receiver opens the streams, a member that has just started asks for messages itself, as soon as it
     /// can process them. Until its streams exist, the others send it single messages with POST requests.
@@ -192,11 +195,11 @@ package final class Peers {
         peers[member] = peer
     }
 
-    /// Adds a member that is reached with POST requests only, unless it is known already.
+    /// Adds a remote, which is etcd's term for a peer that we only reach by POST. Does nothing if the member is already
+    /// known.
     ///
-    /// A joining member is not known to the others until they have applied the change that adds it, and they reject its
-    /// streams. During that time, both sides use POST requests. The others call the joining member a REMOTE, as in
-    /// etcd: a peer to which they open no streams.
+    /// Members reject each other's streams until they've applied the membership change that introduces them. Remotes
+    /// let a joining member and the rest of the cluster exchange messages in the meantime.
     package func addRemote(_ member: MemberID, at urls: [String]) {
         let isUnknown = peers[member] == nil && !removed.contains(member) && member != identity.member
         guard isUnknown, peers.count < Self.peerLimit else { return }
@@ -225,12 +228,13 @@ package final class Peers {
 
     // MARK: Messages
 
-    /// Sends a message, but not a snapshot. Returns its name, or nil if it has to wait or was dropped.
+    /// Sends any message other than a snapshot. `event` is the trace event that Raft emitted for it. Returns the
+    /// message's trace name, or nil if it was delayed or dropped.
     ///
-    /// A message takes the first way that is available:
+    /// The message uses the first available channel:
     ///
-    ///     entries (`app`: AppendEntries in the Raft paper)      stream for entries, stream for messages, POST
-    ///     all others                                            stream for messages, POST
+    ///     appends (`app`, AppendEntries in the Raft paper)     append stream, message stream, pipeline
+    ///     everything else                                      message stream, pipeline
     @discardableResult
     package func send(_ message: Message, reportedBy event: EventSequence = .none) -> MessageName? {
         precondition(message.type != .snap, "a snapshot is sent with its database: use `sendSnapshot`")
@@ -240,7 +244,8 @@ package final class Peers {
         return peers[message.to]?.send(message, reportedBy: event)
     }
 
-    /// Sends a message that an injected fault has delayed. Without its name, the trace couldn't match it to its receipt.
+    /// Sends a message that an injected fault has delayed, and reports its name so the trace can match it to its
+    /// receipt.
     private func sendDelayed(_ message: Message, reportedBy event: EventSequence) {
         if let name = peers[message.to]?.send(message, reportedBy: event) { reportDeferredSend?(name, event) }
     }
@@ -255,7 +260,8 @@ package final class Peers {
     /// Whether proposals for this peer should wait. If so, `drained` will be reported when they can continue.
     package func checkCongestion(of member: MemberID) -> Bool { peers[member]?.checkCongestion() ?? false }
 
-    /// Sends a message of type `snap`, followed by the database that `localAddress` provides. Reports the result later.
+    /// Sends a `snap` message followed by the database that `source` provides. Returns the message's trace name, or nil
+    /// if the transfer couldn't start. Either way, `snapshotSent` is reported later (Peers-D2).
     @discardableResult
     package func sendSnapshot(_ message: Message, from source: any SnapshotSource) -> MessageName? {
         let isDroppedByFault = faults != nil && faults?.delay(.to, message.to) == nil
@@ -264,7 +270,8 @@ package final class Peers {
         return nil
     }
 
-    /// Passes a message to the owner, if it is valid for this member.
+    /// Passes an incoming message to the delegate. Ignores it if its type is only used inside a member, it's addressed
+    /// to someone else, or its sender has been removed (Peers-D3).
     func receive(_ message: Message, as name: MessageName?) {
         guard !message.isLocal, message.to == identity.member, !isRemoved(message.from) else { return }
         if faults != nil,
@@ -287,16 +294,16 @@ package final class Peers {
         return true
     }
 
-    /// Actions with equal times are executed in order.
+    /// Runs `action` after a delay. Actions that are due at the same time run in the order they were scheduled.
     private func after(nanoseconds: UInt64, _ action: @escaping (Peers) -> Void) {
-        // A timer stops when it is released, so its action refers to it.
+        // Releasing a timer stops it, so the closure keeps its own timer alive until it fires.
         var timer: Timer?
         timer = Timer(on: loop) { [weak self] in
             timer = nil
             if let self { action(self) }
         }
 
-        // Timers count from the beginning of the turn, which can be long ago on a busy machine.
+        // Timers count from the start of the turn, which can be long ago on a busy machine, so add the time since then.
         timer?.start(after: nanoseconds + (EventLoop.preciseNow - loop.now))
     }
 
@@ -308,10 +315,10 @@ package final class Peers {
     /// The open streams in both directions. There are at most four for each peer.
     package var openStreamCount: Int { peers.values.reduce(0) { $0 + $1.openStreamCount } }
 
-    /// What was sent to a peer and received from it.
+    /// Returns a peer's traffic statistics, which are all zero if the peer is unknown.
     package func counters(of member: MemberID) -> PeerCounters { peers[member]?.counters ?? PeerCounters() }
 
-    /// Compares the cluster in the header of a request or response with that of this member.
+    /// Reports `inOtherCluster` if the headers of a request or response from `member` carry another cluster's ID.
     func checkClusterID(of member: MemberID, _ head: HeaderList) {
         guard let text = head.text("x-etcd-cluster-id"), let number = UInt64(text, radix: 16) else { return }
         let cluster = ClusterID(rawValue: number)
@@ -333,6 +340,7 @@ package final class Peers {
 }
 
 extension Peers: TurnParticipant {
+    /// Delivers the queued reports. Any that the delegate causes while handling them go into a new batch.
     package func finishTurn() {
         isRegisteredForEndOfTurn = false
         let batch = reports

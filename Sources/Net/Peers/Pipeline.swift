@@ -1,15 +1,18 @@
-// Pipeline.swift: sends single messages to a peer with POST requests.
+// Pipeline.swift: sends Raft messages to a peer by POST when there's no stream to carry them.
+//
+// Messages normally travel on long-lived streams, but only the receiver can open those (Peers.swift). Until it does, we
+// fall back on what etcd calls the pipeline, which costs a whole HTTP request per message:
 //
 //     POST /raft          body: one Message          204: received
-//                                                    403: this member was removed from the cluster
+//                                                    403: the sender has been removed from the cluster
 //
-// etcd's protocol defines 403, but etcd 3.5 responds with 500 to a message from a removed member. PeerService.swift
-// does the same.
+// Although the protocol defines 403, etcd 3.5 answers a removed member's message with 500, and so does
+// PeerService.swift.
 //
-// This costs more than a stream but works before the streams exist. Up to four requests are in progress at the same
-// time, each on its own connection, so messages may arrive in a different order. Raft allows that.
+// Messages wait in a bounded queue, and up to four requests are in flight at once. Each uses its own connection, so
+// messages can arrive out of order, which Raft tolerates.
 //
-// A request is never repeated. If the connection breaks, the peer may have received the message, and a forwarded
+// A request is never retried. If the connection breaks, the peer may still have received the message, and a forwarded
 // proposal must not be proposed twice.
 //
 // READ NEXT  SnapshotSender.swift
@@ -21,9 +24,12 @@ internal import Protobuf
 internal import RaftMessages
 internal import Trace
 
+/// The queue of messages to POST to one peer.
 final class Pipeline {
+    /// An encoded message that's queued or in flight.
     private struct Post {
         let type: MessageType
+        /// The message's sequence number in this pipeline, which identifies it in traces.
         let position: UInt64
         let body: ByteSlice
     }
@@ -44,6 +50,8 @@ final class Pipeline {
 
     init(to peer: Peer) { self.peer = peer }
 
+    /// Whether appends and proposals should wait. A half-full queue counts as congested, which leaves room for the
+    /// messages that don't wait, such as votes and heartbeats.
     var isCongested: Bool {
         queue.count >= peer.transport.options.maxQueuedPosts / 2
             || pendingBytes >= peer.transport.options.congestionThresholdBytes
@@ -54,7 +62,8 @@ final class Pipeline {
         queue = []
     }
 
-    /// Returns nil if too many messages wait already.
+    /// Queues a message and returns its trace name. Drops it and returns nil if the queue is full or the peer has no
+    /// usable URL.
     func send(_ message: Message) -> MessageName? {
         guard queue.count < peer.transport.options.maxQueuedPosts, peer.address != nil else { return nil }
         lastPosition += 1
@@ -72,6 +81,8 @@ final class Pipeline {
         return MessageName(connectionID, lastPosition)
     }
 
+    /// Posts the first queued message, unless too many are in flight. Each request starts the next one when it
+    /// finishes.
     private func postNext() {
         guard !isStopped, !queue.isEmpty else { return }
         guard postsInFlight < peer.transport.options.maxConcurrentPosts, let address = peer.address else { return }

@@ -1,18 +1,21 @@
-// SnapshotReceiver.swift: receives a whole database from the leader.
+// SnapshotReceiver.swift: receives a database snapshot from the leader and streams it to disk.
 //
-//     connection --> message --> owner: where should the image be stored?
+// A follower that has fallen too far behind is sent the leader's whole database (SnapshotSender.swift). The request
+// body is a length-prefixed Raft message followed by the database file, which may be too large to hold in memory:
+//
+//     connection --> message ---> the delegate provides a sink, or rejects the snapshot
 //         |
-//         +--------> image ----> waiting (at most 192 KiB) --> SnapshotSink --> a file, written by another thread
+//         +--------> database --> buffer (at most 192 KiB) --> SnapshotSink --> a file, written by another thread
 //                                     ^                             |
-//                                     +------- written -------------+
+//                                     +------- chunk written -------+
 //
-// While the sink is writing, further bytes wait. When 128 KiB have arrived that are not written yet, the connection
-// stops reading, which makes the leader wait. The last read can add up to 64 KiB.
+// Bytes that arrive while the sink is busy are buffered. Once 128 KiB are unwritten, the connection stops reading,
+// which applies backpressure to the leader. The last read before that can add up to 64 KiB.
 //
-// The message is passed to Raft only when the image is stored completely. If the connection breaks before the end of
-// the body, the sink must delete the incomplete file (`abandon`).
+// Raft only gets the message once the whole database is stored. If the connection breaks before the end of the body,
+// the sink must delete the incomplete file (`abandon`).
 //
-// RULES    Peers-S1  The sink's methods are called one after the other, each only after the previous one has finished.
+// RULES    Peers-S1  The sink's methods are called one at a time, each only after the previous one has finished.
 //              The last one is `finish` if it succeeds, otherwise `abandon`.
 //          Peers-S2  `finish` is called only if the body was complete.
 //
@@ -27,16 +30,17 @@ internal import Protobuf
 internal import RaftMessages
 internal import Trace
 
-/// Stores the image of a database. The closures must be called on the loop. Their argument is an error for the log, or
-/// nil if everything went well.
+/// Stores an incoming database. It must call each `done` on the event loop, with an error message or with nil on
+/// success.
 package protocol SnapshotSink: AnyObject {
     /// Appends a chunk to the file.
     func write(_ chunk: ByteSlice, done: @escaping (_ failure: String?) -> Void)
-    /// The image is complete: make it durable.
+    /// Makes the file durable after the last chunk has been written.
     func finish(done: @escaping (_ failure: String?) -> Void)
-    /// The image will never be complete: delete it. Also called after `write` or `finish` has failed.
+    /// Deletes the file after a failed transfer, including when `write` or `finish` has failed.
     func abandon()
-    /// Data for a snapshot that arrived without any, which the sink has derived from the image. Read it after `finish`.
+    /// If the snapshot message arrived without its data (the cluster's membership), the replacement that the sink read
+    /// from the database. Otherwise nil. Read it after `finish`.
     var derivedData: ByteSlice? { get }
 }
 
@@ -44,12 +48,14 @@ extension SnapshotSink {
     package var derivedData: ByteSlice? { nil }
 }
 
+/// Handles the body of one snapshot request.
 final class SnapshotReceiver: HTTPReceiver {
     /// Limits how much we buffer for the Raft message. Real ones are far smaller, with a few hundred bytes of JSON per
     /// member.
     private static let maxMessageBytes = 64 * 1024 * 1024
 
     private weak var transport: Peers?
+    /// The snapshot message at the start of the body. Nil until all of it has arrived.
     private var message: Message?
     private var sink: (any SnapshotSink)?
     /// Bytes that have arrived but haven't been decoded or passed to the sink yet.
@@ -67,6 +73,7 @@ final class SnapshotReceiver: HTTPReceiver {
         guard !hasFailed else { return }
         buffer.append(bytes)
         if message == nil {
+            // The message can only be decoded as a whole, so backpressure doesn't start until after it.
             exchange.consume(bytes.count)
             readMessage(exchange)
         } else {
@@ -93,6 +100,8 @@ final class SnapshotReceiver: HTTPReceiver {
 
     // MARK: The message
 
+    /// Decodes the message at the start of the buffer, if all of it has arrived. What's left is the start of the
+    /// database.
     private func readMessage(_ exchange: HTTPExchange) {
         let messageStart = FrameFieldSize.length
         guard buffer.count >= messageStart else { return }
@@ -126,9 +135,9 @@ final class SnapshotReceiver: HTTPReceiver {
         }
     }
 
-    // MARK: The image
+    // MARK: The database
 
-    /// Stores what has arrived since the last call, or ends the image (Peers-S1).
+    /// Gives the sink its next job, unless it's still busy with the previous one (Peers-S1).
     private func storeNext(_ exchange: HTTPExchange) {
         guard !isSinkBusy, !hasFailed, let sink else { return }
         if !buffer.isEmpty {
@@ -160,6 +169,7 @@ final class SnapshotReceiver: HTTPReceiver {
                 return fail(exchange, PeerStatus.internalServerError, "failed to save KV snapshot (\(failure))")
             }
 
+            // If the connection broke during the write, the cleanup had to wait until now.
             if hasFailed { return abandon() }
             exchange.consume(bytesToConsume)
             storeNext(exchange)
@@ -186,6 +196,8 @@ final class SnapshotReceiver: HTTPReceiver {
         exchange.fail(status, reason, [transport.clusterIDHeader])
     }
 
+    /// Discards what we've received. If the sink is in the middle of a write, this runs again when that ends
+    /// (Peers-S1).
     private func abandon() {
         buffer = ByteBuffer()
         guard !isSinkBusy, let sink else { return }

@@ -1,6 +1,7 @@
-// SnapshotSender.swift: sends a whole database to a peer.
+// SnapshotSender.swift: streams a database snapshot to a follower.
 //
-// A leader deletes old entries from its log. A follower that needs one of them receives the database instead:
+// The leader compacts old entries out of its Raft log. A follower that still needs one of them is sent the whole
+// database instead (Raft paper, section 7), in a single request on a connection of its own:
 //
 //     POST /raft/snapshot
 //
@@ -8,15 +9,12 @@
 //     | length (8) | Message, type snap  | the database file, to the end         |        204: stored
 //     +------------+---------------------+---------------------------------------+
 //
-// The database file, called the IMAGE, can have gigabytes, so it is never in memory as a whole. The owner provides it
-// in parts, each when the previous one was sent:
+// The database can be gigabytes in size, so we never hold all of it in memory. We only ask the `SnapshotSource` for a
+// chunk once the previous one has been sent. There's no limit on the total time, but the transfer fails if it stops
+// making progress.
 //
-//     SnapshotSource --part--> connection --> peer
-//          ^                       |
-//          +------ next? ----------+
-//
-// The body is sent in chunks, and only its last chunk says that the image is complete. If the source fails, the
-// connection is closed without it, so the receiver can never take a part of an image for the whole.
+// The body uses HTTP's chunked encoding, which has an explicit end marker. If the source fails, we close the connection
+// without that marker, so the receiver can't mistake a truncated database for a complete one.
 //
 // SHOWN BY  SnapshotTests
 // READ NEXT  SnapshotReceiver.swift
@@ -29,19 +27,21 @@ internal import Identifiers
 internal import RaftMessages
 internal import Trace
 
-/// The image of a database, read in parts. Released when the snapshot was sent or has failed.
+/// Provides a database snapshot in chunks. It's released when the transfer succeeds or fails.
 package protocol SnapshotSource: AnyObject {
-    /// Call `done` on the loop with the next part of the image, with an empty slice after the last one, or with nil if
-    /// the image cannot be read. A part should have a few hundred kilobytes.
+    /// Reads the next chunk, ideally a few hundred kilobytes, and passes it to `done` on the event loop. An empty chunk
+    /// marks the end, and nil means that the read failed.
     func readNext(_ done: @escaping (ByteSlice?) -> Void)
 }
 
+/// One outgoing snapshot transfer.
 final class SnapshotSender: HTTP1ResponseHandler {
     /// After the last chunk, the timeout grows by this factor, because the receiver has to fsync the whole database
     /// before it responds.
     private static let fsyncTimeoutFactor: UInt64 = 5
     private static let nanosecondsPerSecond: UInt64 = 1_000_000_000
 
+    /// Identifies the snapshot message in traces, as the first message on a new connection.
     let name = MessageName(.random(), 1)
     private let message: Message
     private var source: (any SnapshotSource)?
@@ -49,13 +49,15 @@ final class SnapshotSender: HTTP1ResponseHandler {
     private let address: PeerAddress
     private var connection: HTTP1ClientConnection?
     private var isReadingChunk = false
+    /// The response's HTTP status, or 0 until its headers arrive.
     private var status = 0
     /// Fails the transfer if it stalls.
     private let progressDeadline = Deadline()
-    /// How long the alarm was last set for, in nanoseconds.
+    /// The duration that `progressDeadline` was last armed with, in nanoseconds.
     private var timeout: UInt64 = 0
     private var hasEnded = false
 
+    /// The term in which the leader sent the snapshot.
     var term: Term { message.term }
 
     init(_ message: Message, _ source: any SnapshotSource, to peer: Peer, at address: PeerAddress) {
@@ -68,6 +70,7 @@ final class SnapshotSender: HTTP1ResponseHandler {
         }
     }
 
+    /// Connects to the peer and starts the transfer. The result goes to `Peer.snapshotEnded`.
     func start() {
         resetTimeout()
         address.client.connection(fresh: true) { [weak self] result in
@@ -108,7 +111,7 @@ final class SnapshotSender: HTTP1ResponseHandler {
         peer.transport.loop.deadlines.arm(progressDeadline, after: nanoseconds)
     }
 
-    /// Everything was sent so far, so read the next part.
+    /// Reads and sends the next chunk. The connection calls this whenever it has sent everything we've given it.
     func requestDrained(_ connection: HTTP1ClientConnection) {
         guard !hasEnded, !isReadingChunk, let source else { return }
         resetTimeout()
@@ -144,7 +147,7 @@ final class SnapshotSender: HTTP1ResponseHandler {
 
     func responseFailed(_ connection: HTTP1ClientConnection, reason: String) { end(failure: reason) }
 
-    // MARK: The end
+    // MARK: Ending the transfer
 
     /// Fails the transfer because all connections to the peer are being closed, for example after its removal or at
     /// shutdown.
@@ -162,7 +165,7 @@ final class SnapshotSender: HTTP1ResponseHandler {
         finish(isDelivered: failure == nil)
     }
 
-    /// Reports the result once (Peers-D2).
+    /// Releases the source and the connection, and reports the result exactly once (Peers-D2).
     private func finish(isDelivered: Bool) {
         guard !hasEnded else { return }
         hasEnded = true

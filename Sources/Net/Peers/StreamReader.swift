@@ -1,4 +1,8 @@
-// StreamReader.swift: receives the messages of one peer on one stream.
+// StreamReader.swift: opens a stream from a peer, delivers its Raft messages and reconnects when it breaks.
+//
+// In etcd's peer protocol, a member asks for its messages with a GET request whose response never ends. The reader
+// decodes that response as it arrives (Frames.swift) and passes each message to the transport. `Peer` has one reader
+// for each kind of stream, and each goes through this cycle until it's stopped:
 //
 //              GET /raft/stream/message/<own ID>                       messages, heartbeats
 //     waiting ----------------------------------> connecting --200--> open ---+
@@ -10,7 +14,7 @@
 //
 //     404  The peer has not applied the change that adds this member yet. Normal for a new member; try again.
 //     410  This member was removed from the cluster. Never try again.
-//     412  The peer has another cluster, another ID or an incompatible version. An operator must correct this.
+//     412  The peer's cluster ID, member ID or version doesn't match. We keep trying, but an operator has to fix it.
 //     503  The peer is still starting. Try again.
 //
 // READ NEXT  StreamWriter.swift
@@ -23,6 +27,7 @@ internal import Identifiers
 internal import RaftMessages
 internal import Trace
 
+/// The receiving end of one stream from a peer.
 final class StreamReader: HTTP1ResponseHandler {
     /// How much of an error response's body we keep for the server's logs.
     private static let maxRejectionBytes = 1024
@@ -30,14 +35,18 @@ final class StreamReader: HTTP1ResponseHandler {
     private let kind: StreamKind
     private unowned let peer: Peer
     private let redialDeadline = Deadline()
+    /// When the latest connection attempt started, on the event loop's clock.
     private var dialedAt: UInt64 = 0
     /// When data last arrived on the open stream, on the event loop's clock.
     private var lastReceivedAt: UInt64 = 0
+    /// The peer URL that the latest attempt used.
     private var address: PeerAddress?
+    /// The current connection, if any. Late callbacks from earlier connections are ignored.
     private var connection: HTTP1ClientConnection?
     /// Identifies the current connection in traces.
     private var connectionID = ConnectionID.random()
     private var frameReader: FrameReader
+    /// The response's HTTP status, or 0 until its headers arrive.
     private var status = 0
     private var rejectionBody = ByteBuffer()
     private var isStopped = false
@@ -51,6 +60,7 @@ final class StreamReader: HTTP1ResponseHandler {
         redialDeadline.action = { [unowned self] in dial() }
     }
 
+    /// Closes the stream and stops reconnecting.
     func stop() {
         isStopped = true
         isOpen = false
@@ -61,6 +71,7 @@ final class StreamReader: HTTP1ResponseHandler {
 
     // MARK: Opening
 
+    /// Opens a new connection to the peer's current URL and requests the stream on it.
     func dial() {
         guard !isStopped else { return }
         dialedAt = peer.transport.loop.now
@@ -120,7 +131,8 @@ final class StreamReader: HTTP1ResponseHandler {
         status = head[":status"]?.decimal ?? 0
         guard status == PeerStatus.ok else { return peer.transport.checkClusterID(of: peer.id, head) }
 
-        // Messages can arrive on this stream before the peer has made a request, and its version decides what it may get.
+        // The peer's version determines what we may send it. Record it now, because messages can arrive on this stream
+        // before the peer has made any request of its own.
         peer.implementation = PeerImplementation(of: head)
         isOpen = true
         connection.markAsPeerConnection()
@@ -131,6 +143,7 @@ final class StreamReader: HTTP1ResponseHandler {
     func response(_ connection: HTTP1ClientConnection, body bytes: ByteView) {
         guard connection === self.connection else { return }
 
+        // If the peer rejected the request, the body is an error message instead of frames.
         guard isOpen else {
             let spaceLeft = Self.maxRejectionBytes - rejectionBody.count
             rejectionBody.append(bytes.prefix(min(bytes.count, spaceLeft)))
@@ -141,8 +154,8 @@ final class StreamReader: HTTP1ResponseHandler {
         lastReceivedAt = peer.transport.loop.now
         do throws(FrameError) {
             try frameReader.read(bytes) { message, position in
-                // The owner may have removed the peer because of an earlier message. Without its database, a snapshot
-                // is useless.
+                // Handling an earlier message in this chunk may have stopped the reader. We also skip snapshot
+                // messages, which are useless without the database that only a POST can carry.
                 if !isStopped, message.type != .snap {
                     peer.transport.receive(message, as: MessageName(connectionID, position))
                 }

@@ -1,12 +1,11 @@
 // StreamWriter.swift: sends messages to one peer on one stream.
 //
-// The peer has opened the stream with a GET request (StreamReader.swift), and the response carries the messages. A
-// message is encoded directly into the send buffer of the connection. The event loop sends the buffer at the end of the
-// turn, so all messages of a turn leave together.
+// The peer opens the stream with a GET request (StreamReader.swift), and we send it Raft messages in a response that
+// never ends. Each message is encoded straight into the connection's send buffer (Frames.swift). The event loop flushes
+// that buffer at the end of the turn, so a turn's messages are batched together.
 //
-// If the link can't keep up, the stream reports that it's congested, and appends and proposals wait until its buffer has
-// drained (Peer.swift). When the peer has read nothing for five seconds, the HTTP server closes the connection
-// (`HTTPLimits.peers`).
+// If the link can't keep up, the stream becomes congested, and appends and proposals wait until its buffer has drained
+// (Peer.swift). If the peer reads nothing for five seconds, the HTTP server closes the connection (`HTTPLimits.peers`).
 //
 // READ NEXT  Pipeline.swift
 
@@ -18,6 +17,7 @@ internal import Identifiers
 internal import RaftMessages
 internal import Trace
 
+/// The sending end of one stream to a peer.
 final class StreamWriter: HTTPReceiver {
     private let exchange: HTTPExchange
     private unowned let peer: Peer
@@ -27,9 +27,10 @@ final class StreamWriter: HTTPReceiver {
     private var isStopped = false
 
     var kind: StreamKind { frameWriter.kind }
+    /// Whether so much is waiting to be sent that appends and proposals should hold off.
     var isCongested: Bool { exchange.outgoingBytes >= peer.transport.options.congestionThresholdBytes }
 
-    /// Accepts the request. `peer` must `attach` the writer.
+    /// Accepts the peer's stream request by sending the response headers. Pass the new writer to `Peer.attach`.
     init(_ kind: StreamKind, to peer: Peer, on exchange: HTTPExchange) {
         self.exchange = exchange
         self.peer = peer
@@ -57,7 +58,7 @@ final class StreamWriter: HTTPReceiver {
         exchange.reset(.cancel)
     }
 
-    /// Returns nil if the message is dropped, because the buffer has reached its hard limit.
+    /// Buffers a message and returns its trace name. Drops it and returns nil if the buffer has reached its hard limit.
     func send(_ message: Message) -> MessageName? {
         guard exchange.outgoingBytes < peer.transport.options.maxQueuedBytes else { return nil }
         exchange.send { buffer in
@@ -68,7 +69,7 @@ final class StreamWriter: HTTPReceiver {
         return MessageName(connectionID, frameWriter.count)
     }
 
-    /// Tells the peer that the connection still works, even if there are no messages.
+    /// Sends a keepalive, so that the peer doesn't time out on an idle stream.
     func sendHeartbeat() {
         guard exchange.outgoingBytes < peer.transport.options.maxQueuedBytes else { return }
         exchange.send { frameWriter.writeHeartbeat(into: &$0) }

@@ -1,10 +1,13 @@
-// BootstrapQueries.swift: what a member with an empty data directory asks the members that already run.
+// BootstrapQueries.swift: asks the running members about the cluster before a new member starts.
 //
-//     GET /members              the members of the cluster. Sent to all other URLs in --initial-cluster
-//     GET /version              the version that the cluster uses. Only to join a running cluster
+// A member with an empty data directory may be founding a cluster, joining one, or coming back after losing its data.
+// Its flags can't be trusted to tell these apart (Membership/Joining.swift), so it queries the other members first:
 //
-// Membership/Joining.swift explains why. Members that start at the same time reject these requests immediately, so a
-// new cluster does not wait for a timeout. ServerSettings/InitialCluster.swift uses the replies.
+//     GET /members     the member list and cluster ID, from every other URL in --initial-cluster
+//     GET /version     the cluster version, only when joining an existing cluster
+//
+// Members that are still starting reject these requests immediately, so a new cluster doesn't have to wait for a
+// timeout. ServerSettings/InitialCluster.swift decides what to do with the replies.
 //
 // READ NEXT  DNSDiscovery.swift
 
@@ -24,7 +27,8 @@ extension Peers {
         let body: ByteSlice
     }
 
-    /// Returns when all have replied or the time limit is reached. Call this before the loop runs.
+    /// Collects what the other members know about the cluster. Blocks until every request has finished or timed out, so
+    /// call it before the event loop starts.
     func queryRunningMembers(_ settings: Settings) throws(SettingsError) -> RunningMembers {
         var running = RunningMembers()
         let urls = try settings.otherPeers()
@@ -34,6 +38,8 @@ extension Peers {
             return RunningCluster(headers: reply.headers, body: reply.body)
         }
 
+        // A joining member also needs the cluster version. Members publish their client URLs when they first start, so
+        // we skip any that don't have them.
         guard settings.initialClusterState == "existing", let cluster = running.replies.first else { return running }
         let startedMembers = cluster.members.filter { !$0.clientURLs.isEmpty }
         let versionReplies = fetchAll("/version", from: startedMembers.flatMap(\.peerURLs))
@@ -44,7 +50,10 @@ extension Peers {
         return running
     }
 
-    /// The successful replies, by URL. Runs the event loop until all requests have ended, so it must not run already.
+    /// Sends a GET request to all the URLs in parallel and returns the successful replies, keyed by each URL's bytes
+    /// (`exact`). `timeout` is in nanoseconds and defaults to the connect timeout.
+    ///
+    /// This runs the event loop until the last request ends, so the loop must not be running already.
     func fetchAll(
         _ path: String, from urls: [String], body: ByteSlice? = nil, timeout: UInt64? = nil
     ) -> [ByteSlice: SuccessfulReply] {

@@ -1,18 +1,19 @@
-// DNSDiscovery.swift: finds the first members of a cluster in DNS, instead of in `--initial-cluster`.
+// DNSDiscovery.swift: looks up a new cluster's initial members in DNS.
 //
-// All members are started with the same domain, and DNS has one SRV record for each:
+// To bootstrap a cluster, every member needs the same list of peer URLs. Instead of passing that list to each one in
+// `--initial-cluster`, the operator can publish one SRV record (a host and port) per member, and just pass the domain:
 //
 //     --discovery-srv example.com --initial-advertise-peer-urls http://10.0.0.1:2380 --name m1
 //
 //     record of _etcd-server._tcp.example.com        entry in the initial cluster
-//     m1.example.com:2380, which is 10.0.0.1:2380    m1=http://m1.example.com:2380     this member has this address
+//     m1.example.com:2380, which is 10.0.0.1:2380    m1=http://m1.example.com:2380     matches our own peer URL
 //     m2.example.com:2380                            0=http://m2.example.com:2380
 //     m3.example.com:2380                            1=http://m3.example.com:2380
 //
-// DNS does not contain the names of the members, so this member numbers the others. They announce their real names as
-// soon as they have started. All members still compute the same IDs, because an ID does not depend on the name.
+// The records don't include member names, so we use numbers as placeholders until the others start and publish their
+// real names. All members still compute the same member IDs, because an ID doesn't depend on the name.
 //
-// For https, the records are those of _etcd-server-ssl._tcp.
+// Members that use https are listed under _etcd-server-ssl._tcp.
 //
 // READ NEXT  DiscoveryService.swift
 
@@ -21,13 +22,15 @@ internal import Membership
 internal import ServerSettings
 
 extension Settings {
-    /// Sets the initial cluster, if the flags say where to find it. This can take until all members have started.
+    /// Fills in `initialCluster` from DNS or a discovery service, if the flags ask for either. With a discovery
+    /// service, this blocks until all the initial members have registered.
     mutating func discoverCluster(_ log: ServerLog) throws(SettingsError) {
         if !discovery.domain.isEmpty {
             initialCluster = try lookUpInitialCluster()
             log.info("got bootstrap from DNS for etcd-server") { $0.text("cluster", initialCluster) }
         } else if !discovery.url.isEmpty {
-            // If the flag were ignored, each member would start a cluster of its own.
+            // The v2 discovery protocol isn't supported. If we just ignored its flag, each member would start its own
+            // cluster.
             throw SettingsError(
                 "--discovery was removed, so this new member cannot find the others. Use --discovery-token and "
                     + "--discovery-endpoints instead, or --discovery-srv, or list the members in --initial-cluster")

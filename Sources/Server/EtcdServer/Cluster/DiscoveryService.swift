@@ -1,20 +1,21 @@
-// DiscoveryService.swift: the first members of a cluster find each other through another etcd cluster.
+// DiscoveryService.swift: lets a new cluster's initial members find each other through an existing etcd cluster.
 //
-// This helps if the addresses are not known in advance, for example because a cloud provider assigns them. The
-// operator chooses a token, stores the number of members, and starts all members with the same flags:
+// Bootstrapping needs every member's peer URL, but those aren't always known in advance, for example when a cloud
+// provider assigns the addresses. Another etcd cluster can then act as a registry. The operator picks a token, stores
+// the new cluster's size under it, and starts every member with the same discovery flags:
 //
 //     etcdctl put /_etcd/registry/TOKEN/_config/size 3
 //     etcd --discovery-token TOKEN --discovery-endpoints http://10.0.0.9:2379 ...
 //
-// Each member adds a key with its ID, and waits until there are enough of them:
+// Each member registers by writing a key named after its ID, then waits until enough members have done the same:
 //
 //     /_etcd/registry/TOKEN/members/8e9e05c52164694d    m1=http://10.0.0.1:2380       created at revision 7
 //     /_etcd/registry/TOKEN/members/a3e83f3a1a14fb1f    m2=http://10.0.0.2:2380                           9
 //     /_etcd/registry/TOKEN/members/74d663e011ffdb78    m3=http://10.0.0.3:2380                          12
 //     /_etcd/registry/TOKEN/members/...                 m4=http://10.0.0.4:2380       too late           13
 //
-// If too many members register, the keys that were created first count. All members see the same revisions, so they
-// agree on the list without any other communication.
+// If too many members register, the earliest ones form the cluster. Everyone sees the same creation revisions, so they
+// agree on the list without talking to each other.
 //
 // READ NEXT  InitialCorruptionCheck.swift
 
@@ -29,6 +30,7 @@ internal import Protobuf
 internal import ServerSettings
 internal import TLS
 
+/// A blocking client for the discovery service, used once during a new member's startup.
 struct DiscoveryService {
     /// The members that had registered as of one revision.
     private struct Registrations {
@@ -39,7 +41,7 @@ struct DiscoveryService {
 
     private let client: EtcdCaller
     private let log: ServerLog
-    /// The keys of this cluster begin with this.
+    /// The prefix shared by all the keys for our token.
     private let prefix: String
     private let registrationKey: ByteSlice
     /// This member's name and peer URLs, in the format of `--initial-cluster`.
@@ -120,6 +122,8 @@ struct DiscoveryService {
                 + "for a new cluster")
     }
 
+    /// Blocks until a registration changes. The watch starts right after `revision`, so it can't miss a member that has
+    /// registered since we read the list.
     private func waitForChange(after revision: Revision) throws(SettingsError) {
         var request = WatchCreateRequest(key: memberKeysStart)
         request.rangeEnd = memberKeysEnd
@@ -127,6 +131,7 @@ struct DiscoveryService {
         var watcher: Watcher?
         let result = client.wait { done in
             watcher = client.watch(request) { result in
+                // Keep waiting after a response with no events, such as the one that confirms the watch was created.
                 if case .success(let response) = result, response.events.isEmpty { return }
                 done(result)
             }
@@ -159,6 +164,7 @@ extension Discovery {
     /// The shortest interval between keepalive pings, in nanoseconds. It matches the gRPC library that etcd uses.
     private static let minimumKeepaliveTime: UInt64 = 10_000_000_000
 
+    /// The client configuration that the discovery flags describe. Negative durations count as zero.
     fileprivate var clientSettings: ClientSettings {
         let urls = endpoints.map { endpoint in
             let needsTLSScheme = !usesPlainText && !endpoint.contains("://")
@@ -172,6 +178,7 @@ extension Discovery {
         settings.tls = TLSFiles(certificate: certificate, key: key, trustedCA: trustedCA)
         settings.skipsVerification = skipsVerification
 
+        // The user is either "name:password", or just a name with the password in its own flag.
         if !user.isEmpty {
             let parts = user.split(separator: ":", maxSplits: 1).map(String.init)
             let userPassword = parts.count == 2 ? parts[1] : password

@@ -1,20 +1,19 @@
-// InitialCorruptionCheck.swift: compares the data of a starting member with that of the others.
+// InitialCorruptionCheck.swift: keeps a member from starting if its data differs from its peers'.
 //
-// The disk of a member may have been damaged while it was down, or an operator may have copied the wrong files. With
-// the gate `InitialCorruptCheck`, the server asks the other members for the hash of their keys at the revision
-// of its own database, before it takes part in anything:
+// A member's database may have been corrupted while it was down, or an operator may have copied in the wrong files.
+// Raft wouldn't notice, since it only compares logs. With the `InitialCorruptCheck` feature gate on, a starting member
+// hashes its keyspace and asks its peers for their hashes at the same revision:
 //
-//     own hash at revision 90    others          result
-//     a1f0                       a1f0, a1f0      it starts
-//     a1f0                       a1f0, 77b2      it starts, because the other one is wrong
-//     a1f0                       77b2, 77b2      it does not start
-//     a1f0                       77b2, no reply  it does not start, because either hash may be right
-//     a1f0                       no reply        it starts
+//     our hash    the peers' hashes    result
+//     a1f0        a1f0, a1f0           start
+//     a1f0        a1f0, 77b2           start, because the majority agrees with us
+//     a1f0        77b2, 77b2           refuse to start
+//     a1f0        77b2, no reply       refuse to start, because either hash could be the right one
+//     a1f0        no replies           start
 //
-// The reply of a member that has compacted its history at another revision does not count (MVCC/KeyspaceHash.swift).
-// etcd is stricter: it does not start if any other member has a different hash, as in the second row.
+// etcd is stricter. It refuses to start if any peer has a different hash, as in the second row.
 //
-// While the cluster runs, its leader can make similar checks (Member/Maintenance/CorruptionChecker.swift).
+// Once the cluster is running, the leader can make similar checks (Member/Maintenance/CorruptionChecker.swift).
 //
 // READ NEXT  ../Pages/PeerPages.swift
 // SHOWN BY  Tests/Processes/Cluster/test_damaged_database.py
@@ -32,7 +31,8 @@ internal import ServerSettings
 extension Peers {
     private static let nanosecondsPerMillisecond: UInt64 = 1_000_000
 
-    /// Throws if a majority of the members that reply has other data than this one. Call this before the loop runs.
+    /// Throws if most of the peers that return a comparable hash disagree with this member. Blocks until they've
+    /// replied or timed out, so call it before the event loop starts.
     func runInitialCorruptionCheck(
         of member: inout Member, with members: [ClusterPeer], _ settings: Settings, _ log: ServerLog
     ) throws {
@@ -72,8 +72,8 @@ extension Peers {
 }
 
 extension HeaderList {
-    /// Whether a response is from a member of the same cluster. While the members of an old cluster are replaced by
-    /// those of a new one, both use the same addresses.
+    /// Whether a response came from `member`'s cluster, which we assume if it has no cluster ID. While a new cluster is
+    /// replacing an old one, members of either can answer at the same peer URLs.
     func isFromCluster(of member: borrowing Member) -> Bool {
         guard let clusterID = self["x-etcd-cluster-id"] else { return true }
         return clusterID.lossyText == "\(member.cluster)"
@@ -81,10 +81,10 @@ extension HeaderList {
 }
 
 extension KeyspaceHash {
-    /// The path at which a member returns its hash to the others.
+    /// The endpoint on the peer port that returns a member's keyspace hash.
     static let httpPath = "/members/hashkv"
 
-    /// The body of the request for a hash at the same revision.
+    /// The request body that asks a peer for its hash at this hash's revision.
     var requestBody: ByteSlice { ByteSlice(utf8: "{\"revision\":\(revision)}") }
 }
 
@@ -92,6 +92,7 @@ extension HashReport {
     /// Parses a peer's response to a request for the hash at `revision`, which is either an error message or JSON like
     /// `{"header":{"revision":95},"hash":1084519789,"compact_revision":-1}`. Numbers that are 0 are left out.
     init?(status: Int, body: ByteSlice, at revision: Revision) {
+        // etcd's peer protocol has no code for this error, so its text is the only way to recognize it.
         if status == 400, body.lossyText.hasPrefix("mvcc: required revision has been compacted") {
             self.init(hasCompacted: revision)
             return

@@ -33,6 +33,8 @@ internal import RaftMessages
 internal import ServerSettings
 internal import Trace
 
+/// The transport's delegate. It feeds incoming messages to the member, and carries out the member's effects that
+/// involve peers.
 final class PeerMessages: PeersDelegate {
     private static let versionTimeoutMilliseconds: UInt64 = 5_000
     private static let nanosecondsPerMillisecond: UInt64 = 1_000_000
@@ -42,6 +44,7 @@ final class PeerMessages: PeersDelegate {
     private unowned let server: EtcdServer
     private let log: ServerLog
     private let peers: Peers
+    /// Serves the peer port's HTTP endpoints that don't carry Raft messages.
     private let pages: PeerPages
     let wipedMemberCheck: WipedMemberCheck
     let versions: PeerVersions
@@ -99,8 +102,8 @@ final class PeerMessages: PeersDelegate {
 
     func peers(_ peers: Peers, received message: Message, as name: MessageName?) {
         // A new member ignores a peer until it has asked that peer whether it's really new or has lost its data
-        // (WipedMemberCheck.swift). We also drop a message that could lead us to send entries the peer's etcd version can't
-        // read (PeerVersions.swift). Both are safe, because Raft tolerates message loss.
+        // (WipedMemberCheck.swift). We also drop a message that could lead us to send entries the peer's etcd version
+        // can't read (PeerVersions.swift). Both are safe, because Raft tolerates message loss.
         if wipedMemberCheck.ignores(message.from) || versions.shouldDrop(message) { return }
         if message.type == .app { server.v2Service?.count(.receivedAppend) }
         server.prepareForInput()

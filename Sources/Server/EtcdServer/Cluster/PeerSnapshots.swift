@@ -32,6 +32,7 @@ internal import RaftMessages
 internal import StorageThreads
 internal import Work
 
+/// Connects the transport's snapshot transfers to this member's storage, logs and metrics.
 final class PeerSnapshots {
     private unowned let server: EtcdServer
     /// Counts incoming transfers, so that each one gets its own temporary file.
@@ -133,8 +134,10 @@ private final class IncomingDatabase: SnapshotSink {
     private unowned let server: EtcdServer
     private let message: Message
     private let path: String
+    /// The temporary file. Nil before the first chunk has been written, and after the transfer ends.
     private var file: OpenFile?
     private var bytesWritten = 0
+    /// The membership as read from the database, if the snapshot message didn't include it.
     private(set) var derivedData: ByteSlice?
     private let startedAt = EventLoop.preciseNow
 
@@ -166,6 +169,7 @@ private final class IncomingDatabase: SnapshotSink {
         }
     }
 
+    /// Closes the completed file and makes it durable.
     func finish(done: @escaping (_ failure: String?) -> Void) {
         file = nil
         guard let snapshot = message.snapshot, snapshot.data.isEmpty else { return makeDurable(done: done) }
@@ -191,6 +195,7 @@ private final class IncomingDatabase: SnapshotSink {
     private static func readMembership(
         at snapshot: SnapshotMetadata, of identity: Metadata, in database: DatabaseFile<FileSystem>
     ) throws -> Membership {
+        // The backend reads from the file's memory mapping, so the file has to outlive it.
         defer { withExtendedLifetime(database) {} }
         let members = try Membership(
             clusterID: identity.clusterID, ownID: identity.nodeID, storedIn: database.backend())

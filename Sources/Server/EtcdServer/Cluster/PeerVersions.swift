@@ -1,14 +1,17 @@
-// PeerVersions.swift: reports upgrades and downgrades, and keeps entries from members that would panic at them.
+// PeerVersions.swift: logs upgrades and downgrades, and protects etcd peers from entries they can't read.
 //
-// The member decides which version it announces (Member/Cluster/MemberVersions.swift). This file passes that on to the peers,
-// and logs each step of a change. It also knows which peers run etcd, and in which version, from the header fields of
-// their requests. That answers two questions:
+// Members can run different versions, for example during a rolling upgrade, so they agree on a cluster version that all
+// of them support. Member/Cluster/MemberVersions.swift decides which version this member announces. This file passes
+// that on to the transport and logs each step of a version change.
 //
-//     could the cluster be upgraded?    yes, if each peer runs a newer etcd, or this server
-//     may a peer receive the log?       not if it runs an etcd that cannot read it, such as 3.7 in a cluster of 3.5
+// The transport also learns from HTTP headers which server and version each peer runs. That answers two questions:
 //
-// etcd lets such a member join, and it panics at the first old entry, again at every restart. A leader of this server
-// ignores its replies instead, so it gets no entries, and its directory stays usable for the right version.
+//     Could the cluster be upgraded?      Yes, if every peer runs either a newer etcd or this server.
+//     May a peer be sent our Raft log?    Not if its etcd can't read the entries, such as 3.7 in a 3.5 cluster.
+//
+// etcd lets such a peer join, and the peer then panics on the first old entry, and again on every restart. When this
+// server is the leader, it ignores the peer's replies instead. The peer gets no entries, so its data directory stays
+// usable with the right version.
 //
 // READ NEXT  PeerSnapshots.swift
 // SHOWN BY  Tests/Processes/Cluster/test_versions.py
@@ -20,6 +23,7 @@ internal import Peers
 internal import Raft
 internal import RaftMessages
 
+/// Watches the versions of the cluster and its members, on behalf of `PeerMessages`.
 final class PeerVersions {
     private unowned let server: EtcdServer
     /// The member's version state as of the last `update`. Nil before the first one.
@@ -31,7 +35,8 @@ final class PeerVersions {
 
     init(of server: EtcdServer) { self.server = server }
 
-    /// Call this when the membership may have changed.
+    /// Updates the version that the transport announces, and logs what has changed since the last call. Call it
+    /// whenever the membership may have changed.
     func update() {
         let previous = latestVersions
         let current = server.member.versions
@@ -61,8 +66,8 @@ final class PeerVersions {
 
     // MARK: Suggesting an upgrade
 
-    /// Says once that only this member's setting, and that of others like it, keeps the cluster at its version. Call
-    /// this for each tick.
+    /// Tells the operator when only the `--cluster-version` setting keeps the cluster from upgrading. Call it on every
+    /// tick. It doesn't repeat the same suggestion.
     func reportPossibleUpgrade() {
         guard let versions = latestVersions, let clusterVersion = versions.cluster else { return }
         let isHoldingClusterBack =
@@ -95,7 +100,8 @@ final class PeerVersions {
 
     // MARK: Incompatible peers
 
-    /// Whether to ignore a message, because it could lead to entries that its sender cannot read.
+    /// Whether to drop an incoming message because handling it could get its sender entries that it can't read. Logs a
+    /// warning the first time, and again if the sender's version changes.
     func shouldDrop(_ message: Message) -> Bool {
         guard case .etcd(let versionText)? = server.peers.implementation(of: message.from) else { return false }
         guard let peerVersion = ClusterVersion(versionText), let versions = latestVersions else { return false }

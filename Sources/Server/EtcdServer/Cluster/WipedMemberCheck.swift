@@ -1,22 +1,24 @@
-// WipedMemberCheck.swift: stops a member that has run before and lost its data.
+// WipedMemberCheck.swift: stops a member that has lost its data from rejoining as if it were new.
 //
-// A member with an empty data directory asks the others before it starts (BootstrapQueries.swift). But perhaps none of
-// them runs at that moment. After a power failure, the member that has lost its disk may be the first one to start:
+// Raft relies on members remembering what they've acknowledged. A member with an empty data directory therefore asks
+// its peers whether it has run before (BootstrapQueries.swift). But they may all be down at that moment:
 //
-//     m1, m2, m3 running    m2 stops    put a: OK, on the disks of m1 and m3    all stop, and m3's disk is replaced
+//     1  While m2 is down, a write is committed on m1 and m3.
+//     2  The power fails, and m3's disk is replaced.
+//     3  m3 starts first, with no data and nobody to ask. Then m2 starts, without the write.
+//     4  m3 votes for m2. That's a majority, so m2 becomes the leader and the write is lost.
 //
-//     m3 starts, empty  -->  m2 starts, without a  -->  m2 asks for a vote  -->  two of three are a majority: a is lost
+// To prevent this, a member whose Raft log has only the bootstrap entries ignores each peer until that peer has
+// answered GET /members. If the reply shows that this member has published client URLs before, it exits and explains
+// how to replace it. (Member/Cluster/Publishing.swift explains why the reply can be trusted.) In a new cluster, the
+// replies arrive long before the first election. But a member that can't dial out never gets them, so it stays out of
+// the cluster even if its peers can reach it.
 //
-// To prevent this, a member whose log contains only the first entries of a cluster ignores the messages of each peer
-// until that peer has replied to GET /members. If the reply shows that the member has published its client URLs before,
-// it stops, and says how to replace it. (Member/Cluster/Publishing.swift explains why the reply can be trusted.) In a new
-// cluster, the replies arrive long before the first election. But a member that can't dial out never gets them, so it
-// stays out of the cluster even if its peers can reach it.
+// A member restored from a backup has the same kind of log. It exits if it kept its ID and meets a peer that wasn't
+// restored.
 //
-// A restored member has such a log, too. It stops if it has kept its ID and meets a member that was not restored.
-//
-// LIMIT. etcd lists only the client URLs that it has applied. After a restart, it must first learn that they are
-// committed, and then apply them.
+// LIMIT. An etcd peer only lists client URLs that it has applied. Just after a restart it may leave ours out, until it
+// has learned that they're committed and applied them.
 //
 // READ NEXT  PeerVersions.swift
 // SHOWN BY  Tests/Processes/Cluster/test_reconfiguration.py
@@ -29,6 +31,7 @@ internal import Member
 internal import Membership
 internal import Peers
 
+/// Tracks which peers have yet to confirm that this member is really new.
 final class WipedMemberCheck {
     private enum QueryState {
         case idle
@@ -46,9 +49,11 @@ final class WipedMemberCheck {
 
     init(of server: EtcdServer) { self.server = server }
 
+    /// Whether Raft messages from this peer must be dropped for now.
     func ignores(_ peer: MemberID) -> Bool { ignoredPeers[peer] != nil }
 
-    /// Call this once the first entries are applied, and before any message is received.
+    /// Starts ignoring all peers if this member looks new. Call it after the bootstrap entries have been applied, and
+    /// before any message is received.
     func prepare() {
         guard hasOnlyBootstrapEntries else { return }
         let otherMembers = server.member.membership.peers.filter { $0.id != server.member.id }
@@ -65,7 +70,7 @@ final class WipedMemberCheck {
     /// have advanced the revision.
     private var isRestored: Bool { hasOnlyBootstrapEntries && server.member.revision > Self.initialRevision }
 
-    /// Asks the peers that have not replied yet, unless a request is in progress. Call this for each tick.
+    /// Queries each ignored peer that doesn't already have a request in flight. Call it on every tick.
     func queryPeers() {
         if ignoredPeers.isEmpty { return }
 
@@ -114,11 +119,14 @@ final class WipedMemberCheck {
         }
     }
 
+    /// Stops ignoring a peer. If it's already connected, logs that now, since we don't log an ignored peer's
+    /// connections.
     private func accept(_ peer: MemberID) {
         ignoredPeers[peer] = nil
         if server.peers.connectedSince(peer) != nil { server.peerMessages.logActive(peer) }
     }
 
+    /// Warns, once per peer, that we're ignoring it because we can't connect to it.
     private func warn(about peer: MemberID, _ reason: String) {
         guard warnedPeers.insert(peer).inserted else { return }
         server.log.warn("ignoring a peer's Raft messages until this member can connect to it") {
