@@ -7,7 +7,7 @@
 // For each write, we work out who made it, why, and what it changed. The resulting story can be shown as text, a
 // diagram or a web page. A write rejected by a conflict leaves no revision, so we find it in our members' traces:
 //
-//     KeyHistory --> Write --> Writers.swift: who?     --> Story --+--> StoryText.swift
+//     KeyHistory --> Write --> WriterInference.swift: who? --> Story --+--> StoryText.swift
 //                              Triggers.swift: why?          ^     +--> StoryDiagram.swift --> StoryPage.swift
 //                              WriteDescriptions.swift: what?        |
 //     traces of our members --> WriteConflict.swift -------------'

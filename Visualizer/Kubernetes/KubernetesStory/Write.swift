@@ -3,7 +3,7 @@
 // RULES    The values of a Secret are never part of a story, because diagrams and pages get passed around.
 // COST     Names and values are clipped here, so that no later code meets a long one. Hundreds of later writes can ask the
 //          same question about a write, which is why the answers that search its object are kept.
-// READ NEXT  Writers.swift
+// READ NEXT  WriterInference.swift
 
 import Bytes
 import Identifiers

@@ -1,4 +1,4 @@
-// Writers.swift: who made a write.
+// WriterInference.swift: who made a write.
 //
 // etcd cannot tell, because its only client is the API server. But the API server keeps a list in each object,
 // `managedFields`, which names the MANAGER of every field: the program that has set it last.
