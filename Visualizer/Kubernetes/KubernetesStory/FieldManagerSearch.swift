@@ -13,54 +13,83 @@
 import JSON
 
 struct FieldManagerSearch {
-    private var readsLeft = 500
+    /// The budget for lookups. Each entry costs one, and so does each selector that has to scan a list.
+    private static let lookupLimit = 500
+    /// The budget for visiting fields has a fixed part, plus enough to read the whole object several times.
+    private static let baseFieldLimit = 20_000
+    private static let sizePerExtraField = 4
+
+    private static let selectorLimitBytes = 1000
+    /// How many fields of a "k:" selector we compare. Kubernetes itself uses one to three.
+    private static let keyFieldLimit = 8
+
+    private var lookupsLeft = Self.lookupLimit
     private var fieldsLeft: Int
 
-    private init(size: Int) { fieldsLeft = 20_000 + size / 4 }
+    private init(writeSize: Int) { fieldsLeft = Self.baseFieldLimit + writeSize / Self.sizePerExtraField }
 
-    private var hasGivenUp: Bool { readsLeft < 0 || fieldsLeft < 0 }
+    private var isOverBudget: Bool { lookupsLeft < 0 || fieldsLeft < 0 }
 
     /// Nil unless exactly one manager owns fields that were added or changed.
     static func entry(for write: Write) -> JSONValue? {
-        var search = FieldManagerSearch(size: write.size)
-        let old = write.before
-        let new = write.after
-        let entries = write.managedFields.filter { search.mayRead() && search.owns($0["fieldsV1"], old, new) }
-        return !search.hasGivenUp && Set(entries.map { $0["manager"] }).count == 1 ? entries[0] : nil
+        var search = FieldManagerSearch(writeSize: write.size)
+        let matches = write.managedFields.filter { entry in
+            search.spendLookup() && search.selectsChange(entry["fieldsV1"], old: write.before, new: write.after)
+        }
+        guard !search.isOverBudget else { return nil }
+
+        let managers = Set(matches.map { $0["manager"] })
+        return managers.count == 1 ? matches[0] : nil
     }
 
-    private mutating func mayRead() -> Bool {
-        readsLeft -= 1
-        return !hasGivenUp
+    /// Charges one lookup to the budget. Returns false if the search has to stop.
+    private mutating func spendLookup() -> Bool {
+        lookupsLeft -= 1
+        return !isOverBudget
     }
 
-    private mutating func owns(_ fields: JSONValue?, _ old: JSONValue?, _ new: JSONValue?) -> Bool {
-        guard let new, let selectors = fields?.members, old != new else { return false }
+    /// Whether a selector tree leads to anything that was added or changed between `old` and `new`.
+    private mutating func selectsChange(_ tree: JSONValue?, old: JSONValue?, new: JSONValue?) -> Bool {
+        guard let new, let selectors = tree?.members, old != new else { return false }
+
         // The manager that has created a map keeps it, although others own the fields in it.
         if selectors.isEmpty { return old?.members == nil }
-        var olds = Self.fields(of: old)
-        var news = Self.fields(of: new)
+
+        var oldFields = Self.fieldsByName(of: old)
+        var newFields = Self.fieldsByName(of: new)
         fieldsLeft -= (old?.members?.count ?? 0) + (new.members?.count ?? 0)
+
         return selectors.contains { selector in
             if selector.name == "." { return old == nil }
-            let rest = String(selector.name.dropFirst(2))
+
+            let argument = String(selector.name.dropFirst("f:".count))
             if selector.name.hasPrefix("f:") {
-                // A repeated selector finds nothing.
-                return owns(selector.value, olds.removeValue(forKey: rest), news.removeValue(forKey: rest))
+                // Remove each field as we visit it, so a duplicate selector can't make us search it again.
+                let oldField = oldFields.removeValue(forKey: argument)
+                let newField = newFields.removeValue(forKey: argument)
+                return selectsChange(selector.value, old: oldField, new: newField)
             }
-            guard mayRead(), rest.utf8.count < 1000, let wanted = try? JSONValue(parsing: rest) else { return false }
-            return owns(selector.value, Self.element(wanted, of: old), Self.element(wanted, of: new))
+
+            // The argument of a "k:" or "v:" selector is JSON that identifies a list element.
+            guard spendLookup(), argument.utf8.count < Self.selectorLimitBytes else { return false }
+            guard let pattern = try? JSONValue(parsing: argument) else { return false }
+            let oldElement = Self.element(matching: pattern, in: old)
+            let newElement = Self.element(matching: pattern, in: new)
+            return selectsChange(selector.value, old: oldElement, new: newElement)
         }
     }
 
-    private static func fields(of value: JSONValue?) -> [String: JSONValue] {
-        Dictionary((value?.members ?? []).map { ($0.name, $0.value) }) { $1 }
+    private static func fieldsByName(of value: JSONValue?) -> [String: JSONValue] {
+        var fields: [String: JSONValue] = [:]
+        for member in value?.members ?? [] { fields[member.name] = member.value }
+        return fields
     }
 
-    /// Kubernetes identifies an element by one to three fields.
-    private static func element(_ wanted: JSONValue, of list: JSONValue?) -> JSONValue? {
+    /// Finds the element that has the fields in `pattern`, or that equals `pattern` if it isn't an object.
+    private static func element(matching pattern: JSONValue, in list: JSONValue?) -> JSONValue? {
         list?.elements?.first { element in
-            wanted.members?.prefix(8).allSatisfy { element[$0.name] == $0.value } ?? (element == wanted)
+            guard let keyFields = pattern.members else { return element == pattern }
+            return keyFields.prefix(keyFieldLimit).allSatisfy { element[$0.name] == $0.value }
         }
     }
 }

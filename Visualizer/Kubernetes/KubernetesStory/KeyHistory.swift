@@ -26,67 +26,93 @@ import OfflineData
 import Protobuf
 
 package struct KeyHistory {
+    /// The value that a change replaced, and the revision that had written it.
+    struct PreviousValue {
+        let value: ByteSlice
+        let revision: Int
+    }
+
     struct Change {
         let revision: Int
         let key: ByteSlice
         /// Nil for a deletion.
         let value: ByteSlice?
         /// Nil if the key did not exist.
-        let previous: (value: ByteSlice, revision: Int)?
+        let previous: PreviousValue?
 
         var byteCount: Int { key.count + (value?.count ?? 0) + (previous?.value.count ?? 0) }
     }
 
     private(set) var changes: [Change] = []
-    private(set) var compacted = 0
-    private(set) var newest = 1
-    /// From this revision on, no change is missing. The first change of a new etcd has revision 2.
-    private(set) var first = 2
+    /// The revision of the last compaction, or zero if we know of none.
+    private(set) var compactedRevision = 0
+    /// The store's current revision, which can be later than the last change we loaded.
+    private(set) var newestRevision = 1
+    /// Where the loaded range starts.
+    private(set) var firstRevision = KeyHistory.firstWriteRevision
     private var byteCount = 0
 
     package var hasKubernetes: Bool { changes.contains { $0.key.view.starts(with: "/registry/") } }
 
+    /// An empty store is at revision 1, so its first write gets revision 2.
+    static let firstWriteRevision = 2
+
     private static let changeLimit = 10_000
     private static let byteLimit = 32 << 20
-    /// For the sum of `Write.size`. It is about 25 MB of real objects.
-    private static let sizeLimit = 120_000_000
+    /// The limit on the sum of `Write.size`. It corresponds to about 25 MB of typical objects.
+    private static let decodedSizeLimit = 120_000_000
+
+    /// How many extra revisions to load before the requested ones, since they may have triggered those writes.
+    private static let contextBefore = 2000
+    /// How many to load after them, since a later Kubernetes Event may identify a writer.
+    private static let contextAfter = 100
+
+    private static let watchTimeoutNanoseconds: UInt64 = 60_000_000_000
 
     /// The changes as writes. If their objects are too large to keep, the history begins later.
     mutating func decode() -> [Write] {
-        var writes = [Write]()
-        var size = 0
+        var newestFirst: [Write] = []
+        var decodedSize = 0
         for change in changes.reversed() {
-            guard size <= Self.sizeLimit else {
-                first = change.revision + 1
+            guard decodedSize <= Self.decodedSizeLimit else {
+                firstRevision = change.revision + 1
                 changes.removeAll { $0.revision <= change.revision }
                 break
             }
-            writes.append(Write(change))
-            size += writes[writes.count - 1].size
+            let write = Write(change)
+            newestFirst.append(write)
+            decodedSize += write.size
         }
-        return writes.reversed().filter { $0.revision >= first }
+
+        // If we stopped in the middle of a transaction, drop the part that's already decoded too.
+        return newestFirst.reversed().filter { $0.revision >= firstRevision }
     }
 
-    /// Chooses the revisions to read, and returns the last one. Earlier ones may be the causes of the wanted ones, and
-    /// later ones may have Events that name their writers.
-    private mutating func choose(around wanted: ClosedRange<Int>?) -> Int {
-        let last = min(newest, min(wanted?.upperBound ?? newest, newest) + 100)
-        first = max(2, compacted + 1, last - Self.changeLimit, (wanted?.lowerBound ?? 0) - 2000)
-        return last
+    /// Sets `firstRevision` and returns the last revision to load. If `wanted` is nil, we load the most recent ones.
+    private mutating func chooseRevisions(around wanted: ClosedRange<Int>?) -> Int {
+        let wantedStart = wanted?.lowerBound ?? 0
+        let wantedEnd = min(wanted?.upperBound ?? newestRevision, newestRevision)
+        let oldestAvailable = max(Self.firstWriteRevision, compactedRevision + 1)
+
+        let lastRevision = min(newestRevision, wantedEnd + Self.contextAfter)
+        firstRevision = max(oldestAvailable, lastRevision - Self.changeLimit, wantedStart - Self.contextBefore)
+        return lastRevision
     }
 
     private mutating func add(_ change: Change) {
-        if change.revision < first { return }
+        if change.revision < firstRevision { return }
         changes.append(change)
         byteCount += change.byteCount
         guard changes.count > Self.changeLimit || byteCount > Self.byteLimit else { return }
-        first = changes[changes.count / 4].revision + 1
-        changes.removeAll { $0.revision < first }
+
+        // Drop the oldest quarter at once, so we don't have to shift the array for every new change.
+        firstRevision = changes[changes.count / 4].revision + 1
+        changes.removeAll { $0.revision < firstRevision }
         byteCount = changes.reduce(0) { $0 + $1.byteCount }
     }
 
-    /// Limited, so that no sum of revisions overflows, whatever a damaged file says.
-    private static func number(_ revision: Revision) -> Int { max(0, min(Int(revision.rawValue), .max / 2)) }
+    /// Clamps a revision so that arithmetic on it can't overflow, even if it came from a corrupt file.
+    private static func clamped(_ revision: Revision) -> Int { max(0, min(Int(revision.rawValue), .max / 2)) }
 
     // MARK: From a file
 
@@ -94,7 +120,8 @@ package struct KeyHistory {
     package init(path: String, around wanted: ClosedRange<Int>?) throws(StoryError) {
         let databases = ["member/snap/db", "snap/db"].map { joinPath(path, $0) }
         do {
-            let saved = try SavedDatabase(databases.first { (try? FileSystem().status(of: $0)) != nil } ?? path)
+            let databasePath = databases.first { (try? FileSystem().status(of: $0)) != nil } ?? path
+            let saved = try SavedDatabase(databasePath)
             try saved.verify()
             try read(saved.backend(), around: wanted)
             withExtendedLifetime(saved) {}
@@ -105,32 +132,41 @@ package struct KeyHistory {
 
     private mutating func read(_ backend: borrowing Backend, around wanted: ClosedRange<Int>?) throws {
         let compaction = try backend.get("scheduledCompactRev", in: .meta).flatMap(StoredKey.init)
-        compacted = Self.number(compaction?.revision.main ?? .zero)
-        newest = max(1, compacted)
+        compactedRevision = Self.clamped(compaction?.revision.main ?? .zero)
+
+        // The first pass only finds the newest revision, which we need in order to choose a range.
+        newestRevision = max(1, compactedRevision)
         let start = KeyRevision(main: .zero, sub: 0)
-        var history = try History(of: backend, from: start)
-        while history.isValid {
-            newest = max(newest, Self.number(history.stored.revision.main))
-            try history.next()
+        var cursor = try History(of: backend, from: start)
+        while cursor.isValid {
+            newestRevision = max(newestRevision, Self.clamped(cursor.stored.revision.main))
+            try cursor.next()
         }
-        let last = choose(around: wanted)
-        var latest: [ByteSlice: KeyRevision] = [:]
-        history = try History(of: backend, from: start)
-        while history.isValid, case let revision = Self.number(history.stored.revision.main), revision <= last {
-            let keyValue = try history.keyValue()
-            let isDeletion = history.stored.isTombstone
+        let lastRevision = chooseRevisions(around: wanted)
+
+        // The second pass collects the changes. A record doesn't include the value it replaced, so we start from the
+        // beginning and remember where each key was last written.
+        var latestRecords: [ByteSlice: KeyRevision] = [:]
+        cursor = try History(of: backend, from: start)
+        while cursor.isValid {
+            let revision = Self.clamped(cursor.stored.revision.main)
+            if revision > lastRevision { break }
+
+            let keyValue = try cursor.keyValue()
+            let isDeletion = cursor.stored.isTombstone
             let key = ByteSlice(copying: keyValue.key)
-            if revision >= first {
-                var previous: (ByteSlice, Int)?
-                if let position = latest[key] {
+            if revision >= firstRevision {
+                var previous: PreviousValue?
+                if let position = latestRecords[key] {
                     let earlier = try History(of: backend, from: position)
-                    previous = (ByteSlice(copying: try earlier.keyValue().value), Self.number(position.main))
+                    previous = PreviousValue(
+                        value: ByteSlice(copying: try earlier.keyValue().value), revision: Self.clamped(position.main))
                 }
                 let value = isDeletion ? nil : ByteSlice(copying: keyValue.value)
                 add(Change(revision: revision, key: key, value: value, previous: previous))
             }
-            latest[key] = isDeletion ? nil : history.stored.revision
-            try history.next()
+            latestRecords[key] = isDeletion ? nil : cursor.stored.revision
+            try cursor.next()
         }
     }
 
@@ -142,15 +178,21 @@ package struct KeyHistory {
         do {
             let client = try EtcdCaller(settings)
             defer { client.close() }
+
             // A serializable read also works if the cluster has lost its majority.
             let request = RangeRequest(key: [0], serializable: true, countOnly: true)
-            newest = Self.number(try client.call(request).header?.revision ?? .zero)
-            // Only a watch that begins too early learns where the history begins.
-            while case let last = choose(around: wanted), first <= last,
-                let compaction = try watch(client, from: first - 1, until: last)
-            {
-                guard compaction > compacted else { throw StoryError("it rejects a watch from revision \(first - 1)") }
-                compacted = compaction
+            newestRevision = Self.clamped(try client.call(request).header?.revision ?? .zero)
+
+            // We can't ask for the compaction revision, but a watch that starts too early fails and reports it. When
+            // that happens, we start over from there.
+            while true {
+                let lastRevision = chooseRevisions(around: wanted)
+                guard firstRevision <= lastRevision else { break }
+                guard let compaction = try watch(client, from: firstRevision - 1, through: lastRevision) else { break }
+                guard compaction > compactedRevision else {
+                    throw StoryError("it rejects a watch from revision \(firstRevision - 1)")
+                }
+                compactedRevision = compaction
                 changes = []
                 byteCount = 0
             }
@@ -159,35 +201,40 @@ package struct KeyHistory {
         } catch { throw StoryError("cannot read the history from \(endpoints): \(error)") }
     }
 
-    /// Returns the revision of the compaction that has ended the watch, or nil after the last change.
-    private mutating func watch(_ client: EtcdCaller, from start: Int, until last: Int) throws(GRPCStatus) -> Int? {
+    /// Adds the changes from a watch on all keys. Returns nil once it reaches `last`, or the compaction revision if the
+    /// server canceled the watch because the changes are gone.
+    private mutating func watch(_ client: EtcdCaller, from start: Int, through last: Int) throws(GRPCStatus) -> Int? {
         let responses = Inbox<Result<WatchResponse, GRPCStatus>>(of: client)
         let request = WatchCreateRequest(
             key: [0], rangeEnd: [0], startRevision: Revision(rawValue: Int64(start)), prevKV: true, fragment: true)
         let watcher = client.watch(request) { responses.put($0) }
-        let silence = Timer(on: client.loop) {
+        let idleTimer = Timer(on: client.loop) {
             responses.put(.failure(GRPCStatus(.deadlineExceeded, "the watch has been silent for a minute")))
         }
         defer {
-            silence.stop()
+            idleTimer.stop()
             watcher.cancel()
         }
+
         while true {
-            silence.start(after: 60_000_000_000)
+            idleTimer.start(after: Self.watchTimeoutNanoseconds)
             let response = responses.next()
             if let compaction = watcher.lastResponse?.compactRevision, compaction > .zero {
-                return Self.number(compaction)
+                return Self.clamped(compaction)
             }
-            var reached = 0
+
+            var revision = 0
             for event in try response.get().events {
                 guard let keyValue = event.kv else { continue }
-                reached = Self.number(keyValue.modRevision)
-                if reached > last { break }
+                revision = Self.clamped(keyValue.modRevision)
+                if revision > last { break }
                 let value = event.type == .delete ? nil : keyValue.value
-                let previous = event.prevKV.map { ($0.value, Self.number($0.modRevision)) }
-                add(Change(revision: reached, key: keyValue.key, value: value, previous: previous))
+                let previous = event.prevKV.map {
+                    PreviousValue(value: $0.value, revision: Self.clamped($0.modRevision))
+                }
+                add(Change(revision: revision, key: keyValue.key, value: value, previous: previous))
             }
-            if reached >= last { return nil }
+            if revision >= last { return nil }
         }
     }
 }

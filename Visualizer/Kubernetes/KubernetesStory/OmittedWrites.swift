@@ -9,7 +9,15 @@ import Diagrams
 import JSON
 
 enum OmissionReason: CaseIterable {
-    case startup, heartbeat, event, nonKubernetes, unselected
+    /// The control plane was still setting itself up.
+    case startup
+    /// A periodic write, such as a node reporting that it's alive.
+    case heartbeat
+    /// A Kubernetes Event (a log message) that isn't a warning.
+    case event
+    case nonKubernetes
+    /// The user's filters exclude the object.
+    case unselected
 
     func summary(_ count: Int) -> String {
         switch self {
@@ -23,58 +31,75 @@ enum OmissionReason: CaseIterable {
 }
 
 extension Write {
-    /// Leases show that a node, an API server or the leading controller manager is alive. `compact_rev_key` is how the
-    /// API servers agree on the next compaction.
-    static func isHeartbeat(key: String) -> Bool {
-        key == "compact_rev_key"
-            || key.split(separator: "/").dropFirst().first.map { ["leases", "masterleases"].contains($0) } == true
+    /// Whether the key is one that Kubernetes rewrites periodically.
+    private var hasHeartbeatKey: Bool {
+        // The API servers use this key to agree on the next compaction.
+        if key == "compact_rev_key" { return true }
+
+        // Nodes, API servers and the leading controller manager renew keys like /registry/leases/... to show they're
+        // alive.
+        let resource = key.split(separator: "/").dropFirst().first
+        return resource == "leases" || resource == "masterleases"
     }
 
     var omissionReason: OmissionReason? {
-        if Self.isHeartbeat(key: key) { return .heartbeat }
+        if hasHeartbeatKey { return .heartbeat }
         if !isKubernetesData { return .nonKubernetes }
         if kind == "Event" { return isWarning ? nil : .event }
-        return kind == "Node" && isStatusUpdate && fields.allSatisfy { $0.path.hasSuffix("lastHeartbeatTime") }
-            ? .heartbeat : nil
+
+        guard kind == "Node", isStatusUpdate else { return nil }
+        let onlyUpdatesHeartbeat = fields.allSatisfy { $0.path.hasSuffix("lastHeartbeatTime") }
+        return onlyUpdatesHeartbeat ? .heartbeat : nil
     }
 
     /// Whether a client wrote this of its own accord, as far as the history shows.
     var isCommand: Bool { omissionReason == nil && kind != "Event" && writer.role == .client && trigger == nil }
 
-    /// The time of the newest entry in `managedFields`, to the second.
-    fileprivate var time: String? { managedFields.compactMap { $0["time"]?.string }.max() }
+    /// Whether this is a command that isn't part of setting up the cluster.
+    fileprivate var endsStartup: Bool {
+        guard isCommand else { return false }
+        let installers: [Writer.Program] = [.client("kubeadm"), .client("k3s")]
+        if writer.certainty == .recorded { return !installers.contains(writer.program) }
+
+        // The control plane creates some of its own objects without naming a writer.
+        let isSystemObject = namespace.isEmpty || namespace.hasPrefix("kube-")
+        return !(isCreation && isSystemObject)
+    }
+
+    /// Whether this write and `earlier` look like one command: the same writer, at the same time.
+    fileprivate func continuesCommand(of earlier: Write) -> Bool {
+        // The evidence includes the manager name, which distinguishes kubectl's subcommands.
+        guard writer.evidence == earlier.writer.evidence else { return false }
+
+        // An unknown writer leaves no timestamp, so we require consecutive revisions instead.
+        if writer.certainty == .unknown { return revision - earlier.revision == 1 }
+        return timestamp != nil && timestamp == earlier.timestamp
+    }
+
+    /// The newest timestamp in `managedFields`, which has a resolution of one second.
+    private var timestamp: String? { managedFields.compactMap { $0["time"]?.string }.max() }
 }
 
 extension [Write] {
     /// The startup lasts from the creation of the namespace kube-system until the first command. Nil if the history
     /// does not reach back so far.
     var endOfStartup: Int? {
-        guard contains(where: { $0.isCreation && $0.kind == "Namespace" && $0.name == "kube-system" }) else {
-            return nil
-        }
-        let first = first { write in
-            guard write.isCommand else { return false }
-            let installers: [Writer.Program] = [.client("kubeadm"), .client("k3s")]
-            if write.writer.certainty == .recorded { return !installers.contains(write.writer.program) }
-            // The control plane creates some objects that name no writer.
-            return !write.isCreation || !(write.namespace.isEmpty || write.namespace.hasPrefix("kube-"))
-        }
-        return first?.revision ?? .max
+        let includesStartup = contains { $0.isCreation && $0.kind == "Namespace" && $0.name == "kube-system" }
+        guard includesStartup else { return nil }
+        return first(where: \.endsStartup)?.revision ?? .max
     }
 
-    /// Where the last command begins. One command can write several objects, as `kubectl apply -f` does.
-    var lastCommand: Int? {
+    /// The first revision of the most recent command, or nil if there are no commands.
+    var startOfLastCommand: Int? {
         let commands = filter(\.isCommand)
-        // Other programs than kubectl may write all the time.
-        let typed = commands.filter(\.writer.mayBePerson)
-        guard var start = (typed.isEmpty ? commands : typed).last else { return nil }
-        var objects: Set = [start.key]
-        for earlier in typed.reversed().dropFirst() {
-            let isAtOnce =
-                start.writer.certainty == .unknown
-                ? start.revision - earlier.revision == 1 : start.time != nil && earlier.time == start.time
-            let isSame = earlier.writer.reason == start.writer.reason && isAtOnce
-            guard isSame, objects.insert(earlier.key).inserted else { break }
+        let manualCommands = commands.filter(\.writer.mayBePerson)
+        guard var start = manualCommands.last ?? commands.last else { return nil }
+
+        // One command can write several objects, as `kubectl apply -f` does, so walk back to its first write. We take a
+        // repeated key as a sign that we've reached the previous command.
+        var writtenKeys: Set = [start.key]
+        for earlier in manualCommands.reversed().dropFirst() {
+            guard start.continuesCommand(of: earlier), writtenKeys.insert(earlier.key).inserted else { break }
             start = earlier
         }
         return start.revision

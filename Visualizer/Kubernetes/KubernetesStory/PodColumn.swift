@@ -18,86 +18,120 @@ struct PodColumn {
 
         init?(_ pod: JSONValue?) {
             guard let pod else { return nil }
-            let isTerminating = pod["metadata"]?["deletionTimestamp"] != nil
-            let hasNode = pod["spec"]?["nodeName"] != nil
-            self = isTerminating ? .terminating : Write.isReady(pod) ? .ready : hasNode ? .scheduled : .unscheduled
+            if pod["metadata"]?["deletionTimestamp"] != nil {
+                self = .terminating
+            } else if Write.isReady(pod) {
+                self = .ready
+            } else {
+                self = pod["spec"]?["nodeName"] != nil ? .scheduled : .unscheduled
+            }
         }
     }
 
+    /// Dimensions, in points.
+    private enum Layout {
+        static let squareSize = 10.0
+        /// From the center of one square to the next.
+        static let squareSpacing = 13.0
+        static let leftInset = 6.0
+        /// Leaves enough space for the header.
+        static let minimumWidth = 30.0
+        static let fontSize = 8.5
+        static let legendInset = Point(12, 4)
+        static let legendLabelOffset = 9.0
+        static let legendItemSpacing = 36.0
+        static let legendHeight = 14.0
+    }
+
+    /// With more pods than this, the column would be too wide and is omitted.
+    private static let podLimit = 12
+    private static let ownerNameLimit = 24
+
     /// The first write of each pod. Empty if there are too many to draw.
     private var pods: [Write] = []
-    private var firstOfOwners: [Write] = []
+    /// The pods' distinct owners, where nil stands for pods without one.
+    private var owners: [Write.Owner?] = []
     /// The states of all pods after a step, for the first step and for those that change one.
     private var rows: [Int: [State?]] = [:]
 
-    var width: Double { pods.isEmpty ? 0 : max(30, 13 * Double(pods.count) + 6) }
+    var width: Double {
+        guard !pods.isEmpty else { return 0 }
+        return max(Layout.minimumWidth, Layout.squareSpacing * Double(pods.count) + Layout.leftInset)
+    }
 
     init(_ steps: [StoryStep]) {
         for write in steps.map(\.write) where write.kind == "Pod" && write.isReadable {
             if !pods.contains(where: { $0.uid == write.uid }) { pods.append(write) }
         }
-        if pods.count > 12 { pods = [] }
+        if pods.count > Self.podLimit { pods = [] }
+
         // Pods that exist from the beginning come first.
         pods = pods.filter { !$0.isCreation } + pods.filter(\.isCreation)
-        for pod in pods where !firstOfOwners.contains(where: { $0.owner?.uid == pod.owner?.uid }) {
-            firstOfOwners.append(pod)
-        }
+        for pod in pods where !owners.contains(where: { $0?.uid == pod.owner?.uid }) { owners.append(pod.owner) }
+
         var states = pods.map { State($0.before) }
         for (index, step) in steps.enumerated() {
-            let earlier = states
+            let previousStates = states
             if let pod = pods.firstIndex(where: { $0.uid == step.write.uid }) { states[pod] = State(step.write.after) }
-            if index == 0 || states != earlier { rows[index] = states }
+            if index == 0 || states != previousStates { rows[index] = states }
         }
     }
 
     func drawHeader(on canvas: inout Canvas, at point: Point) {
-        if !pods.isEmpty { canvas.text(RichText("pods", size: 8.5, isBold: true), at: point, classes: "lane") }
+        guard !pods.isEmpty else { return }
+        canvas.text(RichText("pods", size: Layout.fontSize, isBold: true), at: point, classes: "lane")
     }
 
     func draw(step: Int, on canvas: inout Canvas, at point: Point) {
         for (index, state) in (rows[step] ?? []).enumerated() {
             guard let state else { continue }
             let pod = pods[index]
-            let middle = Point(point.x + 6 + 13 * Double(index), point.y)
-            Self.draw(state, tint: tint(of: pod), on: &canvas, at: middle, tooltip: pod.name, classes: "step-\(step)")
+            let center = Point(point.x + Layout.leftInset + Layout.squareSpacing * Double(index), point.y)
+            drawSquare(state, owner: pod.owner, on: &canvas, at: center, tooltip: pod.name, classes: "step-\(step)")
         }
     }
 
     /// Returns the y below it.
     func drawLegend(on canvas: inout Canvas, at corner: Point) -> Double {
-        guard let first = pods.first else { return corner.y }
-        var point = Point(corner.x + 12, corner.y + 4)
-        func add(_ state: State, _ tint: UInt64, _ label: String) {
-            Self.draw(state, tint: tint, on: &canvas, at: point)
-            canvas.text(RichText(label, size: 8.5, color: Palette.muted), at: Point(point.x + 9, point.y))
-            point.x += Typography.width(label, size: 8.5) + 36
+        guard let firstPod = pods.first else { return corner.y }
+
+        var position = Point(corner.x + Layout.legendInset.x, corner.y + Layout.legendInset.y)
+        func addItem(_ state: State, owner: Write.Owner?, label: String) {
+            drawSquare(state, owner: owner, on: &canvas, at: position)
+            let text = RichText(label, size: Layout.fontSize, color: Palette.muted)
+            canvas.text(text, at: Point(position.x + Layout.legendLabelOffset, position.y))
+            position.x += Typography.width(label, size: Layout.fontSize) + Layout.legendItemSpacing
         }
+
         for state in State.allCases where rows.values.contains(where: { $0.contains(state) }) {
-            add(state, tint(of: first), state.rawValue)
+            addItem(state, owner: firstPod.owner, label: state.rawValue)
         }
-        if firstOfOwners.count == 2 {
-            for pod in firstOfOwners {
-                add(.ready, tint(of: pod), "of " + Typography.shortened(pod.owner?.name ?? "no owner", limit: 24))
+
+        // With two owners, such as the old and new ReplicaSets of a rolling update, also say which color is which.
+        if owners.count == 2 {
+            for owner in owners {
+                let name = Typography.shortened(owner?.name ?? "no owner", limit: Self.ownerNameLimit)
+                addItem(.ready, owner: owner, label: "of " + name)
             }
         }
-        return point.y + 14
+        return position.y + Layout.legendHeight
     }
 
-    /// The four tints of terms serve for owners here.
-    private func tint(of pod: Write) -> UInt64 {
-        UInt64(1 + (firstOfOwners.firstIndex { $0.owner?.uid == pod.owner?.uid } ?? 0))
-    }
-
-    private static func draw(
-        _ state: State, tint: UInt64, on canvas: inout Canvas, at point: Point, tooltip: String = "",
+    private func drawSquare(
+        _ state: State, owner: Write.Owner?, on canvas: inout Canvas, at center: Point, tooltip: String = "",
         classes: String = ""
     ) {
-        let ink = Palette.tint(tint).line
-        let fill = state == .ready ? ink : state == .scheduled ? Palette.tint(tint).ground : Palette.white
+        let ownerIndex = owners.firstIndex { $0?.uid == owner?.uid } ?? 0
+        let (background, color) = Palette.tint(UInt64(1 + ownerIndex))
+        let fill =
+            switch state {
+            case .ready: color
+            case .scheduled: background
+            case .unscheduled, .terminating: Palette.white
+            }
+        let cross = state == .terminating ? RichText("×", color: color, isBold: true) : nil
         canvas.box(
-            at: point, width: 10, height: 10,
-            .square(fill: fill, line: ink),
-            words: state == .terminating ? RichText("×", color: ink, isBold: true) : nil, tooltip: tooltip,
-            classes: classes)
+            at: center, width: Layout.squareSize, height: Layout.squareSize, .square(fill: fill, line: color),
+            words: cross, tooltip: tooltip, classes: classes)
     }
 }

@@ -46,13 +46,33 @@ package struct StoryOptions {
     }
 
     fileprivate func includes(_ write: Write) -> Bool {
-        (keys.isEmpty || keys.contains(where: write.key.hasPrefix))
-            && name.map { write.name == $0 || write.name.hasPrefix($0 + "-") } != false
-            && namespace.map { write.namespace == $0 || (write.kind == "Namespace" && write.name == $0) } != false
+        if !keys.isEmpty, !keys.contains(where: write.key.hasPrefix) { return false }
+        if let name, write.name != name, !write.name.hasPrefix(name + "-") { return false }
+        guard let namespace else { return true }
+        return write.namespace == namespace || (write.kind == "Namespace" && write.name == namespace)
+    }
+
+    /// The revisions to show, after narrowing them to the last command if that was requested.
+    fileprivate func revisionRange(in writes: [Write]) -> ClosedRange<Int> {
+        let range = revisions ?? 0...Int.max
+        guard isLastCommand else { return range }
+        let selected = writes.filter { range.contains($0.revision) && includes($0) }
+        guard let start = selected.startOfLastCommand else { return range }
+        return start...range.upperBound
+    }
+
+    /// Why these options hide a write, or nil if it's shown.
+    fileprivate func reasonToOmit(_ write: Write, endOfStartup: Int) -> OmissionReason? {
+        guard includes(write) else { return .unselected }
+        if showsAll { return nil }
+        return write.revision < endOfStartup ? .startup : write.omissionReason
     }
 }
 
 struct StoryStep {
+    private static let sentenceLengthLimit = 400
+    private static let keyLengthLimit = 60
+
     /// For a write that was refused, the one that was in its way.
     let write: Write
     /// Nil for a write that was refused.
@@ -65,73 +85,104 @@ struct StoryStep {
     var heldVersion: Int?
     var readStep: Int?
 
-    var sentence: String { Typography.printable("\(writer.name) \(action)").clipped(to: 400) }
-    var trigger: Int? { revision == nil ? nil : write.trigger?.revision }
-    var isCommand: Bool { revision != nil && write.isCommand }
+    var sentence: String { Typography.printable("\(writer.name) \(action)").clipped(to: Self.sentenceLengthLimit) }
+    var isRejected: Bool { revision == nil }
+    var isCommand: Bool { !isRejected && write.isCommand }
+
+    /// The revision that the writer was probably reacting to.
+    var trigger: Int? { isRejected ? nil : write.trigger?.revision }
+
     /// Whether a controller only keeps its books.
     var isControllerStatusUpdate: Bool {
-        heldVersion == nil && revision != nil && write.isStatusUpdate && writer.role == .controller
+        heldVersion == nil && !isRejected && write.isStatusUpdate && writer.role == .controller
+    }
+}
+
+extension StoryStep {
+    fileprivate init(_ write: Write) {
+        let action = write.action.clipped(to: Self.sentenceLengthLimit)
+        self.init(write: write, revision: write.revision, writer: write.writer, action: action)
+
+        // For a command, also show where the object is stored and that its resourceVersion is etcd's revision.
+        guard write.isCommand, !write.isDeletion else { return }
+        let key = Typography.shortened(Typography.printable(write.key), limit: Self.keyLengthLimit)
+        detail = "\(key) now has resourceVersion \(write.revision)."
     }
 }
 
 package struct Story {
+    static let subtitle = "Each number is an etcd revision, and the resourceVersion of the object it writes."
+
+    private static let stepLimit = 200
+    private static let laneLimit = 8
+
     let title: String
     private(set) var steps: [StoryStep]
     /// The names of the writers, from left to right.
     private(set) var lanes: [String] = []
     private(set) var notes: [String] = []
-    /// Also those that are not told, because they can be triggers.
-    private let all: [Write]
+    /// Keeps the omitted writes alive, because a step's weak `Write.trigger` may point to one.
+    private let allWrites: [Write]
 
-    private static let stepLimit = 200
-    private static let laneLimit = 8
-
-    package init(_ history: KeyHistory, refusals: [WriteConflict], _ choice: StoryOptions) throws(StoryError) {
+    /// Throws if the options leave nothing to show, or ask for a conflict that can't be shown.
+    package init(_ history: KeyHistory, refusals conflicts: [WriteConflict], _ options: StoryOptions) throws(StoryError)
+    {
+        // Attribute the writes before filtering them, since an omitted write can explain one that's shown.
         var history = history
-        let all = history.decode()
-        self.all = all
-        WriteIndex.attribute(all)
-        var range = choice.revisions ?? 0...Int.max
-        if choice.isLastCommand, let start = all.filter({ range ~= $0.revision && choice.includes($0) }).lastCommand {
-            range = start...range.upperBound
-        }
-        let startup = all.endOfStartup ?? 0
-        func fold(_ write: Write) -> OmissionReason? {
-            guard choice.includes(write) else { return .unselected }
-            return choice.showsAll ? nil : write.revision < startup ? .startup : write.omissionReason
-        }
-        var writes = all.filter { range ~= $0.revision }
-        var told = writes.filter { fold($0) == nil }
-        if told.count > Self.stepLimit {
-            let total = told.count
-            told = Array(range.lowerBound > 0 ? told.prefix(Self.stepLimit) : told.suffix(Self.stepLimit))
-            writes = writes.filter { (told[0].revision...told[told.count - 1].revision) ~= $0.revision }
+        allWrites = history.decode()
+        WriteIndex.attribute(allWrites)
+
+        let range = options.revisionRange(in: allWrites)
+        let endOfStartup = allWrites.endOfStartup ?? 0
+        var writesInRange = allWrites.filter { range.contains($0.revision) }
+        var shown = writesInRange.filter { options.reasonToOmit($0, endOfStartup: endOfStartup) == nil }
+
+        // If there are too many, keep the earliest if the user chose a starting point, and otherwise the latest.
+        if shown.count > Self.stepLimit {
+            let total = shown.count
+            shown = Array(range.lowerBound > 0 ? shown.prefix(Self.stepLimit) : shown.suffix(Self.stepLimit))
+            let shownRange = shown[0].revision...shown[shown.count - 1].revision
+            writesInRange = writesInRange.filter { shownRange.contains($0.revision) }
             notes.append(
-                "Showing \(told.count) of \(total) steps. Select others with `visualizer kubernetes --revisions`.")
+                "Showing \(shown.count) of \(total) steps. Select others with `visualizer kubernetes --revisions`.")
         }
-        notes += Self.note(onFolded: writes.compactMap(fold)) + Self.note(on: history, before: range.lowerBound)
-        guard let first = told.first, let last = told.last else {
-            let newest = "there is nothing to show. The newest revision is \(history.newest)."
-            throw StoryError(([newest] + notes).joined(separator: " "))
+
+        let omissions = writesInRange.compactMap { options.reasonToOmit($0, endOfStartup: endOfStartup) }
+        if let note = Self.omissionNote(omissions) { notes.append(note) }
+        if let note = Self.missingHistoryNote(history, requestedStart: range.lowerBound) { notes.append(note) }
+
+        guard let first = shown.first, let last = shown.last else {
+            let message = "there is nothing to show. The newest revision is \(history.newestRevision)."
+            throw StoryError(([message] + notes).joined(separator: " "))
         }
-        title = choice.title ?? "What Kubernetes did in etcd, revisions \(first.revision) to \(last.revision)"
-        steps = told.map(StoryStep.init)
-        for refusal in refusals where range ~= refusal.storeRevision { steps.insert(refusal) }
-        if let version = choice.staleVersion {
-            let count = steps.count
-            steps.insert(try WriteConflict.hypothetical(version, in: all))
-            if steps.count == count { throw StoryError("the write that replaced \(version) is not among those shown") }
-        }
+        title = options.title ?? "What Kubernetes did in etcd, revisions \(first.revision) to \(last.revision)"
+        steps = shown.map(StoryStep.init)
+        for conflict in conflicts where range.contains(conflict.storeRevision) { steps.insert(conflict) }
+        if let version = options.staleVersion { try addHypotheticalConflict(version: version) }
         chooseLanes()
     }
+
+    private mutating func addHypotheticalConflict(version: Int) throws(StoryError) {
+        let countBefore = steps.count
+        steps.insert(try WriteConflict.hypothetical(version, in: allWrites))
+        if steps.count == countBefore {
+            throw StoryError("the write that replaced \(version) is not among those shown")
+        }
+    }
+
+    /// The index of the step that triggered `step`, or nil if there's none or it isn't shown.
+    func triggerStep(of step: StoryStep) -> Int? {
+        guard step.trigger != nil else { return nil }
+        return steps.firstIndex { !$0.isRejected && $0.write === step.write.trigger }
+    }
+
+    // MARK: - Lanes
 
     /// The lane of a step. If there are too many writers, the rarest ones share the last lane.
     func lane(of step: StoryStep) -> Int { lanes.firstIndex(of: step.writer.lane) ?? lanes.count - 1 }
 
-    /// The step with the trigger of another one, if it is shown.
-    func triggerStep(of step: StoryStep) -> Int? {
-        step.trigger == nil ? nil : steps.firstIndex { $0.revision != nil && $0.write === step.write.trigger }
-    }
+    /// The role of a lane's writer, or nil for the shared lane.
+    func role(ofLane lane: Int) -> Writer.Role? { steps.first { $0.writer.lane == lanes[lane] }?.writer.role }
 
     private mutating func chooseLanes() {
         var writers: [Writer] = []
@@ -140,41 +191,39 @@ package struct Story {
         }
         lanes = writers.sorted { $0.role < $1.role }.map(\.lane)
         guard lanes.count > Self.laneLimit else { return }
-        let counts = Dictionary(grouping: steps, by: \.writer.lane).mapValues(\.count)
-        let alwaysKept = writers.filter(\.mayBePerson).map(\.lane)
-        let weight = { (lane: String) in
-            alwaysKept.contains(lane) ? Int.max : counts[lane, default: 0]
-        }
-        let kept = lanes.sorted { weight($0) > weight($1) }.prefix(Self.laneLimit - 1)
-        lanes = lanes.filter(kept.contains) + ["others"]
+
+        // There are too many. Keep the lanes with the user's own commands and the busiest others, and merge the rest.
+        let stepCounts = Dictionary(grouping: steps, by: \.writer.lane).mapValues(\.count)
+        let userLanes = writers.filter(\.mayBePerson).map(\.lane)
+        let priority = { (lane: String) in userLanes.contains(lane) ? Int.max : stepCounts[lane, default: 0] }
+        let keptLanes = lanes.sorted { priority($0) > priority($1) }.prefix(Self.laneLimit - 1)
+        lanes = lanes.filter(keptLanes.contains) + ["others"]
     }
 
-    private static func note(onFolded folds: [OmissionReason]) -> [String] {
-        let counts = OmissionReason.allCases.compactMap { fold in
-            folds.contains(fold) ? fold.summary(folds.count { $0 == fold }) : nil
+    // MARK: - Footnotes
+
+    /// Counts the omitted writes by reason. Nil if there are none.
+    private static func omissionNote(_ omissions: [OmissionReason]) -> String? {
+        guard !omissions.isEmpty else { return nil }
+        var summaries: [String] = []
+        for reason in OmissionReason.allCases {
+            let count = omissions.count { $0 == reason }
+            if count > 0 { summaries.append(reason.summary(count)) }
         }
-        let hint =
-            folds.allSatisfy { $0 == .unselected } ? "" : " `visualizer kubernetes --all` shows the folded writes."
-        return counts.isEmpty ? [] : ["Omitted: \(counts.joined(separator: ", ")).\(hint)"]
+
+        let hasBackgroundWrites = omissions.contains { $0 != .unselected }
+        let hint = hasBackgroundWrites ? " `visualizer kubernetes --all` shows the folded writes." : ""
+        return "Omitted: \(summaries.joined(separator: ", ")).\(hint)"
     }
 
-    private static func note(on history: KeyHistory, before wanted: Int) -> [String] {
-        guard history.first > max(2, wanted) else { return [] }
-        if history.first == history.compacted + 1 {
-            return ["The history up to revision \(history.compacted) is compacted: etcd no longer has those changes."]
+    /// Explains why the history starts later than requested. Nil if it doesn't.
+    private static func missingHistoryNote(_ history: KeyHistory, requestedStart: Int) -> String? {
+        let first = history.firstRevision
+        let compacted = history.compactedRevision
+        guard first > max(KeyHistory.firstWriteRevision, requestedStart) else { return nil }
+        if first == compacted + 1 {
+            return "The history up to revision \(compacted) is compacted: etcd no longer has those changes."
         }
-        return [
-            "Revisions before \(history.first) were not read. Select others with `visualizer kubernetes --revisions`."
-        ]
-    }
-}
-
-extension StoryStep {
-    /// A command also shows where the object is stored, and that its resourceVersion is the revision.
-    fileprivate init(_ write: Write) {
-        self.init(write: write, revision: write.revision, writer: write.writer, action: write.action.clipped(to: 400))
-        guard write.isCommand, !write.isDeletion else { return }
-        let key = Typography.shortened(Typography.printable(write.key), limit: 60)
-        detail = "\(key) now has resourceVersion \(write.revision)."
+        return "Revisions before \(first) were not read. Select others with `visualizer kubernetes --revisions`."
     }
 }

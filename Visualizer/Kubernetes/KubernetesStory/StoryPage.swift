@@ -12,17 +12,24 @@ import Kubernetes
 import Replay
 
 extension Story {
+    /// Every step carries a copy of its object, so we clip large ones to limit the page's size.
+    private static let yamlLengthLimit = 50_000
+
     /// `svg` is the rendered `diagram`.
     package func html(svg: String) -> String {
         let diagram = svg.firstRange(of: "<svg").map { svg[$0.lowerBound...] } ?? ""
-        var json = JSONWriter()
-        json.value(.array(steps.map(data)))
-        let data = json.finish()
+
+        // Escape "<" so that a stored value can't close the script element and inject markup.
+        var writer = JSONWriter()
+        writer.value(.array(steps.map(json)))
+        let buffer = writer.finish()
+        let stepsJSON = buffer.view.lossyText.replacing("<", with: "\\u003c")
+
         return """
             \(embeddedFile("Steps.html"))
             <style>\(ReplayPage.style)\(embeddedFile("Steps.css"))</style>
             <template id="picture">\(diagram)</template>
-            <script id="steps" type="application/json">\(data.view.lossyText.replacing("<", with: "\\u003c"))</script>
+            <script id="steps" type="application/json">\(stepsJSON)</script>
             \(ReplayPage.scripts(["Steps.js", "Elements.js"]))
 
             """
@@ -30,25 +37,45 @@ extension Story {
 
     /// What to append to a replay of traces, so that it has a button for this story.
     package func viewForReplay(svg: String) -> String {
-        let page = html(svg: svg).replacing("&", with: "&amp;").replacing("\"", with: "&quot;")
+        let escapedPage = html(svg: svg)
+            .replacing("&", with: "&amp;")
+            .replacing("\"", with: "&quot;")
+            .replacing("<", with: "&lt;")
         return """
-            <iframe id="kubernetes-view" title="Kubernetes" hidden srcdoc="\(page.replacing("<", with: "&lt;"))"></iframe>
+            <iframe id="kubernetes-view" title="Kubernetes" hidden srcdoc="\(escapedPage)"></iframe>
             \(embeddedFile("Switch.html"))
             """
     }
 
-    private func data(of step: StoryStep) -> JSONValue {
-        let text = { (text: String?) in text.map { JSONValue.string(Typography.printable($0)) } ?? .null }
-        let number = { (number: Int?) in number.map { JSONValue.number("\($0)") } ?? .null }
+    /// Encodes a step for Steps.js. KubernetesData.js documents the fields.
+    private func json(for step: StoryStep) -> JSONValue {
+        func text(_ value: String?) -> JSONValue {
+            guard let value else { return .null }
+            return .string(Typography.printable(value))
+        }
+        func number(_ value: Int?) -> JSONValue {
+            guard let value else { return .null }
+            return .number("\(value)")
+        }
+
         let write = step.write
-        let isRefused = step.revision == nil
-        let fields = (isRefused ? [] : write.fields).map { JSONValue.array([$0.path, $0.old, $0.new].map(text)) }
+        let changedFields = step.isRejected ? [] : write.fields
+        let fields = changedFields.map { JSONValue.array([text($0.path), text($0.old), text($0.new)]) }
+        let yaml = write.yaml?.clipped(to: Self.yamlLengthLimit)
+
         let members: KeyValuePairs<String, JSONValue> = [
-            "revision": number(step.revision), "sentence": text(step.sentence), "remark": text(step.detail),
-            "certainty": text(step.writer.certainty.rawValue), "reason": text(step.writer.reason),
-            "trigger": number(step.trigger), "triggerStep": number(triggerStep(of: step)),
-            "key": text(write.key), "previous": number(write.previousRevision), "isDeletion": .bool(write.isDeletion),
-            "fields": .array(fields), "yaml": write.yaml.map { .string($0.clipped(to: 50_000)) } ?? .null,
+            "revision": number(step.revision),
+            "sentence": text(step.sentence),
+            "remark": text(step.detail),
+            "certainty": text(step.writer.certainty.rawValue),
+            "reason": text(step.writer.evidence.explanation),
+            "trigger": number(step.trigger),
+            "triggerStep": number(triggerStep(of: step)),
+            "key": text(write.key),
+            "previous": number(write.previousRevision),
+            "isDeletion": .bool(write.isDeletion),
+            "fields": .array(fields),
+            "yaml": yaml.map(JSONValue.string) ?? .null,
         ]
         return .object(members.map { JSONValue.Member($0, $1) })
     }

@@ -10,33 +10,50 @@
 package import Diagrams
 
 extension Story {
+    private static let emptyLane = "│  "
+    private static let laneWidth = emptyLane.count
+    private static let laneTitleLimit = 40
+    /// In a narrow terminal, we overflow the line rather than wrap sentences to fewer columns than this.
+    private static let minimumSentenceWidth = 30
+
     package func text(width: Int) -> TextPage {
         var page = TextPage(Typography.printable(title), Self.subtitle, width: width)
-        for (number, lane) in lanes.enumerated() {
-            let name = TextSpan(Typography.shortened(Typography.printable(lane), limit: 40), ink(ofLane: number))
-            page.line([TextSpan(String(repeating: "│  ", count: number), .muted), name])
+
+        // The titles are wider than the lanes, so each gets its own line.
+        for (lane, name) in lanes.enumerated() {
+            let laneTitle = Typography.shortened(Typography.printable(name), limit: Self.laneTitleLimit)
+            page.line([Self.emptyLanes(count: lane), TextSpan(laneTitle, color(ofLane: lane))])
         }
-        let numbersWidth = steps.map { TextPage.displayWidth(Self.numbers(of: $0)) }.max() ?? 0
+
+        let labelWidth = steps.map { TextPage.displayWidth($0.revisionLabel) }.max() ?? 0
         for (index, step) in steps.enumerated() {
-            if step.isCommand, index > 0, !steps[index - 1].isCommand { page.line([emptyLanes]) }
-            add(step, numbersWidth: numbersWidth, to: &page)
+            // Leave a gap between one command's effects and the next command.
+            if step.isCommand, index > 0, !steps[index - 1].isCommand {
+                page.line([Self.emptyLanes(count: lanes.count)])
+            }
+            addRow(for: step, labelWidth: labelWidth, to: &page)
         }
+
         page.line()
-        var signs = ["● the writer is recorded"]
-        if steps.contains(where: { $0.writer.certainty == .inferred }) { signs.append("○ inferred") }
-        if steps.contains(where: { $0.writer.certainty == .unknown }) { signs.append("? unknown") }
-        if steps.contains(where: { $0.revision == nil }) { signs.append("× refused") }
-        if steps.contains(where: { $0.trigger != nil }) {
-            signs.append("A ⇢ B: the watch event for A led to B (inferred)")
-        }
-        for note in [signs.joined(separator: "; ") + "."] + notes { page.paragraph(note, .muted, indent: 2) }
+        for note in [legend] + notes { page.paragraph(note, .muted, indent: 2) }
         return page
     }
 
-    static let subtitle = "Each number is an etcd revision, and the resourceVersion of the object it writes."
+    /// Explains the glyphs that this story uses.
+    private var legend: String {
+        var items = ["● the writer is recorded"]
+        if steps.contains(where: { $0.writer.certainty == .inferred }) { items.append("○ inferred") }
+        if steps.contains(where: { $0.writer.certainty == .unknown }) { items.append("? unknown") }
+        if steps.contains(where: \.isRejected) { items.append("× refused") }
+        if steps.contains(where: { $0.trigger != nil }) {
+            items.append("A ⇢ B: the watch event for A led to B (inferred)")
+        }
+        return items.joined(separator: "; ") + "."
+    }
 
-    func ink(ofLane lane: Int) -> TextColor {
-        switch steps.first(where: { $0.writer.lane == lanes[lane] })?.writer.role {
+    private func color(ofLane lane: Int) -> TextColor {
+        // The colors are named for their use in the Raft diagrams. Here they only tell the roles apart.
+        switch role(ofLane: lane) {
         case .client: .bold
         case .controller: .entry
         case .scheduler: .vote
@@ -45,39 +62,74 @@ extension Story {
         }
     }
 
-    private var emptyLanes: TextSpan { TextSpan(String(repeating: "│  ", count: lanes.count), .muted) }
-
-    private static func numbers(of step: StoryStep) -> String {
-        (step.trigger.map { "\($0) ⇢ " } ?? "") + (step.revision.map { "\($0)" } ?? "×") + ": "
+    private static func emptyLanes(count: Int) -> TextSpan {
+        TextSpan(String(repeating: emptyLane, count: count), .muted)
     }
 
-    private func add(_ step: StoryStep, numbersWidth: Int, to page: inout TextPage) {
-        let numbers = Self.numbers(of: step)
-        let width = max(30, page.width - 3 * lanes.count - numbersWidth)
-        let ink: TextColor =
-            step.revision == nil ? .failure : step.isCommand ? .bold : step.isControllerStatusUpdate ? .muted : .plain
-        let lines =
-            TextPage.wrapped(step.sentence, width: width).map { TextSpan($0, ink) }
-            + (step.detail.map { TextPage.wrapped($0, width: width) } ?? []).map { TextSpan($0, .muted) }
+    private func addRow(for step: StoryStep, labelWidth: Int, to page: inout TextPage) {
+        let sentenceWidth = max(Self.minimumSentenceWidth, page.width - Self.laneWidth * lanes.count - labelWidth)
+        let color = step.terminalColor
+        var lines = TextPage.wrapped(step.sentence, width: sentenceWidth).map { TextSpan($0, color) }
+        if let detail = step.detail {
+            lines += TextPage.wrapped(detail, width: sentenceWidth).map { TextSpan($0, .muted) }
+        }
+
         for (index, line) in lines.enumerated() {
-            let label = index == 0 ? numbers : ""
-            let padded = String(repeating: " ", count: numbersWidth - TextPage.displayWidth(label)) + label
-            page.line((index == 0 ? arrow(to: step) : [emptyLanes]) + [TextSpan(padded, ink), line])
+            let laneSpans = index == 0 ? markedLanes(for: step) : [Self.emptyLanes(count: lanes.count)]
+            let label = index == 0 ? step.revisionLabel : ""
+            let padding = String(repeating: " ", count: labelWidth - TextPage.displayWidth(label))
+            page.line(laneSpans + [TextSpan(padding + label, color), line])
         }
     }
 
-    /// The lanes, with an arrow from the writer of the trigger to the writer of this step.
-    private func arrow(to step: StoryStep) -> [TextSpan] {
-        var cells = Array(String(repeating: "│  ", count: lanes.count))
-        let end = 3 * lane(of: step)
-        if let start = triggerStep(of: step).map({ 3 * lane(of: steps[$0]) }), start != end {
-            for position in min(start, end)...max(start, end) { cells[position] = "╌" }
-            (cells[start], cells[start < end ? end - 1 : end + 1]) = start < end ? ("├", "▸") : ("┤", "◂")
+    /// Draws the lanes with a glyph for the step's writer, and an arrow to it if the trigger is in another lane.
+    private func markedLanes(for step: StoryStep) -> [TextSpan] {
+        var cells = Array(String(repeating: Self.emptyLane, count: lanes.count))
+        let writerLane = lane(of: step)
+        let writerColumn = Self.laneWidth * writerLane
+
+        if let trigger = triggerStep(of: step) {
+            let triggerColumn = Self.laneWidth * lane(of: steps[trigger])
+            if triggerColumn < writerColumn {
+                for column in triggerColumn...writerColumn { cells[column] = "╌" }
+                cells[triggerColumn] = "├"
+                cells[writerColumn - 1] = "▸"
+            } else if triggerColumn > writerColumn {
+                for column in writerColumn...triggerColumn { cells[column] = "╌" }
+                cells[triggerColumn] = "┤"
+                cells[writerColumn + 1] = "◂"
+            }
         }
-        let signs: [Certainty: String] = [.recorded: "●", .inferred: "○", .unknown: "?"]
+
         return [
-            TextSpan(String(cells[..<end]), .muted), TextSpan(signs[step.writer.certainty]!, ink(ofLane: end / 3)),
-            TextSpan(String(cells[(end + 1)...]), .muted),
+            TextSpan(String(cells[..<writerColumn]), .muted),
+            TextSpan(step.writer.certainty.glyph, color(ofLane: writerLane)),
+            TextSpan(String(cells[(writerColumn + 1)...]), .muted),
         ]
+    }
+}
+
+extension StoryStep {
+    /// The revisions in front of the sentence, such as "281 ⇢ 282: ". A rejected write has none and gets a cross.
+    fileprivate var revisionLabel: String {
+        guard let revision else { return "×: " }
+        guard let trigger else { return "\(revision): " }
+        return "\(trigger) ⇢ \(revision): "
+    }
+
+    fileprivate var terminalColor: TextColor {
+        if isRejected { return .failure }
+        if isCommand { return .bold }
+        return isControllerStatusUpdate ? .muted : .plain
+    }
+}
+
+extension Certainty {
+    fileprivate var glyph: String {
+        switch self {
+        case .recorded: "●"
+        case .inferred: "○"
+        case .unknown: "?"
+        }
     }
 }

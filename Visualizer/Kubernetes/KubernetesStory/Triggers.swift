@@ -18,151 +18,144 @@
 import JSON
 import Kubernetes
 
-/// The writes so far, by the objects that they concern.
-struct WriteIndex {
-    private var byObject: [String: [Write]] = [:]
-    private var byFamily: [String: [Write]] = [:]
-    private var latestByName: [[String]: Write] = [:]
-    /// All Events that report the deletion of a pod, by the object that they are about. They follow the deletion.
-    private var deletionEvents: [String: [Write]] = [:]
-
-    /// Finds the writer and the trigger of each write.
-    static func attribute(_ writes: [Write]) {
-        var families = WriteIndex()
-        for event in writes where event.kind == "Event" && event.after?["reason"]?.string == "SuccessfulDelete" {
-            families.deletionEvents[event.after?["involvedObject"]?["uid"]?.string ?? "", default: []].append(event)
-        }
-        for write in writes {
-            write.writer = families.writer(of: write)
-            write.trigger = families.trigger(of: write)
-            families.latestByName[[write.kind, write.namespace, write.name]] = write
-            families.byObject[write.uid, default: []].append(write)
-            families.byFamily[write.uid, default: []].append(write)
-            if let owner = write.owner { families.byFamily[owner.uid, default: []].append(write) }
-        }
-    }
-
-    /// How many writes of an object or a family are searched.
-    private static let reach = 500
-
-    func writes(of uid: String) -> ArraySlice<Write> { byObject[uid, default: []].suffix(Self.reach) }
-
-    private func family(of uid: String) -> ArraySlice<Write> { byFamily[uid, default: []].suffix(Self.reach) }
-
-    func service(of write: Write) -> Write? { latestByName[["Service", write.namespace, write.name]] }
-
-    func terminatingNamespace(of write: Write) -> Write? {
-        guard let last = latestByName[["Namespace", "", write.namespace]], last.isTerminating else { return nil }
-        return writes(of: last.uid).last(where: \.beginsDeletion) ?? last
-    }
-
-    func deletionEvent(for pod: Write) -> Write? {
-        // The pods of a StatefulSet reuse their names, so the Event must be about this deletion and not a later one.
-        deletionEvents[pod.owner?.uid ?? ""]?.first { event in
-            (pod.revision..<pod.revision + 30).contains(event.revision) && event.messageWords.contains(pod.name[...])
-        }
-    }
-
-    private func trigger(of write: Write) -> Write? {
-        // The same request has made the write before.
+extension WriteIndex {
+    /// The probable cause of `write`, or nil if we see none. Its writer must already be set.
+    func trigger(of write: Write) -> Write? {
+        // Removing a terminating pod's key isn't a reaction. It's part of the same request as the previous write.
         if write.isDeletion, write.wasTerminating, write.kind == "Pod" { return nil }
-        let own = writes(of: write.uid)
+
+        let earlierWrites = writes(of: write.uid)
         switch write.writer.role {
         case .apiServer: return nil
-        case .scheduler: return own.last(where: \.isCreation)
-        case .kubelet: return write.kind == "Pod" ? own.last { $0.changesSpec || $0.beginsDeletion } : nil
-        case .client:
-            // An operator reacts as a controller does. A person does not.
-            let isOperator = !write.writer.mayBePerson
-            guard isOperator, write.isStatusUpdate || write.owner != nil else { return nil }
-            let family = family(of: write.isStatusUpdate ? write.uid : write.owner?.uid ?? "")
-            return family.last { $0.writer.program != write.writer.program }
+        case .scheduler: return earlierWrites.last(where: \.isCreation)
+        case .kubelet:
+            guard write.kind == "Pod" else { return nil }
+            return earlierWrites.last { $0.changesSpec || $0.beginsDeletion }
+        case .client: return write.writer.mayBePerson ? nil : triggerOfOperator(write)
         case .controller: return triggerOfController(write)
         }
     }
 
+    /// A client that updates a status or writes an owned object is probably an operator, a third-party controller. We
+    /// don't know its logic, so we pick the family's latest write by anyone else.
+    private func triggerOfOperator(_ write: Write) -> Write? {
+        guard let familyUID = write.isStatusUpdate ? write.uid : write.owner?.uid else { return nil }
+        return family(of: familyUID).last { $0.writer.program != write.writer.program }
+    }
+
     private func triggerOfController(_ write: Write) -> Write? {
-        let own = writes(of: write.uid)
+        let earlierWrites = writes(of: write.uid)
         let program = write.writer.program
+
         if program == .controller(kind: "Namespace") {
-            return write.kind == "Namespace" ? own.last(where: \.beginsDeletion) : terminatingNamespace(of: write)
+            return write.kind == "Namespace"
+                ? earlierWrites.last(where: \.beginsDeletion) : terminatingNamespace(of: write)
         }
         if program == .garbageCollector {
-            return writes(of: write.wasTerminating ? write.uid : write.owner?.uid ?? "")
-                .last { $0.isDeletion || $0.beginsDeletion }
+            let deletedUID = write.wasTerminating ? write.uid : (write.owner?.uid ?? "")
+            return writes(of: deletedUID).last { $0.isDeletion || $0.beginsDeletion }
         }
+
         if write.kind.hasPrefix("Endpoint") { return triggerOfEndpoints(write) }
-        if program == .controller(kind: write.kind), !write.isCreation { return triggerOfReport(write) }
-        guard let owner = write.owner else {
-            let namespace = latestByName[["Namespace", "", write.namespace]]
-            return write.isCreation ? (namespace?.isCreation == true ? namespace : nil) : own.last
-        }
+        if program == .controller(kind: write.kind), !write.isCreation { return triggerOfStatusUpdate(write) }
+        if let owner = write.owner { return triggerOfOwnedObject(write, owner: owner) }
+        guard write.isCreation else { return earlierWrites.last }
+
+        // Controllers give each new namespace a few ownerless objects, such as its default ServiceAccount.
+        guard let namespace = namespace(of: write), namespace.isCreation else { return nil }
+        return namespace
+    }
+
+    /// Explains a write made on an owner's behalf, such as the ReplicaSet controller creating a pod. Either the owner's
+    /// spec changed, or someone else changed one of the objects it owns.
+    private func triggerOfOwnedObject(_ write: Write, owner: Write.Owner) -> Write? {
         // A ReplicaSet only counts its pods. The others wait for the progress of what they own.
         let waitsForProgress = !["ReplicaSet", "ReplicationController"].contains(owner.kind)
         return family(of: owner.uid).last { earlier in
             if earlier.uid == owner.uid { return earlier.changesSpec }
-            guard earlier.writer.program != program else { return false }
+            guard earlier.writer.program != write.writer.program else { return false }
             let isProgress = earlier.changesReadiness || earlier.isDeletion
             return earlier.beginsDeletion || (waitsForProgress && isProgress)
         }
     }
 
-    /// A status describes the objects that its object owns, and says which version of the spec the controller has seen.
-    private func triggerOfReport(_ write: Write) -> Write? {
+    /// Explains a controller's update to its own kind of object, which is usually a new status.
+    private func triggerOfStatusUpdate(_ write: Write) -> Write? {
         let family = family(of: write.uid)
-        let spec = family.last { $0.uid == write.uid && $0.changesSpec }
-        let count = { (object: JSONValue?) in object?["status"]?["replicas"]?.integer(Int.self) ?? 0 }
-        let oldCount = count(write.before)
-        let newCount = count(write.after)
-        guard Self.workloads.contains(write.kind) else { return spec }
-        if write.fields.contains(where: { $0.path == "status.observedGeneration" }) || !write.isStatusUpdate {
-            return spec
+        let specChange = family.last { $0.uid == write.uid && $0.changesSpec }
+        guard Self.workloads.contains(write.kind) else { return specChange }
+
+        // The observed generation says which version of the spec the controller has seen.
+        let acknowledgesSpec = write.fields.contains { $0.path == "status.observedGeneration" }
+        if acknowledgesSpec || !write.isStatusUpdate { return specChange }
+
+        // The rest of the status summarizes the owned objects. If it has new pod counts, look for the write that made
+        // them true. This works even if the controller is lagging and the counts are already out of date.
+        if write.podCountsBefore != write.podCountsAfter {
+            let ownedWrites = family.filter { $0.uid != write.uid }
+            if let match = Self.lastWrite(reaching: write.podCountsAfter, in: ownedWrites) { return match }
         }
-        if let match = Self.lastReaching(write.podCounts.after, in: family.filter { $0.uid != write.uid }),
-            write.podCounts.before != write.podCounts.after
-        {
-            return match
+        return Self.lastWrite(affectingStatusOf: write, in: family)
+    }
+
+    /// The last write that brought the owned objects' total pod counts to `reported`.
+    private static func lastWrite(reaching reported: PodCounts, in ownedWrites: [Write]) -> Write? {
+        // Start from each object's state before its first write.
+        var countedUIDs: Set<String> = []
+        var total = PodCounts.zero
+        for write in ownedWrites where countedUIDs.insert(write.uid).inserted { total.add(write.podCountsBefore) }
+
+        // Replay the writes, keeping a running total.
+        var match: Write?
+        for write in ownedWrites where write.podCountsBefore != write.podCountsAfter {
+            total.add(write.podCountsAfter)
+            total.subtract(write.podCountsBefore)
+            if total == reported { match = write }
         }
+        return match
+    }
+
+    /// The fallback when the counts don't identify a trigger: the last write of a kind that could explain the status.
+    private static func lastWrite(affectingStatusOf write: Write, in family: ArraySlice<Write>) -> Write? {
+        let oldReplicas = write.before?["status"]?["replicas"]?.integer(Int.self) ?? 0
+        let newReplicas = write.after?["status"]?["replicas"]?.integer(Int.self) ?? 0
         return family.last { earlier in
             if earlier.uid == write.uid { return earlier.changesSpec }
             if earlier.kind != "Pod" {
                 return earlier.changesSpec || earlier.fields.contains { $0.path != "status.observedGeneration" }
             }
-            // A ReplicaSet stops counting a pod as soon as it is marked.
-            let leaves = earlier.beginsDeletion || (earlier.isDeletion && write.kind != "ReplicaSet")
-            if newCount != oldCount { return newCount > oldCount ? earlier.isCreation : leaves }
-            return earlier.changesReadiness || leaves || (earlier.isCreation && !write.changesReadiness)
+
+            // A ReplicaSet stops counting a pod as soon as it's marked for deletion, so the final removal is no news.
+            let removesPod = earlier.beginsDeletion || (earlier.isDeletion && write.kind != "ReplicaSet")
+            if newReplicas > oldReplicas { return earlier.isCreation }
+            if newReplicas < oldReplicas { return removesPod }
+            return earlier.changesReadiness || removesPod || (earlier.isCreation && !write.changesReadiness)
         }
     }
 
-    /// The last write that has brought the owned objects to these numbers. This also finds the trigger of a late report.
-    private static func lastReaching(_ reported: PodCounts, in owned: [Write]) -> Write? {
-        var seen: Set<String> = []
-        var sum = owned.filter { seen.insert($0.uid).inserted }.reduce(PodCounts(nil)) {
-            $0.adding($1.podCounts.before)
-        }
-        var match: Write?
-        for write in owned where write.podCounts.before != write.podCounts.after {
-            sum = sum.adding(write.podCounts.after).adding(write.podCounts.before, times: -1)
-            if sum == reported { match = write }
-        }
-        return match
-    }
-
-    /// Endpoints list the pods of a Service.
+    /// Endpoints and EndpointSlices list a Service's pods, so we pick the latest write to the Service or those pods.
     private func triggerOfEndpoints(_ write: Write) -> Write? {
-        let pods = [write.before, write.after].flatMap { object in
-            let subsets = object?["subsets"]?.elements ?? []
-            let lists = [object?["endpoints"]] + subsets.flatMap { [$0["addresses"], $0["notReadyAddresses"]] }
-            return lists.flatMap { $0?.elements ?? [] }.compactMap { $0["targetRef"]?["uid"]?.string }
+        let serviceWrite = if let owner = write.owner { writes(of: owner.uid).last } else { service(of: write) }
+        let podUIDs = Self.podUIDs(inEndpoints: write.before) + Self.podUIDs(inEndpoints: write.after)
+        let candidates = [serviceWrite] + podUIDs.map { writes(of: $0).last }
+        return candidates.compactMap(\.self).max { $0.revision < $1.revision }
+    }
+
+    private static func podUIDs(inEndpoints object: JSONValue?) -> [String] {
+        // An EndpointSlice has a flat list, while the older Endpoints kind groups its addresses into subsets.
+        var endpoints = object?["endpoints"]?.elements ?? []
+        for subset in object?["subsets"]?.elements ?? [] {
+            endpoints += subset["addresses"]?.elements ?? []
+            endpoints += subset["notReadyAddresses"]?.elements ?? []
         }
-        let service = write.owner.map { writes(of: $0.uid).last } ?? service(of: write)
-        return ([service] + pods.map { writes(of: $0).last }).compactMap(\.self).max { $0.revision < $1.revision }
+        return endpoints.compactMap { $0["targetRef"]?["uid"]?.string }
     }
 }
 
 /// How many pods an object stands for, and how many of them are ready.
 struct PodCounts: Equatable {
+    static let zero = PodCounts(nil)
+
     private var pods = 0
     private var ready = 0
 
@@ -177,10 +170,13 @@ struct PodCounts: Equatable {
         }
     }
 
-    func adding(_ other: PodCounts, times: Int = 1) -> PodCounts {
-        var sum = self
-        sum.pods = pods + times * other.pods
-        sum.ready = ready + times * other.ready
-        return sum
+    mutating func add(_ other: PodCounts) {
+        pods += other.pods
+        ready += other.ready
+    }
+
+    mutating func subtract(_ other: PodCounts) {
+        pods -= other.pods
+        ready -= other.ready
     }
 }

@@ -15,8 +15,10 @@ struct ChangedField {
     let path: String
     let old: String?
     let new: String?
+    /// Whether the values are secret and have been replaced by `placeholder`.
+    var isRedacted = false
 
-    static let hidden = "(hidden)"
+    static let placeholder = "(hidden)"
 }
 
 final class Write {
@@ -26,8 +28,38 @@ final class Write {
         let uid: String
     }
 
-    /// Longer than any key or name of Kubernetes.
-    private static let nameLimit = 600
+    /// The lengths to which we clip strings from the store.
+    private enum LengthLimit {
+        /// Longer than any key or name that Kubernetes uses.
+        static let name = 600
+        static let kind = 80
+        static let fieldPath = 400
+        static let fieldValue = 200
+        static let finalizer = 320
+        static let message = 2000
+    }
+
+    /// What an etcd key such as /registry/secrets/default/db says about its object.
+    private struct KeyParts {
+        let isInRegistry: Bool
+        var kind = "key"
+        var namespace = ""
+        var name: String
+
+        init(key: String, value: StoredValue?) {
+            // The prefix is configurable, so we accept any other if the value looks like it came from Kubernetes.
+            let parts = key.split(separator: "/").map(String.init)
+            isInRegistry = parts.count > 2 && (parts[0] == "registry" || value?.summary != nil)
+            name = key
+            guard isInRegistry else { return }
+
+            kind = parts[1]
+            name = parts[parts.count - 1]
+            if parts.count > 3 { namespace = parts[parts.count - 2] }
+        }
+    }
+
+    private static let changedFieldLimit = 200
 
     let revision: Int
     let key: String
@@ -51,74 +83,105 @@ final class Write {
     /// The object after the write, or before a deletion.
     private let object: KubernetesObject?
 
-    var writer = Writer.unknown("")
+    /// Who made the write. `WriteIndex.attribute` fills in this and `trigger`.
+    var writer = Writer.unknown(.notExamined)
     /// The earlier write whose watch event has probably led to this one. The list of all writes owns it.
     weak var trigger: Write?
 
     init(_ change: KeyHistory.Change) {
         revision = change.revision
-        key = change.key.lossyText.clipped(to: Self.nameLimit)
+        key = change.key.lossyText.clipped(to: LengthLimit.name)
         previousRevision = change.previous?.revision
         isDeletion = change.value == nil
-        let old = change.previous.map { StoredValue($0.value) }
-        let new = change.value.map(StoredValue.init)
-        let value = new ?? old
-        let object = value?.object
-        self.object = object
-        before = old?.object?.tree
-        after = new?.object?.tree
-        size = (old?.object?.size ?? 0) + (new?.object?.size ?? 0)
-        // Such as /registry/secrets/default/db.
-        let parts = key.split(separator: "/").map(String.init)
-        let isInRegistry = parts.count > 2 && (parts[0] == "registry" || value?.summary != nil)
-        isKubernetesData = isInRegistry || object != nil
-        let clipped = { (name: String) in name.clipped(to: Self.nameLimit) }
-        kind = (object?.kind ?? (isInRegistry ? parts[1] : "key")).clipped(to: 80)
-        namespace = clipped(object?.namespace ?? (isInRegistry && parts.count > 3 ? parts[parts.count - 2] : ""))
-        name =
-            object.flatMap { $0.name.isEmpty ? nil : clipped($0.name) } ?? (isInRegistry ? parts[parts.count - 1] : key)
-        uid = object.flatMap { $0.uid.isEmpty ? nil : clipped($0.uid) } ?? key
-        owner = object?.owners.first.map { Owner(kind: clipped($0.kind), name: clipped($0.name), uid: clipped($0.uid)) }
-        unreadableValue = object != nil ? nil : value?.summary ?? "with a value that is not an object"
-        guard let old = old?.object, let new = new?.object else { return }
-        fields = new.changes(since: old, limit: 200).first.filter { $0.path != "metadata.generation" }.map { change in
-            let isSecret = kind == "Secret" && ["data", "metadata.annotations"].contains(where: change.path.hasPrefix)
-            let text = { (value: JSONValue) in isSecret ? ChangedField.hidden : value.oneLine.clipped(to: 200) }
-            return ChangedField(
-                path: change.path.clipped(to: 400), old: change.old.map(text), new: change.new.map(text))
+
+        let oldValue = change.previous.map { StoredValue($0.value) }
+        let newValue = change.value.map(StoredValue.init)
+        let value = newValue ?? oldValue
+        object = value?.object
+        before = oldValue?.object?.tree
+        after = newValue?.object?.tree
+        size = (oldValue?.object?.size ?? 0) + (newValue?.object?.size ?? 0)
+
+        // Identify the object by its own metadata if we can, and otherwise by its key.
+        let keyParts = KeyParts(key: key, value: value)
+        let clip = { (name: String) in name.clipped(to: LengthLimit.name) }
+        isKubernetesData = keyParts.isInRegistry || value?.object != nil
+        if let object {
+            kind = object.kind.clipped(to: LengthLimit.kind)
+            namespace = clip(object.namespace)
+            name = object.name.isEmpty ? keyParts.name : clip(object.name)
+            uid = object.uid.isEmpty ? key : clip(object.uid)
+            owner = object.owners.first.map { Owner(kind: clip($0.kind), name: clip($0.name), uid: clip($0.uid)) }
+            unreadableValue = nil
+        } else {
+            kind = keyParts.kind.clipped(to: LengthLimit.kind)
+            namespace = clip(keyParts.namespace)
+            name = keyParts.name
+            uid = key
+            owner = nil
+            unreadableValue = value?.summary ?? "with a value that is not an object"
         }
+
+        guard let oldObject = oldValue?.object, let newObject = newValue?.object else { return }
+        fields = changedFields(from: oldObject, to: newObject)
         size += fields.reduce(0) { $0 + $1.path.utf8.count }
     }
+
+    private func changedFields(from old: KubernetesObject, to new: KubernetesObject) -> [ChangedField] {
+        // The API server increments the generation whenever the spec changes, so it tells the reader nothing new.
+        let changes = new.changes(since: old, limit: Self.changedFieldLimit).first
+        return changes.filter { $0.path != "metadata.generation" }.map { change in
+            let isSecret = kind == "Secret" && ["data", "metadata.annotations"].contains(where: change.path.hasPrefix)
+            let format = { (value: JSONValue) in
+                isSecret ? ChangedField.placeholder : value.oneLine.clipped(to: LengthLimit.fieldValue)
+            }
+            return ChangedField(
+                path: change.path.clipped(to: LengthLimit.fieldPath), old: change.old.map(format),
+                new: change.new.map(format), isRedacted: isSecret)
+        }
+    }
+
+    // MARK: - YAML
 
     /// As `kubectl get -o yaml` would have shown it after this write, or before a deletion.
     var yaml: String? {
         guard let object else { return nil }
-        let tree = object.shown(at: Revision(rawValue: Int64(isDeletion ? previousRevision ?? 0 : revision)))
-        return KubectlYAML.text(of: kind == "Secret" ? Self.hidingValues(of: tree) : tree)
+        let resourceVersion = isDeletion ? (previousRevision ?? 0) : revision
+        let tree = object.shown(at: Revision(rawValue: Int64(resourceVersion)))
+        return KubectlYAML.text(of: kind == "Secret" ? Self.redacted(tree) : tree)
     }
 
-    /// `kubectl apply` copies the values into an annotation.
-    private static func hidingValues(of tree: JSONValue, isSecret: Bool = false) -> JSONValue {
-        guard let members = tree.members else { return isSecret ? .string(ChangedField.hidden) : tree }
+    /// Hides a Secret's values. That includes its annotations, because `kubectl apply` copies the values into one.
+    private static func redacted(_ tree: JSONValue, isSecret: Bool = false) -> JSONValue {
+        guard let members = tree.members else { return isSecret ? .string(ChangedField.placeholder) : tree }
         return .object(
             members.map { member in
                 let isSecret = isSecret || ["data", "stringData", "annotations"].contains(member.name)
-                return JSONValue.Member(member.name, hidingValues(of: member.value, isSecret: isSecret))
+                return JSONValue.Member(member.name, redacted(member.value, isSecret: isSecret))
             })
     }
 
+    // MARK: - What kind of write is it?
+
     var isReadable: Bool { unreadableValue == nil }
     var isCreation: Bool { !isDeletion && previousRevision == nil }
-    var isWarning: Bool { after?["type"]?.string == "Warning" }
-    var managedFields: [JSONValue] { after?["metadata"]?["managedFields"]?.elements ?? [] }
-    var node: String? { after?["spec"]?["nodeName"]?.string }
-    var isBinding: Bool { kind == "Pod" && fields.contains { $0.path == "spec.nodeName" && $0.old == nil } }
     lazy var changesSpec = isCreation || fields.contains { $0.path.hasPrefix("spec") }
-    /// Whether only the status has changed. A controller may change its own annotations with it.
+
+    /// Whether only the status changed. We ignore annotations, since a controller may update its own at the same time.
     var isStatusUpdate: Bool {
-        let others = fields.filter { !$0.path.hasPrefix("metadata.annotations") }
-        return !others.isEmpty && others.allSatisfy { $0.path.hasPrefix("status") }
+        let relevant = fields.filter { !$0.path.hasPrefix("metadata.annotations") }
+        return !relevant.isEmpty && relevant.allSatisfy { $0.path.hasPrefix("status") }
     }
+
+    /// The API server's record of which client set which fields (FieldManagerSearch.swift).
+    var managedFields: [JSONValue] { after?["metadata"]?["managedFields"]?.elements ?? [] }
+
+    // MARK: - Kubernetes Events
+
+    var isWarning: Bool { after?["type"]?.string == "Warning" }
+    lazy var messageWords = Set(
+        (after?["message"]?.string ?? "").clipped(to: LengthLimit.message).split(separator: " "))
+
 
     lazy var wasTerminating = before?["metadata"]?["deletionTimestamp"] != nil
     lazy var isTerminating = after?["metadata"]?["deletionTimestamp"] != nil
@@ -128,23 +191,32 @@ final class Write {
     }
 
     var removedFinalizer: String? {
-        let old = before?["metadata"]?["finalizers"]
-        let new = Set(after?["metadata"]?["finalizers"]?.elements ?? [])
-        return after == nil ? nil : old?.elements?.first { !new.contains($0) }?.string?.clipped(to: 320)
+        guard let after else { return nil }
+        let previous = before?["metadata"]?["finalizers"]?.elements ?? []
+        let remaining = Set(after["metadata"]?["finalizers"]?.elements ?? [])
+        let removed = previous.first { !remaining.contains($0) }
+        return removed?.string?.clipped(to: LengthLimit.finalizer)
     }
 
-    lazy var podCounts = (before: PodCounts(before), after: PodCounts(after))
-    /// The words of an Event's message.
-    lazy var messageWords = Set((after?["message"]?.string ?? "").clipped(to: 2000).split(separator: " "))
+    // MARK: - Pods
+
+    /// The node that the pod is assigned to, if any.
+    var node: String? { after?["spec"]?["nodeName"]?.string }
+
+    /// Whether this write assigns an existing pod to a node.
+    var isBinding: Bool { kind == "Pod" && fields.contains { $0.path == "spec.nodeName" && $0.old == nil } }
+
+    lazy var podCountsBefore = PodCounts(before)
+    lazy var podCountsAfter = PodCounts(after)
 
     /// Whether a pod has become ready, has stopped to be or has ended, or a status counts another number of such pods.
     lazy var changesReadiness: Bool = {
         guard kind == "Pod" else {
-            let counts = ["ready", "numberReady", "available", "succeeded", "failed", "uncounted"]
-            return fields.contains { field in counts.contains { field.path.hasPrefix("status." + $0) } }
+            let counters = ["ready", "numberReady", "available", "succeeded", "failed", "uncounted"]
+            return fields.contains { field in counters.contains { field.path.hasPrefix("status." + $0) } }
         }
-        let hasEnded = fields.contains { $0.path == "status.phase" && ["Succeeded", "Failed"].contains($0.new) }
-        return hasEnded || (!isDeletion && Self.isReady(before) != Self.isReady(after))
+        let hasFinished = fields.contains { $0.path == "status.phase" && ["Succeeded", "Failed"].contains($0.new) }
+        return hasFinished || (!isDeletion && Self.isReady(before) != Self.isReady(after))
     }()
 
     static func isReady(_ pod: JSONValue?) -> Bool { condition("Ready", of: pod)?["status"]?.string == "True" }

@@ -30,54 +30,68 @@ package struct WriteConflict: Hashable {
     let storeRevision: Int
     var isHypothetical = false
 
+    private static let fileLimitBytes = 1 << 30
+    /// The most trace lines that we search backward for the store's revision.
+    private static let lookbackLines = 1000
+
     /// All that these files or directories of traces have recorded. Every member makes the same comparisons.
     package static func all(inTraces paths: [String]) throws(StoryError) -> [WriteConflict] {
+        // Every member evaluates the same comparisons, so we use a set to remove the duplicates.
+        var conflicts: Set<WriteConflict> = []
         let disk = FileSystem()
-        var found: Set<WriteConflict> = []
         for path in paths {
             do {
-                let isDirectory = try disk.status(of: path)?.isDirectory == true
-                let files = isDirectory ? try disk.list(path).filter { $0.hasSuffix(".ndjson") }.sorted() : []
-                // A running member may delete an old file meanwhile.
-                for name in files {
-                    let text = try? disk.contents(of: joinPath(path, name), limit: fileLimitBytes)
-                    if let text { found.formUnion(all(in: text)) }
+                guard try disk.status(of: path)?.isDirectory == true else {
+                    conflicts.formUnion(all(in: try disk.contents(of: path, limit: fileLimitBytes)))
+                    continue
                 }
-                if !isDirectory { found.formUnion(all(in: try disk.contents(of: path, limit: fileLimitBytes))) }
+                let traceFiles = try disk.list(path).filter { $0.hasSuffix(".ndjson") }.sorted()
+                for name in traceFiles {
+                    // Ignore errors, since a running member may have deleted an old file after we listed it.
+                    let trace = try? disk.contents(of: joinPath(path, name), limit: fileLimitBytes)
+                    if let trace { conflicts.formUnion(all(in: trace)) }
+                }
             } catch { throw StoryError("\(error)") }
         }
-        return found.sorted {
+        return conflicts.sorted {
             ($0.storeRevision, $0.key, $0.expectedRevision) < ($1.storeRevision, $1.key, $1.expectedRevision)
         }
     }
 
-    private static let fileLimitBytes = 1 << 30
+    /// Finds the conflicts in one trace file, which has a JSON event on each line.
+    private static func all(in trace: ByteSlice) -> [WriteConflict] {
+        let failureSuffix: ByteSlice = #""holds":false}"#
+        func decodeEvent(_ line: Range<Int>) -> Any? { try? TraceRecord(line: trace.view[line]).event.payload }
 
-    /// Decodes only the lines that it needs, because a trace of an hour has millions.
-    private static func all(in text: ByteSlice) -> [WriteConflict] {
-        let failure: ByteSlice = #""holds":false}"#
-        var (found, start): ([WriteConflict], Int) = ([], 0)
-        var recent: [Range<Int>] = []
-        func event(_ line: Range<Int>) -> Any? { try? TraceRecord(line: text.view[line]).event.payload }
-        while let length = text.view.dropFirst(start).firstIndex(of: UInt8(ascii: "\n")) {
-            let line = start..<start + length
-            start = line.upperBound + 1
-            if recent.count == 1000 { recent.removeFirst(500) }
-            recent.append(line)
-            guard length > failure.count, text.view[line].dropFirst(length - failure.count).starts(with: failure.view),
-                let check = event(line) as? ComparisonEvaluated,
-                check.property == .modRevision, check.relation == .equal, check.rangeEnd.isEmpty
-            else { continue }
-            let written = recent.reversed().lazy.compactMap { event($0) as? RevisionWritten }.first
-            let wanted = Int(check.wanted.number)
-            let actual = Int(check.actual.number)
-            let after = max(Int(written?.main.rawValue ?? 0), actual)
-            found.append(
+        var conflicts: [WriteConflict] = []
+        var recentLines: [Range<Int>] = []
+        var offset = 0
+        while let length = trace.view.dropFirst(offset).firstIndex(of: UInt8(ascii: "\n")) {
+            let line = offset..<offset + length
+            offset = line.upperBound + 1
+            if recentLines.count == lookbackLines { recentLines.removeFirst(lookbackLines / 2) }
+            recentLines.append(line)
+
+            // An hour's trace has millions of lines, so only decode those that end like a failed comparison.
+            let suffixStart = length - failureSuffix.count
+            guard suffixStart > 0, trace.view[line].dropFirst(suffixStart).starts(with: failureSuffix.view) else {
+                continue
+            }
+            guard let comparison = decodeEvent(line) as? ComparisonEvaluated else { continue }
+            let isVersionCheck = comparison.property == .modRevision && comparison.relation == .equal
+            guard isVersionCheck, comparison.rangeEnd.isEmpty else { continue }
+
+            // The event doesn't include the store's revision, so take it from the most recent write. If we can't find
+            // one, the key's own revision is a lower bound.
+            let lastWrite = recentLines.reversed().lazy.compactMap { decodeEvent($0) as? RevisionWritten }.first
+            let actualRevision = Int(comparison.actual.number)
+            let storeRevision = max(Int(lastWrite?.main.rawValue ?? 0), actualRevision)
+            conflicts.append(
                 WriteConflict(
-                    key: check.key.slice.lossyText, expectedRevision: wanted, actualRevision: actual,
-                    storeRevision: after))
+                    key: comparison.key.slice.lossyText, expectedRevision: Int(comparison.wanted.number),
+                    actualRevision: actualRevision, storeRevision: storeRevision))
         }
-        return found
+        return conflicts
     }
 
     /// What a writer with this resourceVersion would meet after the next write of the object.
@@ -96,63 +110,81 @@ package struct WriteConflict: Hashable {
 }
 
 extension [StoryStep] {
-    /// Adds a step for a refusal, and the comparisons of the writes around it. Does nothing if the story does not have
-    /// the write that was in the way, which also keeps out the traces of another cluster.
-    mutating func insert(_ refusal: WriteConflict) {
-        guard
-            let winner = lastIndex(where: {
-                $0.write.key == refusal.key && ($0.revision ?? .max) <= refusal.storeRevision
-            }),
-            case let write = self[winner].write, refusal.actualRevision == (write.isDeletion ? 0 : write.revision)
-        else { return }
-        let position = firstIndex { ($0.revision ?? 0) > refusal.storeRevision } ?? count
-        var step = StoryStep(refusal, blockedBy: write)
-        step.readStep = firstIndex { $0.revision == refusal.expectedRevision }
-        if refusal.expectedRevision > 0 {
-            showComparison(of: winner, readAt: firstIndex { $0.revision == write.previousRevision })
+    /// A write to the same key within this many revisions of a conflict is assumed to be the retry. A larger window
+    /// would catch slower retries, but also more unrelated writes.
+    private static let retryWindow = 10
+
+    /// Inserts a step for the rejected write, and annotates the write that beat it and the retry, if any. Does nothing
+    /// unless the story has the winning write, which also filters out traces from a different cluster.
+    mutating func insert(_ conflict: WriteConflict) {
+        let winnerIndex = lastIndex { $0.write.key == conflict.key && ($0.revision ?? .max) <= conflict.storeRevision }
+        guard let winnerIndex else { return }
+        let winner = self[winnerIndex].write
+        guard conflict.actualRevision == (winner.isDeletion ? 0 : winner.revision) else { return }
+
+        // Show where the loser and the winner each got their copy of the object.
+        let position = firstIndex { ($0.revision ?? 0) > conflict.storeRevision } ?? count
+        var rejected = StoryStep(conflict, blockedBy: winner)
+        rejected.readStep = firstIndex { $0.revision == conflict.expectedRevision }
+        if conflict.expectedRevision > 0 {
+            showComparison(of: winnerIndex, readAt: firstIndex { $0.revision == winner.previousRevision })
         }
-        let next = self[position...].firstIndex { $0.write.key == refusal.key && $0.revision != nil }
-        if !refusal.isHypothetical, refusal.expectedRevision > 0, refusal.actualRevision > 0, let next,
-            self[next].write.revision - 10 <= refusal.storeRevision
-        {
-            step.writer = self[next].writer.inferred(
-                "A comparison doesn't identify the writer. This one writes the key next, so it probably retried.")
-            showComparison(of: next, readAt: position)
+
+        // A retry tells us who the loser was. Its fresh copy comes from the failed transaction's "else get".
+        if let retry = indexOfRetry(after: conflict, from: position) {
+            rejected.writer = self[retry].writer.inferred(.probableRetry)
+            showComparison(of: retry, readAt: position)
         }
+
         for index in indices {
-            if let read = self[index].readStep, read > position { self[index].readStep = read + 1 }
+            if let readStep = self[index].readStep, readStep > position { self[index].readStep = readStep + 1 }
         }
-        insert(step, at: position)
+        insert(rejected, at: position)
     }
 
-    private mutating func showComparison(of index: Int, readAt read: Int?) {
+    /// Finds the step, at `position` or later, in which a rejected update was probably retried.
+    private func indexOfRetry(after conflict: WriteConflict, from position: Int) -> Int? {
+        let updatesExistingObject = conflict.expectedRevision > 0 && conflict.actualRevision > 0
+        guard updatesExistingObject, !conflict.isHypothetical else { return nil }
+
+        let nextWrite = self[position...].firstIndex { $0.write.key == conflict.key && !$0.isRejected }
+        guard let nextWrite, self[nextWrite].write.revision - Self.retryWindow <= conflict.storeRevision else {
+            return nil
+        }
+        return nextWrite
+    }
+
+    /// Annotates a successful write with the comparison it passed, and the step where its writer read the object.
+    private mutating func showComparison(of index: Int, readAt readStep: Int?) {
         let write = self[index].write
-        guard let held = write.previousRevision else { return }
-        self[index].heldVersion = held
-        self[index].readStep = self[index].readStep ?? read
+        guard let heldVersion = write.previousRevision else { return }
+        self[index].heldVersion = heldVersion
+        self[index].readStep = self[index].readStep ?? readStep
         self[index].detail =
-            "Is mod_revision still \(held)? Yes"
+            "Is mod_revision still \(heldVersion)? Yes"
             + (write.isDeletion ? "." : ", so etcd writes, and the resourceVersion becomes \(write.revision).")
     }
 }
 
 extension StoryStep {
-    fileprivate init(_ refusal: WriteConflict, blockedBy write: Write) {
-        let reason =
-            refusal.isHypothetical ? "This write is hypothetical." : "A comparison doesn't identify the writer."
-        self.init(write: write, revision: nil, writer: .unknown(reason), action: "")
-        heldVersion = refusal.expectedRevision > 0 ? refusal.expectedRevision : nil
-        let found = refusal.actualRevision == 0 ? "the key was deleted" : "it is \(refusal.actualRevision)"
-        if refusal.isHypothetical {
-            action = "with resourceVersion \(refusal.expectedRevision) could no longer write \(write.subject)"
-            detail = "Hypothetical, not recorded. Is mod_revision still \(refusal.expectedRevision)? No, \(found)."
-        } else if refusal.expectedRevision == 0 {
-            action = "tries to create \(write.subject), which exists"
-            detail = "Is mod_revision 0? No, \(found). Nothing is written, so there is no revision."
-        } else {
-            action = "tries to write \(write.subject) with resourceVersion \(refusal.expectedRevision): a conflict"
+    /// Creates the step for a write that was rejected because `write` got there first.
+    fileprivate init(_ conflict: WriteConflict, blockedBy write: Write) {
+        let evidence: Writer.Evidence = conflict.isHypothetical ? .hypothetical : .failedComparison
+        self.init(write: write, revision: nil, writer: .unknown(evidence), action: "")
+        heldVersion = conflict.expectedRevision > 0 ? conflict.expectedRevision : nil
+
+        let actualState = conflict.actualRevision == 0 ? "the key was deleted" : "it is \(conflict.actualRevision)"
+        if conflict.isHypothetical {
+            action = "with resourceVersion \(conflict.expectedRevision) could no longer write \(write.subject)"
             detail =
-                "Is mod_revision still \(refusal.expectedRevision)? No, \(found). Nothing is written, so there is no revision."
+                "Hypothetical, not recorded. Is mod_revision still \(conflict.expectedRevision)? No, \(actualState)."
+        } else if conflict.expectedRevision == 0 {
+            action = "tries to create \(write.subject), which exists"
+            detail = "Is mod_revision 0? No, \(actualState). Nothing is written, so there is no revision."
+        } else {
+            action = "tries to write \(write.subject) with resourceVersion \(conflict.expectedRevision): a conflict"
+            detail =
+                "Is mod_revision still \(conflict.expectedRevision)? No, \(actualState). Nothing is written, so there is no revision."
         }
     }
 }

@@ -17,95 +17,30 @@
 import JSON
 import Kubernetes
 
-enum Certainty: String {
-    case recorded, inferred, unknown
-}
-
-struct Writer {
-    /// In the order of the lanes.
-    enum Role: Comparable { case client, apiServer, controller, scheduler, kubelet }
-
-    enum Program: Equatable {
-        case kubectl
-        /// Any other client, by the name of its manager.
-        case client(String)
-        case unknownClient
-        case apiServer
-        case controller(kind: String)
-        /// One of kube-controller-manager's controllers, if we can't tell which.
-        case controllerManager
-        case garbageCollector
-        case scheduler
-        case kubelet
-    }
-
-    let program: Program
-    var certainty = Certainty.inferred
-    /// How we know, as a sentence.
-    var reason: String
-
-    /// The title of this writer's lane.
-    var lane: String {
-        switch program {
-        case .kubectl: "kubectl"
-        case .client(let manager): manager
-        case .unknownClient: "unknown client"
-        case .apiServer: "API server"
-        case .controller(let kind): "\(kind) controller"
-        case .controllerManager: "controller manager"
-        case .garbageCollector: "garbage collector"
-        case .scheduler: "scheduler"
-        case .kubelet: "kubelet"
-        }
-    }
-
-    var role: Role {
-        switch program {
-        case .kubectl, .client, .unknownClient: .client
-        case .apiServer: .apiServer
-        case .controller, .controllerManager, .garbageCollector: .controller
-        case .scheduler: .scheduler
-        case .kubelet: .kubelet
-        }
-    }
-
-    /// Whether a person may have typed the command.
-    var mayBePerson: Bool { program == .kubectl || program == .unknownClient }
-
-    /// As the subject of a sentence.
-    var name: String { certainty == .unknown ? "a client" : role == .client ? lane : "the \(lane)" }
-
-    static func unknown(_ reason: String) -> Writer {
-        Writer(program: .unknownClient, certainty: .unknown, reason: reason)
-    }
-
-    static func controller(_ kind: String, _ reason: String) -> Writer {
-        Writer(program: .controller(kind: kind), reason: reason)
-    }
-
-    func inferred(_ reason: String) -> Writer {
-        Writer(program: program, certainty: certainty == .unknown ? .unknown : .inferred, reason: reason)
-    }
-}
-
 extension WriteIndex {
+    /// The kinds whose own controller creates other objects, and reports on them in the status.
+    static let workloads: Set = [
+        "Deployment", "ReplicaSet", "StatefulSet", "DaemonSet", "Job", "CronJob", "ReplicationController",
+    ]
+
+    private static let managerNameLimit = 128
+
+    /// Identifies the writer of `write`. The index must contain the writes before it.
     func writer(of write: Write) -> Writer {
-        if write.isDeletion || write.beginsDeletion || write.endsGracePeriod { return deleter(write) }
-        guard write.isReadable else { return .unknown("The value cannot be read, so the writer is unknown.") }
-        if write.isBinding {
-            let reason = "A pod binding doesn't identify the writer, but binding is the scheduler's job."
-            return Writer(program: .scheduler, reason: reason)
-        }
-        if let entry = FieldManagerSearch.entry(for: write) { return Self.writer(entry, of: write) }
-        return Self.writerWithoutEntry(write) ?? .unknown("`managedFields` does not name the writer of this change.")
+        if write.isDeletion || write.beginsDeletion || write.endsGracePeriod { return writerOfDeletion(write) }
+        guard write.isReadable else { return .unknown(.unreadableValue) }
+        if write.isBinding { return Writer(program: .scheduler, evidence: .podBinding) }
+        if let entry = FieldManagerSearch.entry(for: write) { return Self.writer(namedIn: entry, of: write) }
+        return Self.writerWithoutEntry(write) ?? .unknown(.noFieldManager)
     }
 
-    private static func writer(_ entry: JSONValue, of write: Write) -> Writer {
-        let manager = entry["manager"]?.string?.clipped(to: 128) ?? "unnamed"
-        let reason = "`managedFields` names \(manager)"
+    /// Maps a `managedFields` entry to the component that uses its manager name.
+    private static func writer(namedIn entry: JSONValue, of write: Write) -> Writer {
+        let manager = entry["manager"]?.string?.clipped(to: Self.managerNameLimit) ?? "unnamed"
         func recorded(_ program: Writer.Program) -> Writer {
-            Writer(program: program, certainty: .recorded, reason: reason + ".")
+            Writer(program: program, certainty: .recorded, evidence: .fieldManager(name: manager))
         }
+
         switch manager {
         case "kube-apiserver", "api-priority-and-fairness-config-producer-v1",
             "api-priority-and-fairness-config-consumer-v1":
@@ -114,93 +49,116 @@ extension WriteIndex {
         case "clusterrole-aggregation-controller": return recorded(.controller(kind: "ClusterRole"))
         case "kubelet": return recorded(.kubelet)
         case "kube-controller-manager":
-            guard let kind = controller(of: write, subresource: entry["subresource"]?.string) else {
+            guard let kind = controllerKind(for: write, subresource: entry["subresource"]?.string) else {
                 return recorded(.controllerManager)
             }
-            return .controller(kind, reason + ". The specific controller is inferred from the kind and the owner.")
+            return .controller(kind, .controllerManagerAndKind)
         default: return recorded(manager.hasPrefix("kubectl") ? .kubectl : .client(manager))
         }
     }
 
-    /// The kinds whose own controller creates other objects, and reports on them in the status.
-    static let workloads: Set = [
-        "Deployment", "ReplicaSet", "StatefulSet", "DaemonSet", "Job", "CronJob", "ReplicationController",
-    ]
-
-    private static func controller(of write: Write, subresource: String?) -> String? {
+    /// Guesses which of kube-controller-manager's dozens of controllers made a write. Returns the kind of object that
+    /// the controller is named after, or nil if we can't tell.
+    private static func controllerKind(for write: Write, subresource: String?) -> String? {
         if ["Endpoints", "EndpointSlice", "Namespace", "ServiceAccount", "Node"].contains(write.kind) {
             return write.kind
         }
+
         if subresource == "status" { return workloads.contains(write.kind) ? write.kind : nil }
-        return write.owner.flatMap { workloads.contains($0.kind) && subresource == nil ? $0.kind : nil }
+        guard subresource == nil, let owner = write.owner, workloads.contains(owner.kind) else { return nil }
+        return owner.kind
     }
 
     /// A field that was removed has no manager, and neither has what the API server stores for itself.
     private static func writerWithoutEntry(_ write: Write) -> Writer? {
         if ["RangeAllocation", "IPAddress"].contains(write.kind) {
-            return Writer(program: .apiServer, reason: "Only the API server assigns addresses.")
+            return Writer(program: .apiServer, evidence: .addressAllocation)
         }
         if write.kind == "ServiceAccount", write.name == "default", write.isCreation {
-            return .controller(write.kind, "No field has a manager. This controller gives each namespace this account.")
+            return .controller(write.kind, .defaultServiceAccount)
         }
-        let earlier = write.before?["metadata"]?["managedFields"]?.elements ?? []
-        let finalizerOwners = write.removedFinalizer.map { name in
-            earlier.filter { $0["fieldsV1"]?["f:metadata"]?["f:finalizers"]?["v:\"\(name)\""] != nil }
+
+        // A Kubernetes component usually removes its own fields. We don't assume the same of other clients.
+        let candidates = previousManagers(of: write)
+        if candidates.count == 1 {
+            let previousWriter = writer(namedIn: candidates[0], of: write)
+            if previousWriter.role != .client { return previousWriter.inferred(.previousFieldManager) }
         }
-        let candidates =
-            finalizerOwners ?? earlier.filter { write.isStatusUpdate && $0["subresource"]?.string == "status" }
-        if candidates.count == 1, case let writer = writer(candidates[0], of: write), writer.role != .client {
-            return writer.inferred("A removed field has no manager. This one had set it.")
+        return isRoutineRemoval(write) ? .controller(write.kind, .routineFieldRemoval) : nil
+    }
+
+    /// The old `managedFields` entries for the finalizer that a write removed, or else for the status that it updated.
+    private static func previousManagers(of write: Write) -> [JSONValue] {
+        let entries = write.before?["metadata"]?["managedFields"]?.elements ?? []
+        if let finalizer = write.removedFinalizer {
+            return entries.filter { $0["fieldsV1"]?["f:metadata"]?["f:finalizers"]?["v:\"\(finalizer)\""] != nil }
         }
-        let isTaint = write.kind == "Node" && write.fields.allSatisfy { $0.path.hasPrefix("spec.taints") }
-        let taints = write.before?["spec"]?["taints"]?.elements ?? []
-        guard
-            isTaint && taints.contains(where: { $0["key"]?.string?.hasPrefix("node.kubernetes.io/") == true })
-                || write.kind == "Endpoints" && write.before != nil
-                || write.kind == "Namespace" && write.wasTerminating
-        else { return nil }
-        return .controller(write.kind, "A removed field has no manager. Such changes are this controller's job.")
+        guard write.isStatusUpdate else { return [] }
+        return entries.filter { $0["subresource"]?.string == "status" }
+    }
+
+    /// Whether the controller for this kind of object normally removes fields in this situation.
+    private static func isRoutineRemoval(_ write: Write) -> Bool {
+        switch write.kind {
+        case "Node":
+            // A taint keeps pods off a node. The controller lifts the built-in ones, such as "not-ready".
+            let onlyChangesTaints = write.fields.allSatisfy { $0.path.hasPrefix("spec.taints") }
+            let oldTaints = write.before?["spec"]?["taints"]?.elements ?? []
+            return onlyChangesTaints
+                && oldTaints.contains { $0["key"]?.string?.hasPrefix("node.kubernetes.io/") == true }
+        case "Endpoints": return write.before != nil
+        case "Namespace": return write.wasTerminating
+        default: return false
+        }
     }
 
     // MARK: Deletions
 
-    /// A pod that runs is deleted in three writes: it is marked, the kubelet ends its grace period, and the key goes.
-    private func deleter(_ write: Write) -> Writer {
-        if write.wasTerminating { return finisher(write) }
+    /// Identifies the writer of any stage of a deletion. Deleting a running pod takes three writes: one marks it as
+    /// terminating, the kubelet ends its grace period, and then the key is removed.
+    private func writerOfDeletion(_ write: Write) -> Writer {
+        if write.wasTerminating { return writerCompletingDeletion(write) }
+
         if let namespace = terminatingNamespace(of: write) {
-            return .controller("Namespace", "Its namespace has been terminating since revision \(namespace.revision).")
+            return .controller("Namespace", .terminatingNamespace(revision: namespace.revision))
         }
         if write.kind == "IPAddress" {
-            return Writer(program: .apiServer, reason: "Only the API server assigns addresses.")
+            return Writer(program: .apiServer, evidence: .addressAllocation)
         }
         if write.kind == "Endpoints", let service = service(of: write), service.isDeletion {
-            return service.writer.inferred("The request that deletes a Service also deletes its Endpoints.")
+            return service.writer.inferred(.deletedService)
         }
-        guard let owner = write.owner else { return .unknown("A deletion doesn't identify the writer.") }
-        if let last = writes(of: owner.uid).last, last.isDeletion || last.isTerminating {
-            return Writer(program: .garbageCollector, reason: "Its owner was deleted earlier.")
+
+        // The garbage collector deletes objects whose owner is gone. If the owner is still there, its controller may
+        // have deleted the object, but so may a user. We only name the controller if it reported the deletion.
+        guard let owner = write.owner else { return .unknown(.anonymousDeletion) }
+        if let ownerWrite = writes(of: owner.uid).last, ownerWrite.isDeletion || ownerWrite.isTerminating {
+            return Writer(program: .garbageCollector, evidence: .deletedOwner)
         }
         if let event = deletionEvent(for: write) {
-            return .controller(owner.kind, "The Event at revision \(event.revision) says that it deleted this pod.")
+            return .controller(owner.kind, .deletionEvent(revision: event.revision))
         }
-        return .unknown("A deletion doesn't identify the writer.")
+        return .unknown(.anonymousDeletion)
     }
 
-    private func finisher(_ write: Write) -> Writer {
+    /// Identifies who continued the deletion of an object that was already terminating.
+    private func writerCompletingDeletion(_ write: Write) -> Writer {
+        if write.kind == "Namespace" { return .controller("Namespace", .emptiedNamespace) }
+
         let finalizers = write.before?["metadata"]?["finalizers"]?.elements ?? []
-        if write.kind == "Namespace" { return .controller("Namespace", "This controller empties a namespace.") }
         if write.isDeletion, !finalizers.isEmpty {
-            return finalizers.allSatisfy { $0.string == "foregroundDeletion" || $0.string == "orphan" }
-                ? Writer(program: .garbageCollector, reason: "The object waited for its finalizer.")
-                : .unknown("Removing the last finalizer deletes an object without identifying the writer.")
+            let awaitedGarbageCollector = finalizers.allSatisfy {
+                $0.string == "foregroundDeletion" || $0.string == "orphan"
+            }
+            guard awaitedGarbageCollector else { return .unknown(.otherFinalizer) }
+            return Writer(program: .garbageCollector, evidence: .garbageCollectorFinalizer)
         }
         if write.endsGracePeriod, write.node != nil {
-            let reason =
-                "A deletion doesn't identify the writer. The kubelet confirms it when the containers have stopped."
-            return Writer(program: .kubelet, reason: reason)
+            return Writer(program: .kubelet, evidence: .stoppedContainers)
         }
-        let earlier = writes(of: write.uid).last { $0.beginsDeletion || $0.endsGracePeriod }
-        return earlier?.writer.inferred("One request ends the grace period and deletes the key.")
-            ?? .unknown("A deletion doesn't identify the writer.")
+
+        // Otherwise, assume that this write is part of the same request as the previous stage.
+        let previousStage = writes(of: write.uid).last { $0.beginsDeletion || $0.endsGracePeriod }
+        return previousStage?.writer.inferred(.sameDeleteRequest) ?? .unknown(.anonymousDeletion)
     }
 }

@@ -1,4 +1,7 @@
 // files.c: the list of embedded files. The compiler replaces each #embed with the bytes of its file.
+//
+// The suffix appends a zero byte, which makes the contents a C string. Files are looked up by name alone, so the names
+// must be unique. EmbeddedFiles.swift is the Swift wrapper, and explains why this is written in C.
 
 #include "CEmbeddedFiles.h"
 

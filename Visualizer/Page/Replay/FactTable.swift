@@ -29,7 +29,7 @@ enum FactValue: Hashable, Sendable {
 
 /// Facts with the same columns.
 struct FactTable: Sendable {
-    struct Row: Sendable {
+    private struct Row: Sendable {
         let from: Int
         /// The first step at which the fact no longer holds.
         var until: Int
@@ -39,17 +39,19 @@ struct FactTable: Sendable {
     /// What a fact is about, such as one entry of one member. At most one fact about a subject holds at a time.
     struct Subject: Hashable, Sendable {
         let member: Int
-        var first = 0
-        var second = 0
+        /// Distinguishes one member's facts in a table, for example by log index or peer.
+        var item = 0
+        /// The second half of a two-part identifier, such as a revision's sub-revision.
+        var subitem = 0
     }
 
     /// The `until` of a fact that does not end.
-    static let never = Int(Int32.max)
+    private static let openEnded = Int(Int32.max)
 
     private var columns: [String] = []
-    private(set) var rows: [Row] = []
-    /// The rows that have not ended yet.
-    private var current: [Subject: Int] = [:]
+    private var rows: [Row] = []
+    /// The index of the row that currently holds for each subject.
+    private var openRows: [Subject: Int] = [:]
 
     /// Adds a fact whose end is known.
     mutating func add(from: Int, until: Int, _ cells: KeyValuePairs<String, FactValue>) {
@@ -59,27 +61,32 @@ struct FactTable: Sendable {
 
     /// States a fact, which replaces the previous one about its subject unless both are equal.
     mutating func set(_ subject: Subject, at step: Int, _ cells: KeyValuePairs<String, FactValue>) {
-        if let row = current[subject], rows[row].cells.elementsEqual(cells.lazy.map(\.value)) { return }
+        if let row = openRows[subject], rows[row].cells.elementsEqual(cells.lazy.map(\.value)) { return }
         end(subject, at: step)
-        current[subject] = rows.count
-        add(from: step, until: Self.never, cells)
+        openRows[subject] = rows.count
+        add(from: step, until: Self.openEnded, cells)
     }
 
     mutating func end(_ subject: Subject, at step: Int) {
-        if let row = current.removeValue(forKey: subject) { rows[row].until = step }
+        if let row = openRows.removeValue(forKey: subject) { rows[row].until = step }
     }
 
-    /// Ends the facts about a member for which `isOver` is true.
-    mutating func end(of member: Int, at step: Int, where isOver: (Subject) -> Bool = { _ in true }) {
-        for subject in current.keys.filter({ $0.member == member && isOver($0) }) { end(subject, at: step) }
+    /// Ends all of a member's current facts, or only those that `shouldEnd` selects.
+    mutating func end(of member: Int, at step: Int, where shouldEnd: (Subject) -> Bool = { _ in true }) {
+        for subject in openRows.keys.filter({ $0.member == member && shouldEnd($0) }) { end(subject, at: step) }
     }
 
     /// Writes the facts that hold during any of these steps.
-    func write(_ steps: Range<Int>, to json: inout JSONWriter, _ texts: inout StringTable) {
-        let textColumns = zip(columns, rows.first?.cells ?? []).filter { if case .text = $1 { true } else { false } }
+    func write(_ steps: Range<Int>, to json: inout JSONWriter, _ strings: inout StringTable) {
+        // Tell the page which columns hold string indexes. All rows have the same types, so the first one will do.
+        var textColumns: [String] = []
+        for (column, value) in zip(columns, rows.first?.cells ?? []) {
+            if case .text = value { textColumns.append(column) }
+        }
+
         json.beginObject()
         json.field("columns", texts: ["from", "until"] + columns)
-        json.field("textColumns", texts: textColumns.map(\.0))
+        json.field("textColumns", texts: textColumns)
         json.key("rows")
         json.beginArray()
         for row in rows where row.from < steps.upperBound && row.until > steps.lowerBound {
@@ -87,7 +94,7 @@ struct FactTable: Sendable {
             json.number(row.from)
             json.number(row.until)
             for cell in row.cells {
-                if case .text(let text) = cell { json.number(texts.number(of: text)) } else { json.cell(cell) }
+                if case .text(let text) = cell { json.number(strings.index(of: text)) } else { json.cell(cell) }
             }
             json.endArray()
         }
@@ -96,14 +103,26 @@ struct FactTable: Sendable {
     }
 }
 
+/// A table and the name by which the page looks it up.
+struct NamedTable {
+    let name: String
+    let facts: FactTable
+
+    init(_ name: String, _ facts: FactTable) {
+        self.name = name
+        self.facts = facts
+    }
+}
+
 /// The different texts of one chapter.
 struct StringTable {
     private(set) var list: [String] = []
-    private var numbers: [String: Int] = [:]
+    private var indexes: [String: Int] = [:]
 
-    mutating func number(of text: String) -> Int {
-        if let number = numbers[text] { return number }
-        numbers[text] = list.count
+    /// Returns the string's index in `list`, adding it if it's new.
+    mutating func index(of text: String) -> Int {
+        if let index = indexes[text] { return index }
+        indexes[text] = list.count
         list.append(text)
         return list.count - 1
     }

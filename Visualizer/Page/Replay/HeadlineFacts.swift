@@ -12,41 +12,74 @@ import Trace
 import TraceModel
 
 struct HeadlineFacts: Sendable {
-    private var chosen: [(step: Int, time: Int64, rank: Int, words: String, grantsVote: Bool)] = []
+    private struct Headline: Sendable {
+        let step: Int
+        let time: Int64
+        /// An index into `ranking`, so lower is more important.
+        let rank: Int
+        let text: String
+        let grantsVote: Bool
+    }
 
     /// The most important milestones come first.
     private static let ranking: [[Milestone]] = [
-        Milestone.disturbances, [.lostQuorum], [.timeout], Milestone.roles, [.truncation], [.rejection], [.members],
-        [.commit, .commitKnown], [.request], [.confirmation], [.preVote, .vote], [.ignoredVote], [.snapshot],
-        [.leaderKnown], [.append], [.reply, .failedReply],
+        Milestone.disturbances,
+        [.lostQuorum],
+        [.timeout],
+        Milestone.roles,
+        [.truncation],
+        [.rejection],
+        [.members],
+        [.commit, .commitKnown],
+        [.request],
+        [.confirmation],
+        [.preVote, .vote],
+        [.ignoredVote],
+        [.snapshot],
+        [.leaderKnown],
+        [.append],
+        [.reply, .failedReply],
     ]
+
+    private var headlines: [Headline] = []
 
     var facts: FactTable {
         var facts = FactTable()
-        for headline in chosen {
+        for headline in headlines {
             facts.add(
                 from: headline.step, until: headline.step + 1,
-                ["words": .text(headline.words), "grantsVote": FactValue(headline.grantsVote)])
+                ["words": .text(headline.text), "grantsVote": FactValue(headline.grantsVote)])
         }
         return facts
     }
 
-    mutating func add(_ step: ReplayStep, _ script: ReplayContext) {
+    /// Makes `step` the caption for its timestamp, unless it's minor or a more important event already is.
+    mutating func add(_ step: ReplayStep, _ context: ReplayContext) {
         guard step.narration.isMajor, let rank = Self.ranking.firstIndex(where: step.isAny) else { return }
-        let time = script.time(of: step.event)
-        // The page has a sentence of its own for the start of all members.
-        if time <= 0, chosen.isEmpty, !step.isAny(of: [.end, .links, .fault]) { return }
-        var words = step.narration.text
+        let time = context.time(of: step.event)
+
+        // The page has its own caption for the cluster starting up, which only a stopped member or a fault overrides.
+        if time <= 0, headlines.isEmpty, !step.isAny(of: [.end, .links, .fault]) { return }
+
+        // For a network change, describe the partition as a whole instead of one member's links.
+        var text = step.narration.text
         if step.occurrence.milestone == .links {
             guard let change = step.occurrence.linkChange else { return }
-            words = script.narrator.sentence(change)
+            text = context.narrator.sentence(change)
         }
-        if let last = chosen.last, last.time == time {
+
+        // Keep only one caption per timestamp.
+        if let last = headlines.last, last.time == time {
             guard rank <= last.rank else { return }
-            chosen.removeLast()
+            headlines.removeLast()
         }
-        let vote = VoteDecided.payload(of: step.record.event)
-        let grantsVote = vote?.granted == true && vote?.candidate != step.record.member
-        chosen.append((step.number, time, rank, words, grantsVote))
+        headlines.append(
+            Headline(step: step.number, time: time, rank: rank, text: text, grantsVote: Self.grantsVote(step)))
+    }
+
+    /// Whether the step's member votes for a candidate other than itself.
+    private static func grantsVote(_ step: ReplayStep) -> Bool {
+        guard case .voteDecided(let vote) = step.record.event else { return false }
+        return vote.granted && vote.candidate != step.record.member
     }
 }

@@ -15,71 +15,9 @@ import JSON
 import Trace
 import TraceModel
 
-/// A history with its events numbered as steps.
-struct ReplayContext: Sendable {
-    let history: CausalHistory
-    let names: MemberNames
-    let narrator: Narrator
-    /// Which keys the view of the keys shows.
-    let filter: Filter
-    /// The event of each step.
-    let events: [Int]
-    /// The step of each event, or -1.
-    private var steps: [Int]
-    private let columns: [MemberID: Int]
-
-    init(_ request: DiagramRequest, events: [Int]) {
-        history = request.history
-        names = request.names
-        narrator = Narrator(request)
-        filter = request.filter
-        self.events = events
-        steps = Array(repeating: -1, count: history.count)
-        for (step, event) in events.enumerated() { steps[event] = step }
-        columns = Dictionary(uniqueKeysWithValues: names.members.enumerated().map { ($1, $0) })
-    }
-
-    func step(of event: Int?) -> Int? { event.flatMap { steps[$0] < 0 ? nil : steps[$0] } }
-
-    /// The position of a member from left to right, or -1 if the traces know nothing about it.
-    func column(of member: MemberID) -> Int { columns[member] ?? -1 }
-
-    /// Microseconds since the first step. Without times, the length of the longest chain of causes.
-    func time(of event: Int) -> Int64 { time(at: history.moment(of: event)) }
-
-    func time(at moment: Int64) -> Int64 {
-        history.hasTimes ? (moment &- history.moment(of: events[0])) / 1000 : moment
-    }
-
-    /// A key in full, so that two keys never look the same.
-    static func text(ofKey key: TraceBytes) -> String { Typography.printable(key, limit: 4096) }
-}
-
-/// One step, as the collectors of facts see it.
-struct ReplayStep {
-    let number: Int
-    let occurrence: AnnotatedEvent
-    /// The column of its member.
-    let member: Int
-    var narration: Narration
-
-    var event: Int { occurrence.event }
-    var record: TraceRecord { occurrence.record }
-
-    /// Most events are messages, and those change neither a role nor a log.
-    var isMessage: Bool {
-        switch record.event {
-        case .raftMessageSent, .raftMessageTransmitted, .raftMessageReceived: true
-        default: false
-        }
-    }
-
-    func isAny(of milestones: [Milestone]) -> Bool { occurrence.milestone.map(milestones.contains) ?? false }
-}
-
 /// All facts of one history.
 struct Recording: Sendable {
-    private let script: ReplayContext
+    private let context: ReplayContext
     private let title: String?
     private var steps = FactTable()
     private var messages = FactTable()
@@ -90,65 +28,79 @@ struct Recording: Sendable {
     private let requests: RequestFacts?
     private let timeline: TimelineStrip
 
-    var count: Int { script.events.count }
+    var stepCount: Int { context.events.count }
 
     init(_ request: DiagramRequest, outline: CausalHistory?, isRingOnly: Bool) {
-        timeline = TimelineStrip(outline.map { DiagramRequest($0) } ?? request, omissions: request.history.omissions)
-        var chronicle = isRingOnly ? HistoryCursor(ofMembers: request.history) : HistoryCursor(request.history)
-        script = ReplayContext(request, events: chronicle.remainingEvents)
+        let timelineRequest = outline.map { DiagramRequest($0) } ?? request
+        timeline = TimelineStrip(timelineRequest, omissions: request.history.omissions)
+        var cursor = isRingOnly ? HistoryCursor(ofMembers: request.history) : HistoryCursor(request.history)
+        context = ReplayContext(request, events: cursor.remainingEvents)
         title = request.title
-        members = MemberFacts(script, isRingOnly: isRingOnly)
-        requests = isRingOnly ? nil : RequestFacts(script)
+        members = MemberFacts(context, isRingOnly: isRingOnly)
+        requests = isRingOnly ? nil : RequestFacts(context)
+
         let selection = Selection(request.filter, in: request.history)
-        while let occurrence = chronicle.next(), let number = script.step(of: occurrence.event) {
+        while let occurrence = cursor.next(), let number = context.step(of: occurrence.event) {
             let member = occurrence.record.member
-            if script.history.isExcerpt { chronicle.skipMissingEntries(of: member) }
+            if context.history.isExcerpt { cursor.skipMissingEntries(of: member) }
             var step = ReplayStep(
-                number: number, occurrence: occurrence, member: script.column(of: member),
-                narration: script.narrator.narration(of: occurrence, in: chronicle))
+                number: number, occurrence: occurrence, member: context.column(of: member),
+                narration: context.narrator.narration(of: occurrence, in: cursor))
+
             if let selection, !selection.isEmpty {
-                let mattersForEveryKey =
+                let affectsEveryRequest =
                     step.narration.isMajor && step.isAny(of: Milestone.disturbances + Milestone.roles + [.timeout])
-                step.narration.isMajor = selection.isAbout(step.event) || mattersForEveryKey
+                step.narration.isMajor = selection.isAbout(step.event) || affectsEveryRequest
             }
-            if !isRingOnly { questions.add(step, chronicle, script) }
-            members.add(step, chronicle, script)
-            ring.add(step, chronicle, script)
-            stores.add(step, script)
-            if isRingOnly { addBriefly(step) } else { add(step) }
-            addMessage(step, chronicle)
+
+            if !isRingOnly { questions.add(step, cursor, context) }
+            members.add(step, cursor, context)
+            ring.add(step, cursor, context)
+            stores.add(step, context)
+            if isRingOnly { addBriefStep(step) } else { addDetailedStep(step) }
+            addMessage(step, cursor)
         }
     }
 
-    private mutating func addBriefly(_ step: ReplayStep) {
+    /// Records only where and when an event happened, and its type.
+    private mutating func addBriefStep(_ step: ReplayStep) {
         steps.add(
             from: step.number, until: step.number + 1,
             [
-                "member": FactValue(step.member), "time": .number(script.time(of: step.event)),
+                "member": FactValue(step.member),
+                "time": .number(context.time(of: step.event)),
                 "event": .text(step.record.event.kind.name.description),
             ])
     }
 
-    private mutating func add(_ step: ReplayStep) {
+    /// Records an event with its description, its cause and the fields that the page can search by.
+    private mutating func addDetailedStep(_ step: ReplayStep) {
         let record = step.record
         let narration = step.narration
-        let reason = script.narrator.reason(for: step.event)
-        let message = script.history.content(step.event)
+        let reason = context.narrator.reason(for: step.event)
+        let message = context.history.content(step.event)
+        let peer = message.map { context.column(of: $0.from == record.member ? $0.to : $0.from) }
         steps.add(
             from: step.number, until: step.number + 1,
             [
-                "member": FactValue(step.member), "epoch": FactValue(record.epoch),
+                "member": FactValue(step.member),
+                "epoch": FactValue(record.epoch),
                 "sequence": FactValue(record.sequence),
-                "time": .number(script.time(of: step.event)), "words": .text(narration.text),
-                "sign": .text(narration.symbol), "ink": .text(narration.color.cssClass),
-                "isMajor": FactValue(narration.isMajor), "cause": FactValue(script.step(of: reason?.cause)),
-                "opening": .text(reason?.opening ?? ""), "reason": .text(reason?.clause ?? ""),
-                "isInferred": FactValue(reason?.isInferred ?? false), "landmark": .text(landmark(step)),
+                "time": .number(context.time(of: step.event)),
+                "words": .text(narration.text),
+                "sign": .text(narration.symbol),
+                "ink": .text(narration.color.cssClass),
+                "isMajor": FactValue(narration.isMajor),
+                "cause": FactValue(context.step(of: reason?.cause)),
+                "opening": .text(reason?.opening ?? ""),
+                "reason": .text(reason?.clause ?? ""),
+                "isInferred": FactValue(reason?.isInferred ?? false),
+                "landmark": .text(landmark(step)),
                 "term": FactValue(record.event.terms.last ?? .zero),
                 "key": .text(record.event.key.map(ReplayContext.text) ?? ""),
-                "kind": .text(message.map(script.narrator.group) ?? ""),
+                "kind": .text(message.map(context.narrator.group) ?? ""),
                 "event": .text(record.event.kind.name.description),
-                "peer": FactValue(message.map { script.column(of: $0.from == record.member ? $0.to : $0.from) }),
+                "peer": FactValue(peer),
             ])
     }
 
@@ -162,56 +114,71 @@ struct Recording: Sendable {
         }
     }
 
-    /// A message is a fact from its sending to its receipt. It may wait for the sender's disk before it leaves.
-    private mutating func addMessage(_ step: ReplayStep, _ chronicle: HistoryCursor) {
-        guard let message = script.history.message(sentAt: step.event), message.delivery != .merged else { return }
+    /// If this step sends a Raft message, records a fact that lasts until the message is received.
+    private mutating func addMessage(_ step: ReplayStep, _ cursor: HistoryCursor) {
+        // A merged message was a duplicate of another queued one, and only that one was sent.
+        guard let message = context.history.message(sentAt: step.event), message.delivery != .merged else { return }
         let content = message.content
-        let leaves = script.step(of: message.departure)
-        let arrives = script.step(of: message.receiveEvent)
+
+        // A message may have to wait for the sender's fsync before it leaves, and it may never leave or arrive.
+        let departureStep = context.step(of: message.departure)
+        let arrivalStep = context.step(of: message.receiveEvent)
+        let lastStep = arrivalStep ?? departureStep ?? step.number
         messages.add(
-            from: step.number, until: (arrives ?? leaves ?? step.number) + 1,
+            from: step.number, until: lastStep + 1,
             [
-                "member": FactValue(step.member), "receiver": FactValue(script.column(of: content.to)),
-                "leaves": FactValue(leaves ?? step.number), "arrives": FactValue(arrives),
+                "member": FactValue(step.member),
+                "receiver": FactValue(context.column(of: content.to)),
+                "leaves": FactValue(departureStep ?? step.number),
+                "arrives": FactValue(arrivalStep),
                 "fate": .text("\(message.delivery)"),
-                "kind": .text(script.narrator.group(of: content)), "isRejection": FactValue(content.reject),
-                "isResponse": FactValue(script.narrator.isResponse(content)),
-                "label": .text(script.narrator.label(content, from: chronicle.replicas[content.from])),
-                "type": .text("\(content.type)"), "term": FactValue(content.term), "index": FactValue(content.index),
-                "entries": FactValue(content.entries), "isForRead": FactValue(content.round != 0),
-                "hasLeft": FactValue(leaves != nil),
-                "commit": FactValue(content.commit), "logTerm": FactValue(content.logTerm),
+                "kind": .text(context.narrator.group(of: content)),
+                "isRejection": FactValue(content.reject),
+                "isResponse": FactValue(context.narrator.isResponse(content)),
+                "label": .text(context.narrator.label(content, from: cursor.replicas[content.from])),
+                "type": .text("\(content.type)"),
+                "term": FactValue(content.term),
+                "index": FactValue(content.index),
+                "entries": FactValue(content.entries),
+                "isForRead": FactValue(content.round != 0),
+                "hasLeft": FactValue(departureStep != nil),
+                "commit": FactValue(content.commit),
+                "logTerm": FactValue(content.logTerm),
                 "hint": FactValue(content.rejectHint),
                 "snapshotIndex": FactValue(content.snapshotIndex),
             ])
     }
 
-    func time(ofStep step: Int) -> Int64 { step < count ? script.time(of: script.events[step]) : 0 }
+    /// A step's time as `ReplayContext` defines it, or zero if there's no such step.
+    func time(ofStep step: Int) -> Int64 { step < stepCount ? context.time(of: context.events[step]) : 0 }
 
     /// The first step that differs from that of another history. Nil if both are the same.
     func firstDifference(from other: Recording) -> Int? {
-        let step = (0..<min(count, other.count)).first { step in
-            time(ofStep: step) != other.time(ofStep: step)
-                || !script.history.isEquivalent(
-                    script.events[step], other.script.events[step], of: other.script.history)
+        let commonCount = min(stepCount, other.stepCount)
+        for step in 0..<commonCount {
+            guard time(ofStep: step) == other.time(ofStep: step) else { return step }
+            let event = context.events[step]
+            let otherEvent = other.context.events[step]
+            guard context.history.isEquivalent(event, otherEvent, of: other.context.history) else { return step }
         }
-        return step ?? (count == other.count ? nil : min(count, other.count))
+        return stepCount == other.stepCount ? nil : commonCount
     }
 
     // MARK: - JSON
 
     func writeSummary(to json: inout JSONWriter) {
         json.field("title", .text(title ?? ""))
-        json.field("count", FactValue(count))
-        json.field("end", .number(time(ofStep: max(0, count - 1))))
-        json.field("hasTimes", FactValue(script.history.hasTimes))
-        json.field("members", texts: script.names.members.map { script.names[$0] })
-        json.field("inferred", .list(script.names.members.filter(script.history.isInferred).map(script.column)))
-        json.field("remarks", texts: script.narrator.footnotes)
-        json.list("timeline", count == 0 ? [] : timeline.items) { json, item in
+        json.field("count", FactValue(stepCount))
+        json.field("end", .number(time(ofStep: max(0, stepCount - 1))))
+        json.field("hasTimes", FactValue(context.history.hasTimes))
+        json.field("members", texts: context.names.members.map { context.names[$0] })
+        json.field("inferred", .list(context.names.members.filter(context.history.isInferred).map(context.column)))
+        json.field("remarks", texts: context.narrator.footnotes)
+
+        json.list("timeline", stepCount == 0 ? [] : timeline.items) { json, item in
             json.field("kind", item.kind.rawValue)
-            json.field("start", .number(script.time(at: item.start)))
-            json.field("end", .number(script.time(at: item.end)))
+            json.field("start", .number(context.time(at: item.start)))
+            json.field("end", .number(context.time(at: item.end)))
             json.field("member", item.member)
             json.field("texts", texts: item.texts)
             json.field("style", item.style)
@@ -231,17 +198,22 @@ struct Recording: Sendable {
 
     /// Writes one chapter.
     func write(_ chapter: Range<Int>, to json: inout JSONWriter) {
-        let own = [("steps", steps), ("messages", messages), ("questions", questions.facts)]
-        var texts = StringTable()
+        var tables = [
+            NamedTable("steps", steps), NamedTable("messages", messages), NamedTable("questions", questions.facts),
+        ]
+        tables += members.tables + ring.tables + stores.tables
+        if let requests { tables += requests.tables }
+
+        var strings = StringTable()
         json.beginObject()
         json.key("tables")
         json.beginObject()
-        for (name, facts) in own + members.tables + ring.tables + stores.tables + (requests?.tables ?? []) {
-            json.key(text: name)
-            facts.write(chapter, to: &json, &texts)
+        for table in tables {
+            json.key(text: table.name)
+            table.facts.write(chapter, to: &json, &strings)
         }
         json.endObject()
-        json.field("texts", texts: texts.list)
+        json.field("texts", texts: strings.list)
         json.endObject()
     }
 }

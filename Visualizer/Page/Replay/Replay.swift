@@ -33,8 +33,8 @@ package struct Replay: Sendable {
 
     private let title: String
     private let predicts: Bool
-    /// One history, or two that begin in the same way.
-    private let futures: [Recording]
+    /// One run, or two that start the same way and then diverge.
+    private let recordings: [Recording]
 
     /// With `predicts`, the page hides votes and commits until the viewer has predicted them. `otherFuture` is an
     /// alternative run, shown alongside under its own title. Only the request's key filters apply, because the page has
@@ -44,27 +44,31 @@ package struct Replay: Sendable {
         _ request: DiagramRequest, predicts: Bool = false, otherFuture: DiagramRequest? = nil,
         outline: CausalHistory? = nil, isRingOnly: Bool = false
     ) {
-        title = request.title ?? "Replay of " + request.names.members.map { request.names[$0] }.joined(separator: " ")
+        let memberNames = request.names.members.map { request.names[$0] }
+        title = request.title ?? "Replay of " + memberNames.joined(separator: " ")
         self.predicts = predicts
-        futures = [request, otherFuture].compactMap(\.self).map {
+        recordings = [request, otherFuture].compactMap(\.self).map {
             Recording($0, outline: outline, isRingOnly: isRingOnly)
         }
     }
 
     /// The table of contents, followed by the chapters, each as JSON.
-    var data: [String] { [Self.text { writeContents(to: &$0) }] + chapters }
+    var data: [String] { [Self.encode { writeContents(to: &$0) }] + chapters }
 
     /// Only the data, as one list. ReplayFile.swift has the whole page.
     package var json: String { "[" + data.joined(separator: ",") + "]" }
 
     private var chapters: [String] {
-        futures.flatMap { future in
-            Self.chapters(of: future).map { steps in Self.text { future.write(steps, to: &$0) } }
+        recordings.flatMap { recording in
+            Self.chapterRanges(of: recording).map { steps in Self.encode { recording.write(steps, to: &$0) } }
         }
     }
 
-    private static func chapters(of future: Recording) -> [Range<Int>] {
-        stride(from: 0, to: max(1, future.count), by: chapterLength).map { $0..<min(future.count, $0 + chapterLength) }
+    /// Splits a recording's steps into chapters. An empty recording still gets one.
+    private static func chapterRanges(of recording: Recording) -> [Range<Int>] {
+        stride(from: 0, to: max(1, recording.stepCount), by: chapterLength).map { start in
+            start..<min(recording.stepCount, start + chapterLength)
+        }
     }
 
     private func writeContents(to json: inout JSONWriter) {
@@ -72,15 +76,18 @@ package struct Replay: Sendable {
         json.field("title", .text(title))
         json.field("predicts", FactValue(predicts))
         json.field("chapterLength", FactValue(Self.chapterLength))
-        if futures.count == 2 { json.field("difference", FactValue(futures[0].firstDifference(from: futures[1]))) }
+        if recordings.count == 2 {
+            json.field("difference", FactValue(recordings[0].firstDifference(from: recordings[1])))
+        }
+
         json.key("recordings")
         json.beginArray()
-        for future in futures {
+        for recording in recordings {
             json.beginObject()
-            future.writeSummary(to: &json)
+            recording.writeSummary(to: &json)
             json.key("chapterTimes")
             json.beginArray()
-            for steps in Self.chapters(of: future) { json.number(future.time(ofStep: steps.lowerBound)) }
+            for steps in Self.chapterRanges(of: recording) { json.number(recording.time(ofStep: steps.lowerBound)) }
             json.endArray()
             json.endObject()
         }
@@ -88,8 +95,9 @@ package struct Replay: Sendable {
         json.endObject()
     }
 
-    /// Go's escaping leaves no `<` in the text, so no key can end the script element that contains it (Replay-T1).
-    private static func text(_ write: (inout JSONWriter) -> Void) -> String {
+    /// Returns the JSON that `write` produces. We escape `<` as Go does, so that a key or value can't close the
+    /// surrounding script element (Replay-T1).
+    private static func encode(_ write: (inout JSONWriter) -> Void) -> String {
         var json = JSONWriter(escaping: .asGo)
         write(&json)
         let buffer = json.finish()

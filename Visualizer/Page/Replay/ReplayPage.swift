@@ -27,11 +27,12 @@ package enum ReplayPage {
 
     /// For other pages with the same look.
     package static let style = embeddedFile("Page.css")
-    private static let frame = frame("Page.html", styles: ["Page.css", "Ring.css", "Timeline.css"])
+    private static let replayMarkup = markup("Page.html", styles: ["Page.css", "Ring.css", "Timeline.css"])
 
     /// The page with these JSON texts, which must not contain `<`.
     package static func html(data: [String]) -> String {
-        frame + scripts(modules) + data.map { "<script type=\"application/json\">\($0)</script>\n" }.joined()
+        let dataElements = data.map { "<script type=\"application/json\">\($0)</script>\n" }
+        return replayMarkup + scripts(modules) + dataElements.joined()
     }
 
     /// The modules that the live page needs in addition to the replay's.
@@ -42,34 +43,43 @@ package enum ReplayPage {
 
     /// The live page. Its Details button opens a replay, so it carries that page's frame along.
     package static let live =
-        frame("Cluster.html", styles: ["Ring.css", "Timeline.css", "Cluster.css"])
+        markup("Cluster.html", styles: ["Ring.css", "Timeline.css", "Cluster.css"])
         + scripts(liveModules + modules)
-        + "<script type=\"text/plain\" id=\"replay-page\">\(escaped(frame))</script>\n"
+        + "<script type=\"text/plain\" id=\"replay-page\">\(percentEncoded(replayMarkup))</script>\n"
 
-    private static func frame(_ file: String, styles: [String]) -> String {
+    /// An embedded HTML file with its style sheets inlined.
+    private static func markup(_ file: String, styles: [String]) -> String {
         "\(embeddedFile(file))<style>\n\(styles.map(embeddedFile).joined())</style>\n"
     }
 
     /// The page starts with the first module.
     package static func scripts(_ modules: [String]) -> String {
-        """
-        <script type="importmap">{"imports": {
-        \(modules.map { "\"\($0)\": \"data:text/javascript;charset=utf-8,\(escaped(embeddedFile($0)))\"" }.joined(separator: ",\n"))
-        }}</script>
-        <script type="module">import "\(modules[0])";</script>
+        let imports = modules.map { name in
+            let source = percentEncoded(embeddedFile(name))
+            return "\"\(name)\": \"data:text/javascript;charset=utf-8,\(source)\""
+        }
+        return """
+            <script type="importmap">{"imports": {
+            \(imports.joined(separator: ",\n"))
+            }}</script>
+            <script type="module">import "\(modules[0])";</script>
 
-        """
+            """
     }
 
-    /// Escapes the bytes that have a meaning in an address, in a JSON string or in a script element.
-    private static func escaped(_ source: String) -> String {
+    /// Percent-encodes the bytes that aren't printable ASCII, or are special in a URL, a JSON string or a script
+    /// element.
+    private static func percentEncoded(_ source: String) -> String {
         let special = Set("%#?\"\\<".utf8)
+        let printable = UInt8(ascii: " ")...UInt8(ascii: "~")
         var bytes: [UInt8] = []
         for byte in source.utf8 {
-            if (32..<127).contains(byte), !special.contains(byte) {
+            if printable.contains(byte), !special.contains(byte) {
                 bytes.append(byte)
             } else {
-                bytes += ((byte < 16 ? "%0" : "%") + String(byte, radix: 16)).utf8
+                let hex = String(byte, radix: 16)
+                let escape = hex.count == 1 ? "%0\(hex)" : "%\(hex)"
+                bytes += escape.utf8
             }
         }
         return String(decoding: bytes, as: UTF8.self)

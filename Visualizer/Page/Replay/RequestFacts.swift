@@ -12,37 +12,52 @@ import TraceModel
 
 /// The facts for the view of a request.
 struct RequestFacts: Sendable {
-    /// How many requests are followed at most.
-    private static let limit = 2000
+    /// The maximum number of requests to follow.
+    private static let followLimit = 2000
 
     private var requests = FactTable()
-    private var parts = FactTable()
+    private var latencySegments = FactTable()
 
-    var tables: [(String, FactTable)] { [("requests", requests), ("parts", parts)] }
+    var tables: [NamedTable] { [NamedTable("requests", requests), NamedTable("parts", latencySegments)] }
 
-    init(_ script: ReplayContext) {
-        let history = script.history
-        let arrivals = script.events.filter { event in
-            history.request(at: event).map { $0.method == .range || WriteEpisode.methods.contains($0.method) } ?? false
+    init(_ context: ReplayContext) {
+        let history = context.history
+        let arrivals = context.events.filter { event in
+            guard let request = history.request(at: event) else { return false }
+            return request.method == .range || WriteEpisode.methods.contains(request.method)
         }
+
         var replies: [Int: Int] = [:]
-        for event in script.events {
+        for event in context.events {
             if let arrival = history.request(endingAt: event) { replies[arrival] = event }
         }
-        let followed = Self.choose(arrivals, replies, history)
-        for arrival in arrivals { add(arrival, replies[arrival], isFollowed: followed.contains(arrival), script) }
+
+        let followed = Self.requestsToFollow(arrivals, replies: replies, in: history)
+        for arrival in arrivals {
+            addRequest(arrival, reply: replies[arrival], isFollowed: followed.contains(arrival), context)
+        }
     }
 
-    private static func choose(_ arrivals: [Int], _ replies: [Int: Int], _ history: CausalHistory) -> Set<Int> {
-        guard arrivals.count > limit else { return Set(arrivals) }
-        let durations = arrivals.map { (history.elapsed(from: $0, to: replies[$0]) ?? .max, $0) }
-        let slowest = durations.sorted { $0 > $1 }.prefix(limit / 2).map(\.1)
-        return Set(slowest + (0..<limit / 2).map { arrivals[$0 * arrivals.count / (limit / 2)] })
+    /// Picks at most `followLimit` arrivals. If there are more, half go to the slowest requests and half to a sample.
+    private static func requestsToFollow(_ arrivals: [Int], replies: [Int: Int], in history: CausalHistory) -> Set<Int>
+    {
+        guard arrivals.count > followLimit else { return Set(arrivals) }
+        let half = followLimit / 2
+
+        // A request that never got a reply counts as the slowest.
+        let timedRequests = arrivals.map { arrival in
+            (latency: history.elapsed(from: arrival, to: replies[arrival]) ?? .max, arrival: arrival)
+        }
+        let slowest = timedRequests.sorted { $0 > $1 }.prefix(half).map(\.arrival)
+        let sample = (0..<half).map { arrivals[$0 * arrivals.count / half] }
+        return Set(slowest + sample)
     }
 
-    private mutating func add(_ arrival: Int, _ reply: Int?, isFollowed: Bool, _ script: ReplayContext) {
-        let history = script.history
-        guard let request = history.request(at: arrival), let first = script.step(of: arrival) else { return }
+    /// Adds a fact that lasts from the request's arrival through its last step, and one per segment of its latency.
+    private mutating func addRequest(_ arrival: Int, reply: Int?, isFollowed: Bool, _ context: ReplayContext) {
+        let history = context.history
+        guard let request = history.request(at: arrival), let arrivalStep = context.step(of: arrival) else { return }
+
         var events: [Int?] = []
         var waterfall: Waterfall?
         if isFollowed, request.method == .range, let path = history.readPath(from: arrival) {
@@ -50,44 +65,53 @@ struct RequestFacts: Sendable {
             waterfall = Waterfall(path, in: history)
         } else if isFollowed, let path = history.writePath(from: arrival) {
             events = Self.events(of: path)
-            waterfall = Waterfall(path, in: history, script.names)
+            waterfall = Waterfall(path, in: history, context.names)
         }
-        let steps = Set((events + [arrival, reply]).compactMap(script.step)).sorted()
-        let until = (steps.last ?? first) + 1
-        let total = waterfall?.total ?? 0
+
+        let steps = Set((events + [arrival, reply]).compactMap(context.step)).sorted()
+        let until = (steps.last ?? arrivalStep) + 1
+        let latency = waterfall?.total ?? 0
         requests.add(
-            from: first, until: until,
+            from: arrivalStep, until: until,
             [
-                "member": FactValue(script.column(of: history.member(at: arrival))),
+                "member": FactValue(context.column(of: history.member(at: arrival))),
                 "number": FactValue(Int(clamping: history.sequences[arrival])),
-                "command": .text(script.narrator.command(request)),
+                "command": .text(context.narrator.command(request)),
                 "key": .text(ReplayContext.text(ofKey: request.key)),
-                "picture": .text(request.method == .range ? "read" : "write"), "isFollowed": FactValue(isFollowed),
-                "steps": .list(steps), "reply": FactValue(script.step(of: reply)),
-                "total": .text(total > 0 ? Waterfall.formatDuration(total) : ""),
+                "picture": .text(request.method == .range ? "read" : "write"),
+                "isFollowed": FactValue(isFollowed),
+                "steps": .list(steps),
+                "reply": FactValue(context.step(of: reply)),
+                "total": .text(latency > 0 ? Waterfall.formatDuration(latency) : ""),
             ])
-        for part in waterfall?.segments ?? [] where total > 0 {
-            parts.add(
-                from: first, until: until,
+        if let waterfall, latency > 0 { addSegments(of: waterfall, from: arrivalStep, until: until) }
+    }
+
+    /// The page matches these facts to their request by the step at which they start.
+    private mutating func addSegments(of waterfall: Waterfall, from arrivalStep: Int, until: Int) {
+        for segment in waterfall.segments {
+            latencySegments.add(
+                from: arrivalStep, until: until,
                 [
-                    "name": .text(part.name), "nanoseconds": .number(part.nanoseconds),
-                    "duration": .text(Waterfall.formatDuration(part.nanoseconds)),
-                    "ink": .text(part.textColor.cssClass),
+                    "name": .text(segment.name),
+                    "nanoseconds": .number(segment.nanoseconds),
+                    "duration": .text(Waterfall.formatDuration(segment.nanoseconds)),
+                    "ink": .text(segment.textColor.cssClass),
                 ])
         }
     }
 
     private static func events(of path: WritePath) -> [Int?] {
-        let own = [path.proposed, path.appended, path.issued, path.synced, path.overwritten, path.committed]
-        let others = path.followers.flatMap { [$0.sent, $0.received, $0.issued, $0.synced, $0.replyReceived] }
-        let changes = (path.written + path.watched).map(Optional.some)
-        return own + others + changes + [path.applied, path.flushed]
+        let mainEvents = [path.proposed, path.appended, path.issued, path.synced, path.overwritten, path.committed]
+        let followerEvents = path.followers.flatMap { [$0.sent, $0.received, $0.issued, $0.synced, $0.replyReceived] }
+        let storeEvents = (path.written + path.watched).map(Optional.some)
+        return mainEvents + followerEvents + storeEvents + [path.applied, path.flushed]
     }
 
     private static func events(of path: ReadPath, in history: CausalHistory) -> [Int?] {
-        let own = [
+        let mainEvents = [
             path.roundStarted, path.roundConfirmed, path.indexKnown, path.caughtUp, path.evaluated, path.flushed,
         ]
-        return own + path.messages.flatMap { [$0, history.partner(of: $0)] }
+        return mainEvents + path.messages.flatMap { [$0, history.partner(of: $0)] }
     }
 }

@@ -11,57 +11,83 @@ import TraceModel
 struct RingFacts: Sendable {
     private var timers = FactTable()
     private var votes = FactTable()
-    private var cuts = FactTable()
+    private var cutLinks = FactTable()
     private var delays = FactTable()
     private var progress = FactTable()
     private var headlines = HeadlineFacts()
 
-    var tables: [(String, FactTable)] {
+    var tables: [NamedTable] {
         [
-            ("timers", timers), ("votes", votes), ("cuts", cuts), ("delays", delays), ("progress", progress),
-            ("headlines", headlines.facts),
+            NamedTable("timers", timers),
+            NamedTable("votes", votes),
+            NamedTable("cuts", cutLinks),
+            NamedTable("delays", delays),
+            NamedTable("progress", progress),
+            NamedTable("headlines", headlines.facts),
         ]
     }
 
-    mutating func add(_ step: ReplayStep, _ chronicle: HistoryCursor, _ script: ReplayContext) {
-        guard let replica = chronicle.replicas[step.record.member] else { return }
+    /// Records what `step` changed. The cursor must be just past the step's event.
+    mutating func add(_ step: ReplayStep, _ cursor: HistoryCursor, _ context: ReplayContext) {
+        guard let replica = cursor.replicas[step.record.member] else { return }
+        addElectionTimer(step, replica, cursor)
+        headlines.add(step, context)
+
+        // A message event can restart the timer, but doesn't itself change any of the state below.
+        if step.isMessage { return }
+        votes.set(
+            FactTable.Subject(member: step.member), at: step.number,
+            ["member": FactValue(step.member), "candidate": FactValue(context.column(of: replica.vote))])
+        if step.isAny(of: Milestone.disturbances) { addCutLinks(step, cursor.links, context) }
+        addNetworkDelay(step, replica)
+        addProgress(step, context)
+    }
+
+    /// Records one fact for each countdown of the election timer. A member campaigns to become leader when its timer
+    /// expires, so none is shown for a member that already leads or is down.
+    private mutating func addElectionTimer(_ step: ReplayStep, _ replica: Replica, _ cursor: HistoryCursor) {
         let subject = FactTable.Subject(member: step.member)
         if replica.role == .leader || replica.activity == .down {
             timers.end(subject, at: step.number)
-        } else if let ticks = chronicle.restartedTimer(at: step.occurrence) {
+        } else if let ticks = cursor.restartedTimer(at: step.occurrence) {
             timers.end(subject, at: step.number)
             timers.set(subject, at: step.number, ["member": FactValue(step.member), "ticks": FactValue(ticks)])
         }
-        headlines.add(step, script)
-        if step.isMessage { return }
-        votes.set(
-            subject, at: step.number,
-            ["member": FactValue(step.member), "candidate": FactValue(script.column(of: replica.vote))])
-        if step.isAny(of: Milestone.disturbances) { addCuts(step, chronicle.links, script) }
+    }
+
+    /// Records the network delay that's been injected on a member, if any.
+    private mutating func addNetworkDelay(_ step: ReplayStep, _ replica: Replica) {
+        let subject = FactTable.Subject(member: step.member)
         if replica.delay > 0, replica.activity != .down {
             delays.set(
                 subject, at: step.number, ["member": FactValue(step.member), "milliseconds": FactValue(replica.delay)])
         } else {
             delays.end(subject, at: step.number)
         }
-        if case .progressChanged(let change) = step.record.event {
-            let peer = script.column(of: change.peer)
-            progress.set(
-                FactTable.Subject(member: step.member, first: peer), at: step.number,
-                [
-                    "member": FactValue(step.member), "peer": FactValue(peer), "match": FactValue(change.match),
-                    "next": FactValue(change.next),
-                ])
-        }
     }
 
-    private mutating func addCuts(_ step: ReplayStep, _ links: CutLinks, _ script: ReplayContext) {
-        for (member, id) in script.names.members.enumerated() {
-            let peers = links.peers(of: id).map(script.column).sorted()
-            cuts.end(of: member, at: step.number) { !peers.contains($0.first) }
+    /// Records what the leader knows about a peer's log: the last entry that matches its own, and the next to send.
+    private mutating func addProgress(_ step: ReplayStep, _ context: ReplayContext) {
+        guard case .progressChanged(let change) = step.record.event else { return }
+        let peer = context.column(of: change.peer)
+        progress.set(
+            FactTable.Subject(member: step.member, item: peer), at: step.number,
+            [
+                "member": FactValue(step.member),
+                "peer": FactValue(peer),
+                "match": FactValue(change.match),
+                "next": FactValue(change.next),
+            ])
+    }
+
+    /// Keeps one fact for each peer that a member is cut off from, and ends those whose link has healed.
+    private mutating func addCutLinks(_ step: ReplayStep, _ links: CutLinks, _ context: ReplayContext) {
+        for (member, id) in context.names.members.enumerated() {
+            let peers = links.peers(of: id).map(context.column).sorted()
+            cutLinks.end(of: member, at: step.number) { !peers.contains($0.item) }
             for peer in peers {
-                cuts.set(
-                    FactTable.Subject(member: member, first: peer), at: step.number,
+                cutLinks.set(
+                    FactTable.Subject(member: member, item: peer), at: step.number,
                     ["member": FactValue(member), "peer": FactValue(peer)])
             }
         }

@@ -14,47 +14,64 @@ import TraceModel
 /// The facts for the view of the keys.
 struct StoreFacts: Sendable {
     private var keyspaces: [Int: Keyspace] = [:]
-    private var watching = Watchers()
+    private var watcherTracker = Watchers()
+
     private var stores = FactTable()
     private var revisions = FactTable()
     private var leases = FactTable()
     private var watchers = FactTable()
 
-    var tables: [(String, FactTable)] {
-        [("stores", stores), ("revisions", revisions), ("leases", leases), ("watchers", watchers)]
+    var tables: [NamedTable] {
+        [
+            NamedTable("stores", stores), NamedTable("revisions", revisions), NamedTable("leases", leases),
+            NamedTable("watchers", watchers),
+        ]
     }
 
-    mutating func add(_ step: ReplayStep, _ script: ReplayContext) {
-        addRevisions(step, script)
+    /// Records what `step` changed. Steps must be added in order.
+    mutating func add(_ step: ReplayStep, _ context: ReplayContext) {
+        addRevisions(step, context)
         addLeases(step)
-        addWatchers(step, script)
+        addWatchers(step, context)
     }
 
-    private mutating func addRevisions(_ step: ReplayStep, _ script: ReplayContext) {
+    /// Starts a fact for a newly written version of a key, or ends the facts for versions that are gone.
+    private mutating func addRevisions(_ step: ReplayStep, _ context: ReplayContext) {
         let subject = { (main: Revision, sub: Int) in
-            FactTable.Subject(member: step.member, first: Int(clamping: main.rawValue), second: sub)
+            FactTable.Subject(member: step.member, item: Int(clamping: main.rawValue), subitem: sub)
         }
-        switch keyspaces[step.member, default: Keyspace()].apply(step.record.event) {
+
+        let change = keyspaces[step.member, default: Keyspace()].apply(step.record.event)
+        switch change {
         case .added(let written):
-            guard script.filter.allows(key: written.key) else { break }
+            guard context.filter.allows(key: written.key) else { break }
             revisions.set(
                 subject(written.main, Int(written.sub)), at: step.number,
                 [
-                    "member": FactValue(step.member), "key": .text(ReplayContext.text(ofKey: written.key)),
-                    "revision": FactValue(written.main), "version": .number(Int64(written.version)),
-                    "value": .text(script.narrator.value(written)), "isDeletion": FactValue(written.change != .put),
-                    "lease": .text(written.lease.rawValue == 0 ? "" : Self.name(written.lease)),
+                    "member": FactValue(step.member),
+                    "key": .text(ReplayContext.text(ofKey: written.key)),
+                    "revision": FactValue(written.main),
+                    "version": .number(Int64(written.version)),
+                    "value": .text(context.narrator.value(written)),
+                    "isDeletion": FactValue(written.change != .put),
+                    "lease": .text(written.lease.rawValue == 0 ? "" : Self.hexadecimal(written.lease)),
                 ])
-        case .rewound(let last): revisions.end(of: step.member, at: step.number) { $0.first > last.rawValue }
+        case .rewound(let lastKept): revisions.end(of: step.member, at: step.number) { $0.item > lastKept.rawValue }
         case .compacted(let removed):
             for record in removed { revisions.end(subject(record.main, Int(record.sub)), at: step.number) }
         case nil: return
         }
+        addStoreSummary(step)
+    }
+
+    /// Records the store's current and compacted revisions, and which parts of it the trace doesn't describe.
+    private mutating func addStoreSummary(_ step: ReplayStep) {
         guard let keyspace = keyspaces[step.member] else { return }
         stores.set(
             FactTable.Subject(member: step.member), at: step.number,
             [
-                "member": FactValue(step.member), "revision": FactValue(keyspace.revision),
+                "member": FactValue(step.member),
+                "revision": FactValue(keyspace.revision),
                 "compacted": FactValue(keyspace.compacted),
                 "unknownKeys": FactValue(keyspace.unknownKeys),
                 "untracedFirst": .list(keyspace.untraced.map { Int(clamping: $0.lowerBound.rawValue) }),
@@ -62,38 +79,44 @@ struct StoreFacts: Sendable {
             ])
     }
 
-    private static func name(_ lease: LeaseID) -> String { String(lease.rawValue, radix: 16) }
+    private static func hexadecimal(_ lease: LeaseID) -> String { String(lease.rawValue, radix: 16) }
 
     private mutating func addLeases(_ step: ReplayStep) {
         let subject = { (lease: LeaseID) in
-            FactTable.Subject(member: step.member, first: Int(truncatingIfNeeded: lease.rawValue))
+            FactTable.Subject(member: step.member, item: Int(truncatingIfNeeded: lease.rawValue))
         }
         switch step.occurrence.leaseChange {
         case .began(let lease, let seconds):
             leases.set(
                 subject(lease), at: step.number,
-                ["member": FactValue(step.member), "lease": .text(Self.name(lease)), "ttl": .number(seconds)])
+                ["member": FactValue(step.member), "lease": .text(Self.hexadecimal(lease)), "ttl": .number(seconds)])
         case .ended(let lease): leases.end(subject(lease), at: step.number)
         case .replaced: leases.end(of: step.member, at: step.number)
         case nil: break
         }
     }
 
-    private mutating func addWatchers(_ step: ReplayStep, _ script: ReplayContext) {
+    /// Keeps one fact for each active watcher on the selected keys, with how far it has caught up.
+    private mutating func addWatchers(_ step: ReplayStep, _ context: ReplayContext) {
         // Watchers exist only in memory.
         if step.isAny(of: [.start, .end]) { watchers.end(of: step.member, at: step.number) }
-        guard let watcher = watching.apply(step.event, of: script.history) else { return }
+
+        guard let watcher = watcherTracker.apply(step.event, of: context.history) else { return }
         let created = watcher.created
         let subject = FactTable.Subject(
-            member: step.member, first: Int(clamping: created.stream), second: created.watcher)
-        guard !watcher.isCancelled, script.filter.allows(created.key, upTo: created.rangeEnd) else {
-            return watchers.end(subject, at: step.number)
+            member: step.member, item: Int(clamping: created.stream), subitem: created.watcher)
+        guard !watcher.isCancelled, context.filter.allows(created.key, upTo: created.rangeEnd) else {
+            watchers.end(subject, at: step.number)
+            return
         }
+
         watchers.set(
             subject, at: step.number,
             [
-                "member": FactValue(step.member), "name": .text("\(subject.first).\(subject.second)"),
-                "keys": .text(script.narrator.keys(of: created)), "changes": FactValue(watcher.changes),
+                "member": FactValue(step.member),
+                "name": .text("\(subject.item).\(subject.subitem)"),
+                "keys": .text(context.narrator.keys(of: created)),
+                "changes": FactValue(watcher.changes),
                 "revision": FactValue(watcher.revision),
                 "isSynced": FactValue(watcher.isSynced),
             ])

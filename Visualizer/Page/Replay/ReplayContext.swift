@@ -1,0 +1,87 @@
+// ReplayContext.swift: translates a history's events, members and timestamps into the numbers that the page uses.
+//
+// A `CausalHistory` identifies events by index and members by ID. The replay page numbers the events it shows as
+// consecutive steps, refers to members by their column, and measures time from the first step. Everything that collects
+// data for the page (Recording.swift) shares one `ReplayContext`, so that their numbers agree.
+//
+// READ NEXT  MemberFacts.swift
+
+import Diagrams
+import Identifiers
+import Trace
+import TraceModel
+
+/// A history with its events numbered as steps.
+struct ReplayContext: Sendable {
+    private static let noStep = -1
+    private static let nanosecondsPerMicrosecond: Int64 = 1000
+    /// High enough to show keys in full, so that different keys don't look the same.
+    private static let keyLengthLimit = 4096
+
+    let history: CausalHistory
+    let names: MemberNames
+    let narrator: Narrator
+    /// Selects the keys to show.
+    let filter: Filter
+    /// Each step's event, as an index into `history`.
+    let events: [Int]
+    /// The inverse of `events`, with `noStep` for the events that the replay skips.
+    private var stepsByEvent: [Int]
+    private let columns: [MemberID: Int]
+
+    init(_ request: DiagramRequest, events: [Int]) {
+        history = request.history
+        names = request.names
+        narrator = Narrator(request)
+        filter = request.filter
+        self.events = events
+        stepsByEvent = Array(repeating: Self.noStep, count: history.count)
+        for (step, event) in events.enumerated() { stepsByEvent[event] = step }
+        columns = Dictionary(uniqueKeysWithValues: names.members.enumerated().map { column, id in (id, column) })
+    }
+
+    /// An event's step number, or nil if the replay skips it.
+    func step(of event: Int?) -> Int? {
+        guard let event, stepsByEvent[event] != Self.noStep else { return nil }
+        return stepsByEvent[event]
+    }
+
+    /// The position of a member from left to right, or -1 if the traces know nothing about it.
+    func column(of member: MemberID) -> Int { columns[member] ?? -1 }
+
+    /// An event's time in microseconds since the first step. If the trace has no timestamps, this is a logical time:
+    /// the length of the longest causal chain that leads to the event.
+    func time(of event: Int) -> Int64 { time(at: history.moment(of: event)) }
+
+    /// Converts a time on the history's clock in the same way.
+    func time(at moment: Int64) -> Int64 {
+        guard history.hasTimes else { return moment }
+        return (moment &- history.moment(of: events[0])) / Self.nanosecondsPerMicrosecond
+    }
+
+    /// Formats a key for the page.
+    static func text(ofKey key: TraceBytes) -> String { Typography.printable(key, limit: keyLengthLimit) }
+}
+
+/// One trace event, with its position in the replay and its description.
+struct ReplayStep {
+    let number: Int
+    let occurrence: AnnotatedEvent
+    /// The column of the member that the event happened on.
+    let member: Int
+    var narration: Narration
+
+    var event: Int { occurrence.event }
+    var record: TraceRecord { occurrence.record }
+
+    /// Whether the event only sends or receives a message. Most events do, and they change neither a role nor a log.
+    var isMessage: Bool {
+        switch record.event {
+        case .raftMessageSent, .raftMessageTransmitted, .raftMessageReceived: true
+        default: false
+        }
+    }
+
+    /// Whether the event is one of these milestones, such as a crash or a commit.
+    func isAny(of milestones: [Milestone]) -> Bool { occurrence.milestone.map(milestones.contains) ?? false }
+}
