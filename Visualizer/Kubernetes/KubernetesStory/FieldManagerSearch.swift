@@ -1,14 +1,19 @@
-// FieldManagerSearch.swift: finds the entry of `managedFields` that owns a changed field.
+// FieldManagerSearch.swift: finds out which Kubernetes client set the fields that a write changed.
 //
-// Each entry has a tree of selectors, which the search follows through the old and the new object at once:
+// Each Kubernetes object has a `managedFields` list. An entry names a client (the manager) and has a tree of selectors
+// for the fields it owns, such as {"f:spec": {"f:replicas": {}}}:
 //
 //     f:NAME       a field
-//     k:{...}      the element of a list that has these fields
+//     k:{...}      the list element that has these fields
 //     v:VALUE      an element of a set
+//     .            the enclosing value itself
 //
-// COST     Any number of selectors can lead to the same part of the object. The search gives up when it has followed 500
-//          entries and selectors of elements, or has read all fields several times. The writer is then not recorded.
-// READ NEXT  Triggers.swift
+// Changing a field makes a client its owner. So we follow each entry's tree through the old and new objects in
+// parallel, and if it leads to a value that differs, that entry's manager made the write.
+//
+// COST     Any number of selectors can lead to the same part of an object, so a crafted value could make the search
+//          very slow. It gives up when either of two budgets runs out, and the writer then counts as not recorded.
+// READ NEXT  WriteIndex.swift
 
 import JSON
 
@@ -30,7 +35,7 @@ struct FieldManagerSearch {
 
     private var isOverBudget: Bool { lookupsLeft < 0 || fieldsLeft < 0 }
 
-    /// Nil unless exactly one manager owns fields that were added or changed.
+    /// Returns the first entry that owns an added or changed field, or nil unless exactly one manager owns such fields.
     static func entry(for write: Write) -> JSONValue? {
         var search = FieldManagerSearch(writeSize: write.size)
         let matches = write.managedFields.filter { entry in
@@ -52,7 +57,8 @@ struct FieldManagerSearch {
     private mutating func selectsChange(_ tree: JSONValue?, old: JSONValue?, new: JSONValue?) -> Bool {
         guard let new, let selectors = tree?.members, old != new else { return false }
 
-        // The manager that has created a map keeps it, although others own the fields in it.
+        // We've reached a leaf, and its value differs. That doesn't count for an existing map, because the manager that
+        // created a map still owns it when others change the fields inside.
         if selectors.isEmpty { return old?.members == nil }
 
         var oldFields = Self.fieldsByName(of: old)

@@ -1,14 +1,16 @@
-// KeyHistory.swift: the changes that an etcd still stores, from a file or from a running member.
+// KeyHistory.swift: loads etcd's recent changes from a database file or a running member.
 //
-//     revision   1 ........ compacted | first ........................ newest
-//                only the last value  | every change, each with the value that it replaced
+// Every write to etcd gets a revision number, and etcd keeps the old values until they're compacted:
+//
+//     revision   1 ........ compacted | compacted + 1 ................ newest
+//                only the last value  | every change, and so the value that it replaced
 //                of each key
 //
-// A database file has one record for each change. A member sends the same changes to a watch that begins in the past.
-// Both work with any etcd. Traces would not do, because they keep only the beginning of a value.
+// A database file has one record per change, and a running member sends the same changes to a watch that starts in the
+// past. Both methods work with any etcd. We can't use traces for this, because they truncate values.
 //
-// COST     At most 10,000 changes and 32 MB of values are kept; older ones are dropped, also if the decoded objects
-//          are too large. A file needs memory for its keys.
+// COST     We keep at most 10,000 changes and 32 MB of keys and values, and drop the oldest beyond that. There's also a
+//          limit on the size of the decoded objects. Reading a file takes memory for all of its keys.
 // READ NEXT  Write.swift
 
 import Backend
@@ -25,6 +27,7 @@ import MVCC
 import OfflineData
 import Protobuf
 
+/// The changes in a contiguous range of revisions, oldest first.
 package struct KeyHistory {
     /// The value that a change replaced, and the revision that had written it.
     struct PreviousValue {
@@ -32,6 +35,7 @@ package struct KeyHistory {
         let revision: Int
     }
 
+    /// A put or deletion of one key. The changes in a transaction share a revision.
     struct Change {
         let revision: Int
         let key: ByteSlice
@@ -52,6 +56,7 @@ package struct KeyHistory {
     private(set) var firstRevision = KeyHistory.firstWriteRevision
     private var byteCount = 0
 
+    /// Whether any change is under the prefix where Kubernetes stores its objects by default.
     package var hasKubernetes: Bool { changes.contains { $0.key.view.starts(with: "/registry/") } }
 
     /// An empty store is at revision 1, so its first write gets revision 2.
@@ -69,7 +74,7 @@ package struct KeyHistory {
 
     private static let watchTimeoutNanoseconds: UInt64 = 60_000_000_000
 
-    /// The changes as writes. If their objects are too large to keep, the history begins later.
+    /// Decodes the changes into writes, oldest first. Drops the oldest changes if the objects take too much memory.
     mutating func decode() -> [Write] {
         var newestFirst: [Write] = []
         var decodedSize = 0
@@ -116,7 +121,7 @@ package struct KeyHistory {
 
     // MARK: From a file
 
-    /// Reads a snapshot, a file `db`, or the data directory of a member that does not run.
+    /// Reads a snapshot, a `db` file or a stopped member's data directory.
     package init(path: String, around wanted: ClosedRange<Int>?) throws(StoryError) {
         let databases = ["member/snap/db", "snap/db"].map { joinPath(path, $0) }
         do {
@@ -172,14 +177,15 @@ package struct KeyHistory {
 
     // MARK: From a running member
 
-    /// Writes nothing. The user must be allowed to read all keys.
+    /// Fetches the changes from a running cluster without writing to it. The user needs read access to all keys.
     package init(asking settings: ClientSettings, around wanted: ClosedRange<Int>?) throws(StoryError) {
         let endpoints = settings.endpoints.joined(separator: ",")
         do {
             let client = try EtcdCaller(settings)
             defer { client.close() }
 
-            // A serializable read also works if the cluster has lost its majority.
+            // Any response tells us the current revision. A serializable read works even if the cluster has lost
+            // quorum.
             let request = RangeRequest(key: [0], serializable: true, countOnly: true)
             newestRevision = Self.clamped(try client.call(request).header?.revision ?? .zero)
 

@@ -1,13 +1,15 @@
-// OmittedWrites.swift: the writes that a story counts instead of showing them.
+// OmittedWrites.swift: separates a user's commands from Kubernetes' background writes.
 //
-// A new control plane writes almost 300 times before its first use, and an idle one about once per second. A command
-// would be lost among them.
+// A new control plane writes to etcd almost 300 times before anyone uses it, and an idle one writes about once per
+// second. The effects of a kubectl command would be lost in that noise, so by default a story only counts those writes
+// in a footnote. This file has the heuristics that recognize them, and that find where the last command started.
 //
 // READ NEXT  WriteConflict.swift
 
 import Diagrams
 import JSON
 
+/// Why a write isn't shown as a step.
 enum OmissionReason: CaseIterable {
     /// The control plane was still setting itself up.
     case startup
@@ -19,6 +21,7 @@ enum OmissionReason: CaseIterable {
     /// The user's filters exclude the object.
     case unselected
 
+    /// The phrase for the footnote, such as "12 heartbeats".
     func summary(_ count: Int) -> String {
         switch self {
         case .startup: Typography.pluralized(count, "write") + " during startup"
@@ -42,6 +45,7 @@ extension Write {
         return resource == "leases" || resource == "masterleases"
     }
 
+    /// Why this write is background noise, judging by the write alone. Nil if it's worth showing.
     var omissionReason: OmissionReason? {
         if hasHeartbeatKey { return .heartbeat }
         if !isKubernetesData { return .nonKubernetes }
@@ -52,7 +56,7 @@ extension Write {
         return onlyUpdatesHeartbeat ? .heartbeat : nil
     }
 
-    /// Whether a client wrote this of its own accord, as far as the history shows.
+    /// Whether a client seems to have made this write on its own initiative, rather than in reaction to another.
     var isCommand: Bool { omissionReason == nil && kind != "Event" && writer.role == .client && trigger == nil }
 
     /// Whether this is a command that isn't part of setting up the cluster.
@@ -81,8 +85,8 @@ extension Write {
 }
 
 extension [Write] {
-    /// The startup lasts from the creation of the namespace kube-system until the first command. Nil if the history
-    /// does not reach back so far.
+    /// The revision of the first command after the cluster was set up, or the largest integer if there hasn't been one.
+    /// Nil if the history doesn't include the startup, which we recognize by the creation of kube-system.
     var endOfStartup: Int? {
         let includesStartup = contains { $0.isCreation && $0.kind == "Namespace" && $0.name == "kube-system" }
         guard includesStartup else { return nil }
@@ -91,6 +95,7 @@ extension [Write] {
 
     /// The first revision of the most recent command, or nil if there are no commands.
     var startOfLastCommand: Int? {
+        // Prefer commands that a person may have typed, since automated clients can write all the time.
         let commands = filter(\.isCommand)
         let manualCommands = commands.filter(\.writer.mayBePerson)
         guard var start = manualCommands.last ?? commands.last else { return nil }

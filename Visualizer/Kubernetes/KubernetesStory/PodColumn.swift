@@ -1,7 +1,11 @@
-// PodColumn.swift: the pods of a story, as a row of small squares next to each step that changes one.
+// PodColumn.swift: shows the state of every pod at the right edge of a Kubernetes sequence diagram.
 //
-// Each pod keeps its position, and pods with the same owner have the same colour. In a rolling update, the squares of
-// one colour fill up while those of the other disappear.
+// It's hard to keep track of the pods from a list of writes, so each step that changes a pod's state gets a row of
+// small squares, one per pod. A square starts out empty, is shaded once the pod has a node, and turns solid when it's
+// ready.
+//
+// Each pod keeps its position, and pods with the same owner share a color. In a rolling update, you can watch the
+// squares of one color fill up while those of the other disappear.
 //
 // READ NEXT  StoryPage.swift
 
@@ -10,12 +14,14 @@ import JSON
 import Kubernetes
 
 struct PodColumn {
+    /// A stage in a pod's life. The raw value is its label in the legend.
     private enum State: String, CaseIterable {
         case unscheduled = "pod without a node"
         case scheduled = "on a node, not ready"
         case ready
         case terminating = "marked for deletion"
 
+        /// Returns nil if the pod doesn't exist.
         init?(_ pod: JSONValue?) {
             guard let pod else { return nil }
             if pod["metadata"]?["deletionTimestamp"] != nil {
@@ -47,11 +53,11 @@ struct PodColumn {
     private static let podLimit = 12
     private static let ownerNameLimit = 24
 
-    /// The first write of each pod. Empty if there are too many to draw.
+    /// Each pod's first write, from left to right.
     private var pods: [Write] = []
     /// The pods' distinct owners, where nil stands for pods without one.
     private var owners: [Write.Owner?] = []
-    /// The states of all pods after a step, for the first step and for those that change one.
+    /// The states of `pods` after the first step and after each step that changes one, by step index.
     private var rows: [Int: [State?]] = [:]
 
     var width: Double {
@@ -65,10 +71,11 @@ struct PodColumn {
         }
         if pods.count > Self.podLimit { pods = [] }
 
-        // Pods that exist from the beginning come first.
+        // Pods that existed before the story started go on the left.
         pods = pods.filter { !$0.isCreation } + pods.filter(\.isCreation)
         for pod in pods where !owners.contains(where: { $0?.uid == pod.owner?.uid }) { owners.append(pod.owner) }
 
+        // Replay the steps, and record a row whenever a state changes.
         var states = pods.map { State($0.before) }
         for (index, step) in steps.enumerated() {
             let previousStates = states
@@ -82,6 +89,7 @@ struct PodColumn {
         canvas.text(RichText("pods", size: Layout.fontSize, isBold: true), at: point, classes: "lane")
     }
 
+    /// Draws a step's row of squares, if it has one, to the right of `point`.
     func draw(step: Int, on canvas: inout Canvas, at point: Point) {
         for (index, state) in (rows[step] ?? []).enumerated() {
             guard let state else { continue }
@@ -91,7 +99,7 @@ struct PodColumn {
         }
     }
 
-    /// Returns the y below it.
+    /// Draws a legend for the states that occur. Returns the y coordinate below it.
     func drawLegend(on canvas: inout Canvas, at corner: Point) -> Double {
         guard let firstPod = pods.first else { return corner.y }
 

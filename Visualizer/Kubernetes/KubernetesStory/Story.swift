@@ -1,8 +1,10 @@
-// Story.swift: the steps that are shown, and the notes about all others.
+// Story.swift: selects which Kubernetes writes to show, and turns them into a list of steps.
 //
-// This is the value that the text, the diagram and the page show. They add nothing to it.
+// A history can have thousands of writes, most of them background noise. A story keeps the ones the user asked for,
+// each with its writer and a sentence describing it, and counts the others in footnotes. It also gives each writer a
+// lane, which is its column in the output. The text, the diagram and the web page all render the same `Story`.
 //
-// RULES    Each write in the chosen revisions is either a step, or counted in a note.
+// RULES    Every write in the chosen revisions is either a step or counted in a note.
 // READ NEXT  OmittedWrites.swift
 
 import Diagrams
@@ -11,23 +13,25 @@ import Kubernetes
 package import Prompts
 import TraceModel
 
+/// Why a story couldn't be built, as a message for the user.
 package struct StoryError: Error, CustomStringConvertible {
     package let description: String
     package init(_ description: String) { self.description = description }
 }
 
-/// Which part of a history to tell. An empty choice means all after the startup.
+/// Which part of a history to show. The default is everything after the cluster's startup.
 package struct StoryOptions {
     package var revisions: ClosedRange<Int>?
     /// Only the last command, and what followed it.
     package var isLastCommand = false
-    /// Prefixes of keys.
+    /// Only keys with one of these prefixes. Empty means all keys.
     package var keys: [String] = []
-    /// The object with this name, and those whose names begin with it and a dash, as the pods of a Deployment do.
+    /// Only the object with this name, and those whose names start with it and a dash, like a Deployment's pods.
     package var name: String?
     package var namespace: String?
+    /// Include background writes, such as heartbeats.
     package var showsAll = false
-    /// Also tell what a writer with this resourceVersion would meet.
+    /// Add the conflict that a writer holding this resourceVersion would run into.
     package var staleVersion: Int?
     package var title: String?
 
@@ -45,6 +49,7 @@ package struct StoryOptions {
         title = command.title
     }
 
+    /// Whether a write passes the key, name and namespace filters.
     fileprivate func includes(_ write: Write) -> Bool {
         if !keys.isEmpty, !keys.contains(where: write.key.hasPrefix) { return false }
         if let name, write.name != name, !write.name.hasPrefix(name + "-") { return false }
@@ -69,20 +74,23 @@ package struct StoryOptions {
     }
 }
 
+/// One row of a story: a write, or an attempt that etcd rejected (WriteConflict.swift).
 struct StoryStep {
     private static let sentenceLengthLimit = 400
     private static let keyLengthLimit = 60
 
-    /// For a write that was refused, the one that was in its way.
+    /// The write itself or, for a rejected attempt, the write that it conflicted with.
     let write: Write
-    /// Nil for a write that was refused.
+    /// Nil for a rejected attempt.
     let revision: Int?
     var writer: Writer
+    /// What the writer did, such as "creates Deployment web".
     var action: String
-    /// A second line.
+    /// An explanation to show below the sentence.
     var detail: String?
-    /// In a conflict: the resourceVersion of the writer's copy, and the step at which etcd had that version.
+    /// For a step involved in a conflict, the resourceVersion of the writer's copy of the object.
     var heldVersion: Int?
+    /// The index of the step that this copy came from, if it's shown.
     var readStep: Int?
 
     var sentence: String { Typography.printable("\(writer.name) \(action)").clipped(to: Self.sentenceLengthLimit) }
@@ -92,7 +100,7 @@ struct StoryStep {
     /// The revision that the writer was probably reacting to.
     var trigger: Int? { isRejected ? nil : write.trigger?.revision }
 
-    /// Whether a controller only keeps its books.
+    /// Whether this is a controller's routine status update, with no part in a conflict. These are drawn muted.
     var isControllerStatusUpdate: Bool {
         heldVersion == nil && !isRejected && write.isStatusUpdate && writer.role == .controller
     }
@@ -110,6 +118,7 @@ extension StoryStep {
     }
 }
 
+/// What Kubernetes did in a range of revisions, ready to be rendered.
 package struct Story {
     static let subtitle = "Each number is an etcd revision, and the resourceVersion of the object it writes."
 
@@ -118,8 +127,9 @@ package struct Story {
 
     let title: String
     private(set) var steps: [StoryStep]
-    /// The names of the writers, from left to right.
+    /// The lane titles, from left to right.
     private(set) var lanes: [String] = []
+    /// Footnotes about what isn't shown.
     private(set) var notes: [String] = []
     /// Keeps the omitted writes alive, because a step's weak `Write.trigger` may point to one.
     private let allWrites: [Write]
@@ -178,12 +188,13 @@ package struct Story {
 
     // MARK: - Lanes
 
-    /// The lane of a step. If there are too many writers, the rarest ones share the last lane.
+    /// The index of a step's lane. Writers without their own lane share the last one.
     func lane(of step: StoryStep) -> Int { lanes.firstIndex(of: step.writer.lane) ?? lanes.count - 1 }
 
     /// The role of a lane's writer, or nil for the shared lane.
     func role(ofLane lane: Int) -> Writer.Role? { steps.first { $0.writer.lane == lanes[lane] }?.writer.role }
 
+    /// Gives each writer a lane, ordered by role and then by first appearance.
     private mutating func chooseLanes() {
         var writers: [Writer] = []
         for step in steps where !writers.contains(where: { $0.lane == step.writer.lane }) {

@@ -1,12 +1,16 @@
-// StoryDiagram.swift: a story as a sequence diagram, with one row for each step.
+// StoryDiagram.swift: draws a story of Kubernetes writes as a sequence diagram.
+//
+// Each writer has a vertical lane. Each step is a row, with an arrow from its writer to the revision it created:
 //
 //     kubectl   controller     etcd
 //        ●-----------------> ( 281 )   kubectl creates Deployment web
 //                  ┃<- - - - - '           a watch event
 //                  ○-------> ( 282 )   the Deployment controller creates ReplicaSet web-65d8
 //
-// A THREAD is the bar from a watch event down to the writes that it led to. Threads that overlap in one lane are drawn
-// side by side. All elements of a step have a CSS class with its number, by which the page finds them.
+// As in UML, an activation bar (┃) runs from the moment a writer learns something down to the writes it makes in
+// response. Bars that overlap in a lane are drawn side by side.
+//
+// A step's elements have a CSS class with its index, which is how the web page (StoryPage.swift) finds them.
 //
 // READ NEXT  PodColumn.swift
 
@@ -78,6 +82,7 @@ private struct StoryDiagram {
         var resultingSteps: [Int]
         /// In a conflict, the resourceVersion that the writer read. Nil if the bar starts with a watch event.
         let heldVersion: Int?
+        /// Its horizontal position within the lane.
         var slot = 0
 
         var lastStep: Int { resultingSteps[resultingSteps.count - 1] }
@@ -130,7 +135,6 @@ private struct StoryDiagram {
         }
         return sentences.joined(separator: " ")
     }
-    // MARK: Layout
 
     // MARK: - Layout
 
@@ -213,7 +217,7 @@ private struct StoryDiagram {
         }
     }
 
-    // MARK: Drawing
+    // MARK: - Colors
 
     /// Colors a lane by its writer's role. The palette's names come from the Raft diagrams and mean nothing here.
     private func colors(ofLane lane: Int) -> Colors {
@@ -349,6 +353,7 @@ private struct StoryDiagram {
         }
     }
 
+    /// Draws a legend for the symbols that this diagram uses, followed by the story's footnotes.
     private mutating func drawLegend() {
         var items: [LegendItem] = [.arrow(ArrowStyle(color: Palette.text, width: Layout.writeArrowWidth), "a write")]
         if activations.contains(where: { $0.heldVersion == nil }) {

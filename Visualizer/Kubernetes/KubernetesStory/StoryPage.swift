@@ -1,8 +1,10 @@
-// StoryPage.swift: a story as a replay, in which the reader steps through the revisions.
+// StoryPage.swift: renders a story of Kubernetes writes as a web page that you can step through.
 //
-// The page shows the diagram and the current step: who wrote it and how we know, the changed fields, and the object
-// as YAML. Steps.html has the controls. The style and Elements.js are those of the replay of traces, and that replay can
-// contain this page as one more view.
+// The page shows the sequence diagram along with details of the current step: who wrote it and how we know, which
+// fields changed, and the object as YAML. It's a single file that contains the markup (Steps.html), the diagram as SVG,
+// the steps as JSON and the script that connects them (Steps.js).
+//
+// It shares its style sheet with the trace replay (ReplayPage.swift), which can also embed it as an extra view.
 
 import Bytes
 import Diagrams
@@ -15,8 +17,9 @@ extension Story {
     /// Every step carries a copy of its object, so we clip large ones to limit the page's size.
     private static let yamlLengthLimit = 50_000
 
-    /// `svg` is the rendered `diagram`.
+    /// Returns the complete page. `svg` is the rendered `diagram`.
     package func html(svg: String) -> String {
+        // Drop anything before the root element, since an XML prolog doesn't belong inside HTML.
         let diagram = svg.firstRange(of: "<svg").map { svg[$0.lowerBound...] } ?? ""
 
         // Escape "<" so that a stored value can't close the script element and inject markup.
@@ -35,7 +38,7 @@ extension Story {
             """
     }
 
-    /// What to append to a replay of traces, so that it has a button for this story.
+    /// Returns HTML to append to a trace replay: this page in a hidden iframe, and a button that switches to it.
     package func viewForReplay(svg: String) -> String {
         let escapedPage = html(svg: svg)
             .replacing("&", with: "&amp;")
@@ -58,6 +61,7 @@ extension Story {
             return .number("\(value)")
         }
 
+        // A rejected step changed nothing. Its `write` is the one that it conflicted with.
         let write = step.write
         let changedFields = step.isRejected ? [] : write.fields
         let fields = changedFields.map { JSONValue.array([text($0.path), text($0.old), text($0.new)]) }

@@ -1,4 +1,7 @@
-// StoryText.swift: a story in a terminal.
+// StoryText.swift: renders a story of Kubernetes writes for the terminal.
+//
+// Each writer gets a vertical lane, and each write gets a row with a glyph in its writer's lane, its revision and a
+// sentence. If the write was a reaction to an earlier one, the row also has that revision and an arrow from its lane:
 //
 //     kubectl
 //     │  Deployment controller
@@ -16,6 +19,7 @@ extension Story {
     /// In a narrow terminal, we overflow the line rather than wrap sentences to fewer columns than this.
     private static let minimumSentenceWidth = 30
 
+    /// Renders the story for a terminal that's `width` columns wide.
     package func text(width: Int) -> TextPage {
         var page = TextPage(Typography.printable(title), Self.subtitle, width: width)
 
@@ -74,6 +78,7 @@ extension Story {
             lines += TextPage.wrapped(detail, width: sentenceWidth).map { TextSpan($0, .muted) }
         }
 
+        // Only the first line has the glyph and the right-aligned revisions.
         for (index, line) in lines.enumerated() {
             let laneSpans = index == 0 ? markedLanes(for: step) : [Self.emptyLanes(count: lanes.count)]
             let label = index == 0 ? step.revisionLabel : ""

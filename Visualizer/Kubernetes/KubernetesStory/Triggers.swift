@@ -1,17 +1,14 @@
-// Triggers.swift: which earlier write made a program act.
+// Triggers.swift: infers which earlier write a Kubernetes component was reacting to.
 //
-// The programs of Kubernetes never call each other. Each watches some kinds of objects, and writes when what it sees
-// differs from what is wanted. No write names the watch event that led to it, so every trigger here is INFERRED: it is
-// the latest write that this program watches and that can explain the change.
+// Kubernetes components don't tell each other what to do. Each one watches some kinds of objects, and writes when the
+// actual state differs from the desired state. Nothing records which watch event led to a write, so we guess: its
+// trigger is the latest write that the component watches and that could explain the change.
 //
-//     the scheduler     the creation of the pod
-//     the kubelet       the pod's binding to the node, its mark for deletion, or a change of its spec
-//     a controller      a change in a FAMILY: an object, and those that name it as their owner
+//     the scheduler     reacts to a pod's creation
+//     the kubelet       reacts to a pod being assigned to its node, marked for deletion or given a new spec
+//     a controller      reacts to a change in a family: an object and those it owns, like a ReplicaSet and its pods
 //
-//                           Deployment web --owns--> ReplicaSet web-65d8 --owns--> pod web-65d8-vznqd
-//                           '--------- one family ---------'   '--------- another ---------'
-//
-// A controller that lags may have acted on an earlier write than the one that is named.
+// A controller that's lagging behind may really have acted on an earlier write than the one we pick.
 //
 // READ NEXT  WriteDescriptions.swift
 
@@ -47,6 +44,7 @@ extension WriteIndex {
         let earlierWrites = writes(of: write.uid)
         let program = write.writer.program
 
+        // The namespace controller and the garbage collector clean up after a deletion.
         if program == .controller(kind: "Namespace") {
             return write.kind == "Namespace"
                 ? earlierWrites.last(where: \.beginsDeletion) : terminatingNamespace(of: write)
@@ -69,7 +67,8 @@ extension WriteIndex {
     /// Explains a write made on an owner's behalf, such as the ReplicaSet controller creating a pod. Either the owner's
     /// spec changed, or someone else changed one of the objects it owns.
     private func triggerOfOwnedObject(_ write: Write, owner: Write.Owner) -> Write? {
-        // A ReplicaSet only counts its pods. The others wait for the progress of what they own.
+        // A ReplicaSet only cares how many pods it has. Other owners wait for pods to become ready or disappear before
+        // they take the next step, as in a rolling update.
         let waitsForProgress = !["ReplicaSet", "ReplicationController"].contains(owner.kind)
         return family(of: owner.uid).last { earlier in
             if earlier.uid == owner.uid { return earlier.changesSpec }
@@ -152,13 +151,14 @@ extension WriteIndex {
     }
 }
 
-/// How many pods an object stands for, and how many of them are ready.
+/// How many pods an object accounts for, and how many of them are ready.
 struct PodCounts: Equatable {
     static let zero = PodCounts(nil)
 
     private var pods = 0
     private var ready = 0
 
+    /// A pod counts as one unless it's terminating. Any other object has the counts in its status.
     init(_ object: JSONValue?) {
         if object?["kind"]?.string != "Pod" {
             let count = { (name: String) in Int(object?["status"]?[name]?.integer(Int32.self) ?? 0) }

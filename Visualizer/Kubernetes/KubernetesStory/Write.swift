@@ -1,17 +1,24 @@
-// Write.swift: one change of one key, decoded, and the questions that the other files ask about it.
+// Write.swift: one change to an etcd key, decoded as a Kubernetes object.
 //
-// RULES    The values of a Secret are never part of a story, because diagrams and pages get passed around.
-// COST     Names and values are clipped here, so that no later code meets a long one. Hundreds of later writes can ask the
-//          same question about a write, which is why the answers that search its object are kept.
-// READ NEXT  WriterInference.swift
+// etcd only sees bytes. `Write` decodes the values before and after a change, works out which fields differ, and
+// answers the questions that the rest of the module asks, such as whether the write assigned a pod to a node.
+//
+// Most objects have three parts: metadata, a spec (the desired state) and a status (the observed state). If we can't
+// decode a value, for example because it's encrypted, we take its kind and name from the key.
+//
+// RULES    A Secret's values never appear in a story, because diagrams and pages get passed around.
+// COST     Names and values are clipped here, so later code doesn't have to deal with long ones. Hundreds of later
+//          writes can ask about the same write, so those answers are cached in lazy properties.
+// READ NEXT  Writer.swift
 
 import Bytes
 import Identifiers
 import JSON
 import Kubernetes
 
-/// A field that has changed. Its values are printable, and nil if it is missing.
+/// A field that a write changed, with its values formatted for display. A value is nil if the field was absent.
 struct ChangedField {
+    /// For example, "spec.replicas".
     let path: String
     let old: String?
     let new: String?
@@ -21,7 +28,9 @@ struct ChangedField {
     static let placeholder = "(hidden)"
 }
 
+/// A put or deletion of one Kubernetes object.
 final class Write {
+    /// The object that another one belongs to, such as a pod's ReplicaSet.
     struct Owner {
         let kind: String
         let name: String
@@ -63,6 +72,7 @@ final class Write {
 
     let revision: Int
     let key: String
+    /// The revision of the value that was replaced, or nil if the key didn't exist.
     let previousRevision: Int?
     let isDeletion: Bool
     /// The object before and after the write. Nil if it is missing or cannot be read.
@@ -71,21 +81,22 @@ final class Write {
     let kind: String
     let namespace: String
     let name: String
-    /// For a value that cannot be read, its key.
+    /// The object's unique ID, or its key if the ID is unknown.
     let uid: String
     let owner: Owner?
-    /// What the value is, if it cannot be read.
+    /// A description of a value that we couldn't decode. Nil if we could.
     let unreadableValue: String?
     let isKubernetesData: Bool
+    /// The fields that changed. Empty unless we have the object both before and after.
     private(set) var fields: [ChangedField] = []
-    /// What it costs to keep this write, in the unit of `KubernetesObject.size`.
+    /// An estimate of the memory this write takes, in the units of `KubernetesObject.size`.
     private(set) var size: Int
     /// The object after the write, or before a deletion.
     private let object: KubernetesObject?
 
     /// Who made the write. `WriteIndex.attribute` fills in this and `trigger`.
     var writer = Writer.unknown(.notExamined)
-    /// The earlier write whose watch event has probably led to this one. The list of all writes owns it.
+    /// The earlier write that the writer was probably reacting to. `Story` keeps it alive.
     weak var trigger: Write?
 
     init(_ change: KeyHistory.Change) {
@@ -143,7 +154,7 @@ final class Write {
 
     // MARK: - YAML
 
-    /// As `kubectl get -o yaml` would have shown it after this write, or before a deletion.
+    /// The object as `kubectl get -o yaml` would have shown it after this write, or before a deletion.
     var yaml: String? {
         guard let object else { return nil }
         let resourceVersion = isDeletion ? (previousRevision ?? 0) : revision
@@ -182,7 +193,10 @@ final class Write {
     lazy var messageWords = Set(
         (after?["message"]?.string ?? "").clipped(to: LengthLimit.message).split(separator: " "))
 
+    // MARK: - Deletion
 
+    /// An object is terminating once it's marked for deletion. Its key remains until its grace period has ended and its
+    /// finalizers, which stand for pending cleanup tasks, have been removed.
     lazy var wasTerminating = before?["metadata"]?["deletionTimestamp"] != nil
     lazy var isTerminating = after?["metadata"]?["deletionTimestamp"] != nil
     var beginsDeletion: Bool { isTerminating && !wasTerminating }
@@ -190,6 +204,7 @@ final class Write {
         wasTerminating && fields.contains { $0.path == "metadata.deletionGracePeriodSeconds" && $0.new == "0" }
     }
 
+    /// The first finalizer that this write removed from an object that still exists.
     var removedFinalizer: String? {
         guard let after else { return nil }
         let previous = before?["metadata"]?["finalizers"]?.elements ?? []
@@ -209,7 +224,8 @@ final class Write {
     lazy var podCountsBefore = PodCounts(before)
     lazy var podCountsAfter = PodCounts(after)
 
-    /// Whether a pod has become ready, has stopped to be or has ended, or a status counts another number of such pods.
+    /// For a pod, whether it became ready, stopped being ready or finished. For any other object, whether its status
+    /// reports a different number of such pods.
     lazy var changesReadiness: Bool = {
         guard kind == "Pod" else {
             let counters = ["ready", "numberReady", "available", "succeeded", "failed", "uncounted"]
@@ -221,6 +237,7 @@ final class Write {
 
     static func isReady(_ pod: JSONValue?) -> Bool { condition("Ready", of: pod)?["status"]?.string == "True" }
 
+    /// Looks up one of the named true-or-false conditions in an object's status.
     static func condition(_ type: String, of object: JSONValue?) -> JSONValue? {
         object?["status"]?["conditions"]?.elements?.first { $0["type"]?.string == type }
     }

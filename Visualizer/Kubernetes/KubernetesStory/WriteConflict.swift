@@ -1,15 +1,16 @@
-// WriteConflict.swift: the writes that did not happen.
+// WriteConflict.swift: finds writes that etcd rejected because someone else changed the object first.
 //
-// The API server stores an object only if no other client has changed it since the writer read it:
+// Kubernetes uses optimistic concurrency control. An object's resourceVersion is the etcd revision that last modified
+// it, and the API server only stores an update if that hasn't changed since the writer read the object:
 //
 //     if mod_revision(key) = the writer's resourceVersion   then put   else get
 //
-// A transaction that fails changes nothing, so it has no revision, and no snapshot shows it. There are two ways to see
-// one. The traces of our members record each comparison. And for any etcd, the history tells what a writer with a
-// given resourceVersion would meet.
+// A failed transaction changes nothing, so it gets no revision and doesn't appear in a snapshot. We have two other ways
+// to show one. Our own members record every comparison in their traces. And for any etcd, the history tells us what
+// would have happened to a writer with a given resourceVersion.
 //
-// Not every "409 Conflict" is a failed comparison: if the API server knows the newer object already, it refuses by
-// itself. Not every failed comparison is a 409 either: for a patch, the API server tries again with the newer object.
+// Failed comparisons aren't quite the same as Kubernetes' "409 Conflict" errors. If the API server already knows the
+// newer object, it rejects the update by itself. And if a patch fails the comparison, it retries with the newer object.
 //
 // READ NEXT  StoryText.swift
 
@@ -19,22 +20,23 @@ import Files
 import Identifiers
 import Trace
 
-/// A comparison of `mod_revision` that did not hold.
+/// A transaction whose `mod_revision` comparison failed.
 package struct WriteConflict: Hashable {
     let key: String
     /// The writer's resourceVersion. Zero for a creation.
     let expectedRevision: Int
-    /// Zero if the key did not exist.
+    /// The key's `mod_revision`, or zero if the key didn't exist.
     let actualRevision: Int
-    /// The revision of the store at that time.
+    /// The store's revision at the time, as far as we know. It determines where the conflict goes in the story.
     let storeRevision: Int
+    /// Whether the user asked what would happen, as opposed to a trace recording that it did.
     var isHypothetical = false
 
     private static let fileLimitBytes = 1 << 30
     /// The most trace lines that we search backward for the store's revision.
     private static let lookbackLines = 1000
 
-    /// All that these files or directories of traces have recorded. Every member makes the same comparisons.
+    /// Returns the conflicts recorded in these trace files or directories, oldest first.
     package static func all(inTraces paths: [String]) throws(StoryError) -> [WriteConflict] {
         // Every member evaluates the same comparisons, so we use a set to remove the duplicates.
         var conflicts: Set<WriteConflict> = []
@@ -94,7 +96,8 @@ package struct WriteConflict: Hashable {
         return conflicts
     }
 
-    /// What a writer with this resourceVersion would meet after the next write of the object.
+    /// The conflict that a writer holding this resourceVersion would run into after the object's next write. Throws if
+    /// the history has no such write.
     static func hypothetical(_ version: Int, in writes: [Write]) throws(StoryError) -> WriteConflict {
         if let next = writes.first(where: { $0.previousRevision == version }) {
             let actual = next.isDeletion ? 0 : next.revision
@@ -136,6 +139,7 @@ extension [StoryStep] {
             showComparison(of: retry, readAt: position)
         }
 
+        // Inserting shifts the later steps, so adjust the references to them.
         for index in indices {
             if let readStep = self[index].readStep, readStep > position { self[index].readStep = readStep + 1 }
         }

@@ -1,7 +1,7 @@
-// WriteDescriptions.swift: what a write did, in the words of a user of kubectl.
+// WriteDescriptions.swift: describes a write to a Kubernetes object in terms that a kubectl user knows.
 //
-// A few changes have a verb of their own: a pod is put on a node, a Deployment is scaled. Any other change of any kind
-// of object is described by its fields, so a custom resource needs no code here.
+// Common changes get their own wording, such as "binds pod web-vznqd to node n1" or "scales Deployment web from 3 to
+// 5". Anything else is described by listing the fields that changed, so custom resources need no code here.
 //
 // READ NEXT  Story.swift
 
@@ -21,14 +21,14 @@ private enum LengthLimit {
 }
 
 extension Write {
-    /// Such as "pod web-vznqd" or "Deployment shop/web".
+    /// The object's kind and name, such as "pod web-vznqd" or "Deployment shop/web".
     var subject: String {
         let namespacePrefix = namespace.isEmpty || namespace == "default" ? "" : namespace + "/"
         return
             "\(kind == "Pod" ? "pod" : kind) \(Typography.shortened(namespacePrefix + name, limit: LengthLimit.name))"
     }
 
-    /// The sentence without its writer.
+    /// What the write did, as a phrase to follow the writer's name. The first description that applies wins.
     var action: String {
         if isDeletion { return "deletes \(subject)" }
         if let unreadableValue { return "\(isCreation ? "creates" : "changes") \(subject), \(unreadableValue)" }
@@ -65,6 +65,7 @@ extension Write {
         return " with \(Typography.pluralized(replicas, "replica"))\(imageSuffix)"
     }
 
+    /// The container images in an object's pod template, or nil if it has none.
     private static func images(in object: JSONValue?) -> String? {
         let containers = object?["spec"]?["template"]?["spec"]?["containers"]?.elements ?? []
         let names = containers.compactMap { $0["image"]?.string }.joined(separator: ", ")

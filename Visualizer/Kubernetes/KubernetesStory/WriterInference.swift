@@ -1,16 +1,17 @@
-// WriterInference.swift: who made a write.
+// WriterInference.swift: works out which Kubernetes component made a write.
 //
-// etcd cannot tell, because its only client is the API server. But the API server keeps a list in each object,
-// `managedFields`, which names the MANAGER of every field: the program that has set it last.
+// etcd can't tell us, because its only client is the API server. But the API server keeps a list in each object,
+// `managedFields`, which names every field's manager: the program that last set it. Where that doesn't help, we rely on
+// what each component is known to do.
 //
 //     evidence                                          the writer is
-//     a manager owns a field that has changed           recorded
-//     that manager is kube-controller-manager           inferred: it has dozens of controllers, and the kind tells which
-//     a pod gets its node                               inferred: the scheduler's binding leaves no entry
-//     a deletion, or a write that only removes fields   inferred from the writes around it, or unknown
+//     a manager owns a field that changed               recorded
+//     that manager is kube-controller-manager           inferred: the object's kind tells us which of its controllers
+//     a pod is assigned to a node                       inferred: the scheduler's binding leaves no entry
+//     a deletion, or a write that only removes fields   inferred from the surrounding writes, or unknown
 //     an encrypted value                                unknown
 //
-// A client chooses the name of its manager, so this is no audit log.
+// Clients choose their own manager names, so the result is no substitute for an audit log.
 //
 // READ NEXT  FieldManagerSearch.swift
 
@@ -60,16 +61,19 @@ extension WriteIndex {
     /// Guesses which of kube-controller-manager's dozens of controllers made a write. Returns the kind of object that
     /// the controller is named after, or nil if we can't tell.
     private static func controllerKind(for write: Write, subresource: String?) -> String? {
+        // Each of these kinds has a controller that maintains it.
         if ["Endpoints", "EndpointSlice", "Namespace", "ServiceAccount", "Node"].contains(write.kind) {
             return write.kind
         }
 
+        // A workload's status comes from its own controller, while the object itself is written by its owner's.
         if subresource == "status" { return workloads.contains(write.kind) ? write.kind : nil }
         guard subresource == nil, let owner = write.owner, workloads.contains(owner.kind) else { return nil }
         return owner.kind
     }
 
-    /// A field that was removed has no manager, and neither has what the API server stores for itself.
+    /// Handles the writes that leave nothing in `managedFields`: those that only remove fields or set none, and the API
+    /// server's internal records. Returns nil if no rule applies.
     private static func writerWithoutEntry(_ write: Write) -> Writer? {
         if ["RangeAllocation", "IPAddress"].contains(write.kind) {
             return Writer(program: .apiServer, evidence: .addressAllocation)
@@ -119,6 +123,7 @@ extension WriteIndex {
     private func writerOfDeletion(_ write: Write) -> Writer {
         if write.wasTerminating { return writerCompletingDeletion(write) }
 
+        // Some deletions are a side effect of deleting something else.
         if let namespace = terminatingNamespace(of: write) {
             return .controller("Namespace", .terminatingNamespace(revision: namespace.revision))
         }
@@ -145,6 +150,7 @@ extension WriteIndex {
     private func writerCompletingDeletion(_ write: Write) -> Writer {
         if write.kind == "Namespace" { return .controller("Namespace", .emptiedNamespace) }
 
+        // Removing the last finalizer deletes the key. Two finalizers belong to the garbage collector.
         let finalizers = write.before?["metadata"]?["finalizers"]?.elements ?? []
         if write.isDeletion, !finalizers.isEmpty {
             let awaitedGarbageCollector = finalizers.allSatisfy {

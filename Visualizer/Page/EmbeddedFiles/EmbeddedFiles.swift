@@ -7,8 +7,9 @@
 
 import CEmbeddedFiles
 
+/// Returns the contents of an embedded file, given its name without a directory. Traps if there is no such file.
 package func embeddedFile(_ name: String) -> String {
-    // SAFETY: the text is a constant that ends with a zero byte.
+    // SAFETY: the pointer refers to a static, null-terminated string.
     guard let text = unsafe embedded_file(name) else { preconditionFailure("files.c does not list \(name)") }
     return unsafe String(cString: text)
 }

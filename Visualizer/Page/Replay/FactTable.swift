@@ -1,33 +1,37 @@
-// FactTable.swift: a table of facts, each of which holds for a range of steps.
+// FactTable.swift: stores how a cluster's state changes over the steps of a replay.
+//
+// The replay page can jump to any step, but a copy of the whole state for each step would be far too large. So we store
+// facts instead. A fact is a table row that holds for a range of steps, like these about a member's role:
 //
 //     from  until  member  role       term
-//       12     40       0  follower      1       the fact about n1 ends when the next one about n1 begins
+//       12     40       0  follower      1       each fact ends when the next one about this member starts
 //       40     57       0  candidate     2
-//       57      -       0  leader        2       it still holds at the end
+//       57      -       0  leader        2       this one still holds at the end
 //
-// All data of a replay has this form, so one rule cuts it into chapters, and one function of the page reads it. Texts
-// repeat often, so a chapter lists each of them once, and the rows contain their numbers.
+// Since every table has this form, one function can split them into chapters and one decoder (ChapterFacts.js) can read
+// them. Strings repeat a lot, so a chapter lists each one once and the rows refer to it by index.
 //
 // READ NEXT  Recording.swift
 
 package import JSON
 
-/// One value of a fact.
+/// The value in one cell of a table.
 enum FactValue: Hashable, Sendable {
     case number(Int64)
     case text(String)
     case list([Int])
 
-    /// -1 stands for nil.
+    /// Encodes nil as -1.
     init(_ number: Int?) { self = .number(Int64(number ?? -1)) }
     init(_ flag: Bool) { self = .number(flag ? 1 : 0) }
 
+    /// Encodes a typed number, such as a term or a log index.
     init<Number: RawRepresentable>(_ number: Number) where Number.RawValue: BinaryInteger {
         self = .number(Int64(clamping: number.rawValue))
     }
 }
 
-/// Facts with the same columns.
+/// A list of facts. Every fact must have the same columns in the same order.
 struct FactTable: Sendable {
     private struct Row: Sendable {
         let from: Int
@@ -59,7 +63,7 @@ struct FactTable: Sendable {
         rows.append(Row(from: from, until: until, cells: cells.map(\.value)))
     }
 
-    /// States a fact, which replaces the previous one about its subject unless both are equal.
+    /// Records a fact that holds from `step` on, and ends the subject's previous one. Does nothing if they're equal.
     mutating func set(_ subject: Subject, at step: Int, _ cells: KeyValuePairs<String, FactValue>) {
         if let row = openRows[subject], rows[row].cells.elementsEqual(cells.lazy.map(\.value)) { return }
         end(subject, at: step)
@@ -67,6 +71,7 @@ struct FactTable: Sendable {
         add(from: step, until: Self.openEnded, cells)
     }
 
+    /// Ends the subject's current fact, if it has one.
     mutating func end(_ subject: Subject, at step: Int) {
         if let row = openRows.removeValue(forKey: subject) { rows[row].until = step }
     }
@@ -114,7 +119,7 @@ struct NamedTable {
     }
 }
 
-/// The different texts of one chapter.
+/// The distinct strings in one chapter.
 struct StringTable {
     private(set) var list: [String] = []
     private var indexes: [String: Int] = [:]
@@ -128,6 +133,7 @@ struct StringTable {
     }
 }
 
+/// Shorthands for writing an object's fields.
 extension JSONWriter {
     mutating func cell(_ cell: FactValue) {
         switch cell {
@@ -148,6 +154,7 @@ extension JSONWriter {
     package mutating func field(_ name: StaticString, _ value: Int) { field(name, FactValue(value)) }
     package mutating func field(_ name: StaticString, _ value: String) { field(name, .text(value)) }
 
+    /// Writes an array with one object per item. `write` supplies each object's fields.
     package mutating func list<Item>(_ name: StaticString, _ items: [Item], _ write: (inout Self, Item) -> Void) {
         key(name)
         beginArray()

@@ -1,9 +1,10 @@
-// HeadlineFacts.swift: the milestones that the sentence of the ring is about.
+// HeadlineFacts.swift: chooses the captions for the animated ring of members.
 //
-// The ring shows one sentence until the next one replaces it, so it must still be true at the end of its instant. Of
-// the most important events of an instant, the last one is therefore chosen: after a crash and a start, the member runs.
+// The ring shows one sentence at a time, such as "n1 becomes leader in term 2", but many events can have the same
+// timestamp. For each timestamp we pick the most important event. Ties go to the last one, because a caption stays up
+// until the next replaces it and has to remain true: if a member crashes and restarts at once, it's now running.
 //
-// SHOWN BY   SandboxTests, which compare each sentence with the members and links
+// SHOWN BY   SandboxTests, which check each caption against the state of the members and links
 // READ NEXT  StoreFacts.swift
 
 import Diagrams
@@ -21,7 +22,7 @@ struct HeadlineFacts: Sendable {
         let grantsVote: Bool
     }
 
-    /// The most important milestones come first.
+    /// The kinds of event that can get a caption, most important first. Those on the same line rank equally.
     private static let ranking: [[Milestone]] = [
         Milestone.disturbances,
         [.lostQuorum],

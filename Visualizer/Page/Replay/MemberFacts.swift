@@ -1,7 +1,10 @@
-// MemberFacts.swift: the role, the faults and the log of each member, at every step.
+// MemberFacts.swift: records each member's role, faults and Raft log for the replay page.
 //
-// `HistoryCursor` replays the events. After each step, this file compares the result with the facts that hold, and replaces
-// those that have changed.
+// `HistoryCursor` reconstructs a member's state (a `Replica`) from its trace events. After each step, we copy that
+// state into fact tables, which only add a row when a value has changed (FactTable.swift).
+//
+// Traces can be incomplete. One may start in the middle of a run, and a member without a trace is only inferred from
+// the messages it exchanged with others. We mark what we don't know, so the page doesn't present a guess as fact.
 //
 // READ NEXT  RingFacts.swift
 
@@ -10,7 +13,7 @@ import Identifiers
 import Trace
 import TraceModel
 
-/// The facts for the views of the members and of the logs.
+/// Collects the facts for the page's member and log views.
 struct MemberFacts: Sendable {
     private enum EntryType: String { case request, empty, confChange }
     private enum FaultKind: String { case cutLinks, slowDisk, hungDisk }
@@ -21,6 +24,7 @@ struct MemberFacts: Sendable {
     private static let ringEntryLimit = 8
 
     private let logHistory: LogHistory
+    /// Whether to collect only what the animated ring of members needs.
     private let isRingOnly: Bool
     private var roles = FactTable()
     private var faults = FactTable()

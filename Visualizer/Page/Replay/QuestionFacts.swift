@@ -1,15 +1,17 @@
-// QuestionFacts.swift: the decisions that a viewer can predict.
+// QuestionFacts.swift: generates the quiz questions for a replay made with `--predict`.
 //
-// The page shows a question at the step that brings a member the input for a decision (DecisionTracker.swift).
+// In this mode, the page asks the user to predict a member's decision before revealing it: will it grant this vote, and
+// is this entry committed now? DecisionTracker.swift finds each decision and the event that prompted it, such as a vote
+// request arriving. The question appears at that event, and is answered at the step where the member decides.
 //
-// This is the last file of the module. The page begins in ReplayPage.swift.
+// READ NEXT  ReplayPage.swift
 
 import Diagrams
 import Identifiers
 import Trace
 import TraceModel
 
-/// The facts for a replay with `--predict`. Each holds from its question to its answer.
+/// Collects the questions. Each is a fact that lasts from the step that asks it through the step that answers it.
 struct QuestionFacts: Sendable {
     /// A busy leader commits thousands of entries in the same way, so only the first ones of each term get a question.
     private static let commitQuestionsPerTerm = 4
@@ -37,6 +39,7 @@ struct QuestionFacts: Sendable {
             let disk = storingMember == replica.member ? "its own disk" : "\(context.names[storingMember])'s disk"
             question = "\(name) learns that entry \(index) is on \(disk). Is the entry committed now?"
 
+            // No event reports that an entry wasn't committed, so that answer needs its own explanation.
             if !decision.isYes { explanation = "\(name)'s commit index stays at \(replica.commit)." }
         }
 

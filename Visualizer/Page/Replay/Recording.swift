@@ -1,13 +1,19 @@
-// Recording.swift: one pass over a `HistoryCursor`, which collects the facts for all views.
+// Recording.swift: converts one run of a cluster into the tables that the replay page displays.
 //
-//     steps, messages                                   here                  the sentence, and the arrows
-//     roles, faults, unrecorded, logs, entries, ...     MemberFacts.swift     the members and their logs
-//     timers, votes, cuts, progress, headlines          RingFacts.swift       what only the ring shows
-//     stores, revisions, leases, watchers               StoreFacts.swift      the keys
-//     requests, parts                                   RequestFacts.swift    where the time of a request went
-//     questions                                         QuestionFacts.swift       what a viewer can predict
+// We go through the run's trace events once, with a `HistoryCursor` that reconstructs each member's state along the
+// way. Every event becomes a step, and several collectors record what it changed as facts: table rows that hold for a
+// range of steps (FactTable.swift).
 //
-// READ NEXT  MemberFacts.swift
+//     this file             each step's description, and the messages between members
+//     MemberFacts.swift     roles, faults and Raft logs
+//     RingFacts.swift       election timers, votes, network faults and captions for the animated ring of members
+//     StoreFacts.swift      keys, leases and watchers
+//     RequestFacts.swift    client requests and their latency breakdown
+//     QuestionFacts.swift   decisions for the user to predict
+//
+// ReplayData.js documents the tables and their columns.
+//
+// READ NEXT  ReplayContext.swift
 
 import Diagrams
 import Identifiers
@@ -15,7 +21,7 @@ import JSON
 import Trace
 import TraceModel
 
-/// All facts of one history.
+/// All the facts about one run.
 struct Recording: Sendable {
     private let context: ReplayContext
     private let title: String?
@@ -30,6 +36,8 @@ struct Recording: Sendable {
 
     var stepCount: Int { context.events.count }
 
+    /// If the request's history is an excerpt, `outline` supplies the timeline of the whole run. `isRingOnly` skips the
+    /// data that only the detailed views need.
     init(_ request: DiagramRequest, outline: CausalHistory?, isRingOnly: Bool) {
         let timelineRequest = outline.map { DiagramRequest($0) } ?? request
         timeline = TimelineStrip(timelineRequest, omissions: request.history.omissions)
@@ -47,6 +55,8 @@ struct Recording: Sendable {
                 number: number, occurrence: occurrence, member: context.column(of: member),
                 narration: context.narrator.narration(of: occurrence, in: cursor))
 
+            // The page only shows major steps by default. If the user selected keys or a request, those are the steps
+            // about the selection, plus the faults and elections that affect every request.
             if let selection, !selection.isEmpty {
                 let affectsEveryRequest =
                     step.narration.isMajor && step.isAny(of: Milestone.disturbances + Milestone.roles + [.timeout])
@@ -104,7 +114,7 @@ struct Recording: Sendable {
             ])
     }
 
-    /// The kind of jump that ends at this step. Empty for most steps.
+    /// Which of the page's jump buttons stops at this step. Empty for most steps.
     private func landmark(_ step: ReplayStep) -> String {
         switch step.occurrence.milestone {
         case .campaign: "election"
@@ -152,7 +162,7 @@ struct Recording: Sendable {
     /// A step's time as `ReplayContext` defines it, or zero if there's no such step.
     func time(ofStep step: Int) -> Int64 { step < stepCount ? context.time(of: context.events[step]) : 0 }
 
-    /// The first step that differs from that of another history. Nil if both are the same.
+    /// The first step at which two runs diverge, or nil if they're the same.
     func firstDifference(from other: Recording) -> Int? {
         let commonCount = min(stepCount, other.stepCount)
         for step in 0..<commonCount {
@@ -166,6 +176,7 @@ struct Recording: Sendable {
 
     // MARK: - JSON
 
+    /// Writes this run's fields in the replay's table of contents.
     func writeSummary(to json: inout JSONWriter) {
         json.field("title", .text(title ?? ""))
         json.field("count", FactValue(stepCount))
@@ -196,7 +207,7 @@ struct Recording: Sendable {
         }
     }
 
-    /// Writes one chapter.
+    /// Writes the facts that hold during a range of steps, followed by the strings they refer to.
     func write(_ chapter: Range<Int>, to json: inout JSONWriter) {
         var tables = [
             NamedTable("steps", steps), NamedTable("messages", messages), NamedTable("questions", questions.facts),

@@ -55,7 +55,7 @@ package struct Replay: Sendable {
     /// The table of contents, followed by the chapters, each as JSON.
     var data: [String] { [Self.encode { writeContents(to: &$0) }] + chapters }
 
-    /// Only the data, as one list. ReplayFile.swift has the whole page.
+    /// The same data as one JSON array, for a page that's already loaded. ReplayFile.swift produces a whole page.
     package var json: String { "[" + data.joined(separator: ",") + "]" }
 
     private var chapters: [String] {
@@ -71,6 +71,7 @@ package struct Replay: Sendable {
         }
     }
 
+    /// Writes what the page needs before it loads any chapter. ReplayData.js documents the fields.
     private func writeContents(to json: inout JSONWriter) {
         json.beginObject()
         json.field("title", .text(title))

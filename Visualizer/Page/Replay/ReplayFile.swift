@@ -1,8 +1,9 @@
-// ReplayFile.swift: the data of a replay together with its page.
+// ReplayFile.swift: packages a replay as a standalone HTML file.
 //
-// The cluster in a browser tab is compiled without this file, because it has the page already.
+// This is separate from Replay.swift so that the WebAssembly build can omit it, along with the embedded HTML, CSS and
+// JavaScript. That build runs inside a page that already has them, and only needs `Replay.json`.
 
 extension Replay {
-    /// The whole page. Each chapter is an element of its own, which the page parses when it needs it.
+    /// The complete page. Each chapter gets its own script element, so the page can parse it on demand.
     package var html: String { ReplayPage.html(data: data) }
 }

@@ -1,7 +1,8 @@
-// ReplayPage.swift: the page of a replay, assembled from the files in the directory ReplayPage.
+// ReplayPage.swift: assembles the replay's HTML, CSS and JavaScript into a single page.
 //
-// The JavaScript is not translated or bundled. Each file is a module, and an import map gives the browser its text as a
-// `data:` address, so the modules import each other by their file names although there is only one file.
+// A replay has to work offline as one file, but its JavaScript is written as separate modules. Instead of using a
+// bundler, we generate an import map that maps each module's file name to a `data:` URL containing its source. The
+// modules then import each other as usual. They're in the ReplayPage directory:
 //
 //     Start.js         reads the data and connects the parts
 //     Model/           decodes the facts (ChapterFacts.js) and computes the scene at any time (ClusterAnimation.js)
@@ -17,6 +18,7 @@
 import EmbeddedFiles
 
 package enum ReplayPage {
+    /// The replay's JavaScript modules, starting with the entry point. Each must also be listed in files.c.
     private static let modules = [
         "Start.js", "ChapterFacts.js", "Viewer.js", "HistoryPane.js", "Elements.js", "TimeAxis.js", "MembersView.js",
         "LogsView.js", "KeysView.js", "RequestView.js", "CaptionView.js", "Controls.js", "Search.js", "URLState.js",
@@ -25,11 +27,11 @@ package enum ReplayPage {
         "TimelineLayout.js", "FrameLoop.js", "Keyboard.js", "MessageArrows.js",
     ]
 
-    /// For other pages with the same look.
+    /// The base style sheet, which the Kubernetes page shares.
     package static let style = embeddedFile("Page.css")
     private static let replayMarkup = markup("Page.html", styles: ["Page.css", "Ring.css", "Timeline.css"])
 
-    /// The page with these JSON texts, which must not contain `<`.
+    /// Returns the replay page with these JSON documents embedded. They must not contain `<`.
     package static func html(data: [String]) -> String {
         let dataElements = data.map { "<script type=\"application/json\">\($0)</script>\n" }
         return replayMarkup + scripts(modules) + dataElements.joined()
@@ -41,7 +43,7 @@ package enum ReplayPage {
         "Prompt.js", "Menu.js", "Inspector.js",
     ]
 
-    /// The live page. Its Details button opens a replay, so it carries that page's frame along.
+    /// The page that shows a running playground. Its Details button opens a replay, so it includes that markup too.
     package static let live =
         markup("Cluster.html", styles: ["Ring.css", "Timeline.css", "Cluster.css"])
         + scripts(liveModules + modules)
@@ -52,7 +54,7 @@ package enum ReplayPage {
         "\(embeddedFile(file))<style>\n\(styles.map(embeddedFile).joined())</style>\n"
     }
 
-    /// The page starts with the first module.
+    /// Returns the script elements that define these modules and run the first one.
     package static func scripts(_ modules: [String]) -> String {
         let imports = modules.map { name in
             let source = percentEncoded(embeddedFile(name))

@@ -1,8 +1,12 @@
-// RequestFacts.swift: each request, the steps that belong to it, and where its time went.
+// RequestFacts.swift: records each client request's path through the cluster for the replay page.
 //
-// COST     To follow one request, `TraceModel` reads thousands of events after it. Of a busy cluster, only the slowest
-//          requests and an even sample are followed. The others have their arrival and their reply,
-//          and the page names the command that draws the rest.
+// When the user picks a read or write, the page shows the steps that belong to it and a latency breakdown: how long it
+// spent on the network, in fsync and so on. We get both by following the request from its arrival to its reply.
+// An event, such as an arrival, is identified by its index in the history.
+//
+// COST     Following one request means reading thousands of later events. So for a busy cluster, we only follow the
+//          slowest requests and an evenly spaced sample. The others just get their arrival and reply, and the page
+//          shows the command that draws the rest.
 // READ NEXT  QuestionFacts.swift
 
 import Diagrams
@@ -10,7 +14,7 @@ import Identifiers
 import Trace
 import TraceModel
 
-/// The facts for the view of a request.
+/// Collects the facts for the page's request view.
 struct RequestFacts: Sendable {
     /// The maximum number of requests to follow.
     private static let followLimit = 2000
@@ -27,6 +31,7 @@ struct RequestFacts: Sendable {
             return request.method == .range || WriteEpisode.methods.contains(request.method)
         }
 
+        // Map each request's arrival to the event that completed or rejected it.
         var replies: [Int: Int] = [:]
         for event in context.events {
             if let arrival = history.request(endingAt: event) { replies[arrival] = event }
@@ -58,6 +63,7 @@ struct RequestFacts: Sendable {
         let history = context.history
         guard let request = history.request(at: arrival), let arrivalStep = context.step(of: arrival) else { return }
 
+        // Follow the request to find its events and its latency breakdown (the waterfall).
         var events: [Int?] = []
         var waterfall: Waterfall?
         if isFollowed, request.method == .range, let path = history.readPath(from: arrival) {
@@ -101,6 +107,7 @@ struct RequestFacts: Sendable {
         }
     }
 
+    /// The events in which a write is proposed, replicated and applied, with nil for stages that aren't in the trace.
     private static func events(of path: WritePath) -> [Int?] {
         let mainEvents = [path.proposed, path.appended, path.issued, path.synced, path.overwritten, path.committed]
         let followerEvents = path.followers.flatMap { [$0.sent, $0.received, $0.issued, $0.synced, $0.replyReceived] }
@@ -108,6 +115,7 @@ struct RequestFacts: Sendable {
         return mainEvents + followerEvents + storeEvents + [path.applied, path.flushed]
     }
 
+    /// The events in which a read is confirmed and served, including both ends of each message.
     private static func events(of path: ReadPath, in history: CausalHistory) -> [Int?] {
         let mainEvents = [
             path.roundStarted, path.roundConfirmed, path.indexKnown, path.caughtUp, path.evaluated, path.flushed,

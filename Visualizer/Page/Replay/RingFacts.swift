@@ -1,4 +1,8 @@
-// RingFacts.swift: the election timer of each member, its vote, its links, what it knows as leader, and the sentence.
+// RingFacts.swift: records the extra state that the animated ring of members shows.
+//
+// The ring draws the members in a circle with messages traveling between them. Besides their roles and logs
+// (MemberFacts.swift), it shows each member's election timer and vote, cut or slow network links, how far the leader
+// has replicated its log to each follower, and a caption. Each of these gets a fact table (FactTable.swift).
 //
 // SHOWN BY   test_cluster_in_browser.py, which compares each timer with the timeout that ends it
 // READ NEXT  HeadlineFacts.swift
@@ -50,6 +54,7 @@ struct RingFacts: Sendable {
         if replica.role == .leader || replica.activity == .down {
             timers.end(subject, at: step.number)
         } else if let ticks = cursor.restartedTimer(at: step.occurrence) {
+            // End the old fact first. Otherwise a restart with the same timeout would look like no change.
             timers.end(subject, at: step.number)
             timers.set(subject, at: step.number, ["member": FactValue(step.member), "ticks": FactValue(ticks)])
         }

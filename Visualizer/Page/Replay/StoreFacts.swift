@@ -1,8 +1,11 @@
-// StoreFacts.swift: the keys, leases and watchers of each member, at every step.
+// StoreFacts.swift: records each member's keys, leases and watchers for the replay page.
 //
-// A revision is a fact from its write until a compaction removes it, or until a restart finds a file without it. A
-// snapshot brings revisions that no event describes. The page then says which are missing, because the newest value
-// that it knows may be out of date.
+// etcd keeps old versions of its keys, each identified by the revision that wrote it. We record every version as a fact
+// (FactTable.swift) that holds from its write until it's compacted, or until the member restarts from a database file
+// that doesn't have it yet.
+//
+// A member that installs a snapshot gains revisions that no trace event describes. We record those ranges too, so the
+// page can warn that the newest value it knows may be out of date.
 //
 // READ NEXT  RequestFacts.swift
 
@@ -11,8 +14,9 @@ import Identifiers
 import Trace
 import TraceModel
 
-/// The facts for the view of the keys.
+/// Collects the facts for the page's key view.
 struct StoreFacts: Sendable {
+    /// Each member's store as reconstructed so far, by the member's column.
     private var keyspaces: [Int: Keyspace] = [:]
     private var watcherTracker = Watchers()
 
@@ -37,6 +41,7 @@ struct StoreFacts: Sendable {
 
     /// Starts a fact for a newly written version of a key, or ends the facts for versions that are gone.
     private mutating func addRevisions(_ step: ReplayStep, _ context: ReplayContext) {
+        // The writes in a transaction share a main revision, and the sub-revision tells them apart.
         let subject = { (main: Revision, sub: Int) in
             FactTable.Subject(member: step.member, item: Int(clamping: main.rawValue), subitem: sub)
         }
@@ -81,6 +86,7 @@ struct StoreFacts: Sendable {
 
     private static func hexadecimal(_ lease: LeaseID) -> String { String(lease.rawValue, radix: 16) }
 
+    /// Keeps one fact for each lease, with its time to live in seconds.
     private mutating func addLeases(_ step: ReplayStep) {
         let subject = { (lease: LeaseID) in
             FactTable.Subject(member: step.member, item: Int(truncatingIfNeeded: lease.rawValue))
@@ -98,7 +104,7 @@ struct StoreFacts: Sendable {
 
     /// Keeps one fact for each active watcher on the selected keys, with how far it has caught up.
     private mutating func addWatchers(_ step: ReplayStep, _ context: ReplayContext) {
-        // Watchers exist only in memory.
+        // Watchers only exist in memory, so they don't survive a restart.
         if step.isAny(of: [.start, .end]) { watchers.end(of: step.member, at: step.number) }
 
         guard let watcher = watcherTracker.apply(step.event, of: context.history) else { return }
