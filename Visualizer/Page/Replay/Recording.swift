@@ -99,6 +99,7 @@ struct Recording: Sendable {
                 "time": .number(context.time(of: step.event)),
                 "words": .text(narration.text),
                 "sign": .text(narration.symbol),
+                "hasGenericSymbol": FactValue(narration.hasGenericSymbol),
                 "ink": .text(narration.color.cssClass),
                 "isMajor": FactValue(narration.isMajor),
                 "cause": FactValue(context.step(of: reason?.cause)),

@@ -134,6 +134,7 @@
  * @property {number} sequence
  * @property {string} words The sentence that describes the event.
  * @property {string} sign Its symbol.
+ * @property {Flag} hasGenericSymbol Whether this kind of event has no symbol of its own, and just gets a dot.
  * @property {string} ink The CSS class for its color.
  * @property {Flag} isMajor Whether it's shown by default.
  * @property {StepNumber} cause

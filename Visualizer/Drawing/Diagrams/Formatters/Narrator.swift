@@ -22,6 +22,8 @@ package struct Narration: Sendable {
 
     /// The character that shows the kind of event.
     package var symbol: String { String(glyph.rawValue) }
+    /// Whether this kind of event has no symbol of its own, and just gets a dot.
+    package var hasGenericSymbol: Bool { glyph == .other }
 }
 
 /// Describes the events, messages and requests of one history.

@@ -222,7 +222,7 @@ function eventLines(diagram) {
     return svgElement(
       "g",
       { class: `line ${step.ink} ${isCurrent ? "current" : ""}`, onclick: () => pane.go(step.from) },
-      hasSymbol && eventSymbol(step.sign, diagram.x(step.member), y),
+      hasSymbol && eventSymbol(step, diagram.x(step.member), y),
       hasText && eventText(diagram, step, y),
       svgElement("title", {}, step.words),
     );
@@ -230,16 +230,16 @@ function eventLines(diagram) {
 }
 
 /**
- * Draws a symbol inside a circle. A plain dot is just a small circle.
- * @param {string} symbol
+ * Draws an event's symbol inside a circle, or just a small circle if it has no symbol of its own.
+ * @param {Step} step
  * @param {number} x
  * @param {number} y
  */
-function eventSymbol(symbol, x, y) {
-  if (symbol === "·") return svgElement("circle", { class: "mark", cx: x, cy: y, r: 3 });
+function eventSymbol(step, x, y) {
+  if (step.hasGenericSymbol) return svgElement("circle", { class: "mark", cx: x, cy: y, r: 3 });
   return [
     svgElement("circle", { class: "mark", cx: x, cy: y, r: 7.5 }),
-    svgElement("text", { class: "middle small", x, y }, symbol),
+    svgElement("text", { class: "middle small", x, y }, step.sign),
   ];
 }
 
