@@ -7,6 +7,11 @@ import OptionReader
 import Prompts
 
 struct Arguments {
+    private static let allowedClusterSizes = [1, 3, 5, 7]
+    private static let anyFreePort: UInt16 = 0
+    /// The default with --page-host. A container's ports are published before it starts, so this must be predictable.
+    private static let defaultPublicPort: UInt16 = 8080
+
     /// The command and its arguments; empty for the prompt.
     private(set) var words: [String] = []
     private(set) var tag: String?
@@ -24,23 +29,18 @@ struct Arguments {
         var reader = OptionReader(arguments.prefix { $0 != "--" }, allowsDashInArguments: true) { PlaygroundError($0) }
         var hasPage = false
         while let option = try reader.nextOption() {
-            // A diagram has its own --members and --help.
-            if option != "--tag", reader.arguments.first.map(Grammar.drawingCommands.contains) == true {
+            // `draw` and `replay` have their own --members and --help, so after them we only take --tag.
+            if option != "--tag", let command = reader.arguments.first, Grammar.drawingCommands.contains(command) {
                 reader.keepAsArgument()
                 continue
             }
             if ["--members", "--slow-motion", "--tls"].contains(option) { creationOptions.append(option) }
             switch option {
             case "--tag": tag = try reader.value()
-            case "--members":
-                let text = try reader.value()
-                guard let size = Int(text), [1, 3, 5, 7].contains(size) else {
-                    throw PlaygroundError("--members can be 1, 3, 5 or 7, not `\(text)`")
-                }
-                options.size = size
+            case "--members": options.size = try Self.parseClusterSize(reader.value())
             case "--slow-motion": options.isSlowMotion = true
             case "--page": hasPage = true
-            case "--page-host": pageHost = try Self.host(reader.value())
+            case "--page-host": pageHost = try Self.normalizeHost(reader.value())
             case "--page-port": pagePort = try reader.number(UInt16.self)
             case "--kubernetes": runsKubernetes = true
             case "--tls": options.hasTLS = true
@@ -49,12 +49,20 @@ struct Arguments {
             default: reader.keepAsArgument()
             }
         }
-        // A container's ports are published before it starts, so --page-host needs a predictable default.
-        if pageHost != nil { pagePort = pagePort ?? 8080 }
-        if hasPage { pagePort = pagePort ?? 0 }
-        // `--` ends our own options. A command such as `put` needs to see it too, but another program doesn't.
-        let isForCommand = reader.arguments.first.map { !Grammar.passthroughCommands.contains($0) } ?? false
-        words += reader.arguments + arguments.drop { $0 != "--" }.dropFirst(isForCommand ? 0 : 1)
+
+        if pageHost != nil { pagePort = pagePort ?? Self.defaultPublicPort }
+        if hasPage { pagePort = pagePort ?? Self.anyFreePort }
+
+        // `--` ends our own options. A command such as `put` needs to see it too, but an external program doesn't.
+        let keepsSeparator = reader.arguments.first.map { !Grammar.passthroughCommands.contains($0) } ?? false
+        let separatorAndRest = arguments.drop { $0 != "--" }
+        words += reader.arguments
+        words += keepsSeparator ? separatorAndRest : separatorAndRest.dropFirst()
+        try validateCommand()
+    }
+
+    /// Rejects an unknown option in place of a command, and a command combined with an option that needs the prompt.
+    private func validateCommand() throws(PlaygroundError) {
         if let option = words.first, option.hasPrefix("--"), !option.hasPrefix("--endpoints") {
             throw PlaygroundError("unknown option `\(option)`; `playground --help` lists the options")
         }
@@ -67,21 +75,36 @@ struct Arguments {
         }
     }
 
-    /// Spells a host the way browsers do in `Host`: in lowercase, with an IPv6 address shortened and in brackets.
-    private static func host(_ text: String) throws(PlaygroundError) -> String {
+    private static func parseClusterSize(_ text: String) throws(PlaygroundError) -> Int {
+        guard let size = Int(text), allowedClusterSizes.contains(size) else {
+            throw PlaygroundError("--members can be 1, 3, 5 or 7, not `\(text)`")
+        }
+        return size
+    }
+
+    /// Returns a host as browsers send it in the `Host` header: lowercase, with IPv6 addresses shortened and in
+    /// brackets.
+    private static func normalizeHost(_ text: String) throws(PlaygroundError) -> String {
         let name = text.lowercased()
-        if let address = (Endpoint("\(name):0") ?? Endpoint("[\(name)]:0"))?.numericAddress?.host {
-            if address != "0.0.0.0", address != "::", !name.contains("%") {
-                return address.contains(":") ? "[\(address)]" : address
-            }
-        } else if name.contains(where: \.isLetter), name.first != "-", name.first != ".",
-            name.allSatisfy({ $0.isASCII && ($0.isLetter || $0.isNumber || "-._".contains($0)) })
-        {
+
+        // Try it as an IP address first. `Endpoint` expects a port, and brackets around an IPv6 address.
+        let endpoint = Endpoint("\(name):0") ?? Endpoint("[\(name)]:0")
+        if let address = endpoint?.numericAddress?.host {
+            let isWildcard = address == "0.0.0.0" || address == "::"
+            let hasZoneID = name.contains("%")
+            let isIPv6 = address.contains(":")
+            if !isWildcard, !hasZoneID { return isIPv6 ? "[\(address)]" : address }
+        } else if isHostName(name) {
             return name
         }
         throw PlaygroundError(
             "--page-host needs the host name or IP address that you'll type in the browser, such as `localhost` or "
                 + "`lab.example.edu`, not `\(text)`. It can't be a wildcard or include a scheme or port")
+    }
+
+    private static func isHostName(_ name: String) -> Bool {
+        guard name.contains(where: \.isLetter), name.first != "-", name.first != "." else { return false }
+        return name.allSatisfy { $0.isASCII && ($0.isLetter || $0.isNumber || "-._".contains($0)) }
     }
 
     static let usage = """

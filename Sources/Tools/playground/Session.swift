@@ -16,6 +16,10 @@ import Protobuf
 import Synchronization
 
 final class Session {
+    /// How long to wait for an election. In slow motion, the election timeout alone can take up to ten seconds.
+    private static let leaderTimeout: Nanoseconds = .seconds(15)
+    private static let leaderPollInterval: Nanoseconds = .milliseconds(50)
+
     let cluster: LocalCluster
     /// Whether commands come from a prompt.
     var isInteractive = false
@@ -61,24 +65,27 @@ final class Session {
 
     /// Sends a request to one member. If that fails in a way that makes a retry safe, it chooses a member again.
     func send(
-        _ request: ByteSlice, as path: String, attempts: Int = 3, to choose: () throws(PlaygroundError) -> MemberProcess
-    )
-        throws(PlaygroundError) -> ByteSlice
-    {
-        let url = try choose().clientURL
+        _ request: ByteSlice, as path: String, attempts: Int = 3,
+        to chooseMember: () throws(PlaygroundError) -> MemberProcess
+    ) throws(PlaygroundError) -> ByteSlice {
+        let url = try chooseMember().clientURL
         let channel = ((try? client.only(url)) ?? client).channel
         let result: Result<ByteSlice, GRPCStatus> = try waitForResult { done in
             channel.unary(
                 path, timeout: cluster.clientSettings.requestTimeout, { $0.append(request.view) },
                 done: { reply, _ in done(reply) })
         }
-        if case .failure(let status) = result, attempts > 1, status.allowsRetry(path, wasSent: true) {
-            return try send(request, as: path, attempts: attempts - 1, to: choose)
-        }
-        do throws(GRPCStatus) { return try result.get() } catch {
-            let hint = error.code == .unavailable || error.code == .deadlineExceeded
-            let advice = hint ? "\n`status` shows which members are running and connected." : ""
-            throw PlaygroundError(error.message + advice, apiError: error.apiError)
+
+        switch result {
+        case .success(let response):
+            return response
+        case .failure(let status):
+            if attempts > 1, status.allowsRetry(path, wasSent: true) {
+                return try send(request, as: path, attempts: attempts - 1, to: chooseMember)
+            }
+            let suggestsOutage = status.code == .unavailable || status.code == .deadlineExceeded
+            let advice = suggestsOutage ? "\n`status` shows which members are running and connected." : ""
+            throw PlaygroundError(status.message + advice, apiError: status.apiError)
         }
     }
 
@@ -88,11 +95,12 @@ final class Session {
 
     /// Waits until the members have a leader.
     func leader() throws(PlaygroundError) -> MemberStatus {
-        var (leader, waitNotice): (MemberStatus?, WaitNotice) = (nil, WaitNotice())
-        _ = wait(upTo: 15_000_000_000, every: 50_000_000) {
+        var leader: MemberStatus?
+        var waitNotice = WaitNotice()
+        _ = wait(upTo: Self.leaderTimeout, every: Self.leaderPollInterval) {
             // An old leader that is cut off from the others has an earlier term.
             leader = statuses().filter(\.isLeader).max { $0.term < $1.term }
-            if leader == nil { waitNotice.check(self) }
+            if leader == nil { waitNotice.printIfDue(in: self) }
             return leader != nil
         }
         guard let leader else {
@@ -113,8 +121,8 @@ final class Session {
         if word == "leader" { return try leader().member }
         if word == "follower" {
             let leader = try leader()
-            let others = statuses().filter { $0.reply?.isLearner == false && $0.id != leader.id }
-            guard let follower = others.first else { throw PlaygroundError("no follower is running") }
+            let followers = statuses().filter { $0.reply?.isLearner == false && $0.id != leader.id }
+            guard let follower = followers.first else { throw PlaygroundError("no follower is running") }
             return follower.member
         }
         guard let member = cluster[word] else { throw PlaygroundError("there is no member `\(word)`") }

@@ -45,41 +45,53 @@ enum Playground {
         switch arguments.words.first {
         case nil: return try openPrompt(arguments)
         case "help":
-            let name = arguments.words.dropFirst().first
-            StandardStream.output.write(
-                (name == nil ? Arguments.usage : "") + Grammar(of: .playground).help(name) + "\n")
+            let commandName = arguments.words.dropFirst().first
+            let usage = commandName == nil ? Arguments.usage : ""
+            StandardStream.output.write(usage + Grammar(of: .playground).help(commandName) + "\n")
         case "version": StandardStream.output.write(ProjectVersion.line)
         case "clean":
-            let cluster = try existing(arguments.tag)
+            let cluster = try findCluster(tag: arguments.tag)
             try cluster.remove()
             StandardStream.output.write("The cluster \(cluster.name) and its data were removed.\n")
-        case "start" where arguments.words.count == 1:
-            // If two shells do this at the same time, the second one finds the members running.
-            try LocalCluster.withCreationLock { () throws(PlaygroundError) in
-                try TemporaryCluster.removeAbandoned()
-                let hasName = arguments.tag != nil || LocalCluster.all.isEmpty
-                let cluster = hasName ? try open(arguments.tag ?? "default", arguments) : try existing(nil)
-                let session = try Session(cluster)
-                try session.start([])
-                session.introduce()
-            }
+        case "start" where arguments.words.count == 1: try startInBackground(arguments)
         case "draw": try draw(Array(arguments.words.dropFirst()), tag: arguments.tag)
         case "replay": try draw(arguments.words, tag: arguments.tag)
         default:
-            try Session(try existing(arguments.tag)).run(arguments.words)
+            try Session(try findCluster(tag: arguments.tag)).run(arguments.words)
         }
         return true
+    }
+
+    /// Starts all members, creating the cluster if necessary, and leaves them running.
+    private static func startInBackground(_ arguments: Arguments) throws(PlaygroundError) {
+        // We hold the lock until the members are up. If two shells do this at once, the second finds them running.
+        try LocalCluster.withCreationLock { () throws(PlaygroundError) in
+            try TemporaryCluster.removeAbandoned()
+            let cluster: LocalCluster
+            if arguments.tag != nil || LocalCluster.all.isEmpty {
+                cluster = try openOrCreateCluster(arguments.tag ?? "default", arguments)
+            } else {
+                cluster = try findCluster(tag: nil)
+            }
+            let session = try Session(cluster)
+            try session.start([])
+            session.printWelcome()
+        }
     }
 
     /// Parses before it looks for the cluster, so that `--help` works without one.
     private static func draw(_ words: [String], tag: String?) throws(PlaygroundError) {
         switch try parseDrawCommand(words) {
         case .help(let text): StandardStream.output.write(text + "\n")
-        case .run(let command): try Session(try existing(tag)).execute(command)
+        case .run(let command): try Session(try findCluster(tag: tag)).execute(command)
         }
     }
 
-    private static func open(_ name: String, _ arguments: Arguments) throws(PlaygroundError) -> LocalCluster {
+    // MARK: Choosing a cluster
+
+    private static func openOrCreateCluster(_ name: String, _ arguments: Arguments) throws(PlaygroundError)
+        -> LocalCluster
+    {
         guard let cluster = LocalCluster(named: name) else { return try LocalCluster.create(name, arguments.options) }
         if let option = arguments.creationOptions.first {
             throw PlaygroundError(
@@ -89,16 +101,16 @@ enum Playground {
         return cluster
     }
 
-    /// The cluster with this tag. Without a tag, the only one that is running or, if none is running, the only one that
-    /// exists.
-    private static func existing(_ tag: String?) throws(PlaygroundError) -> LocalCluster {
+    /// Returns the cluster with this tag. Without a tag the choice must be unambiguous: it's the only running cluster
+    /// or, if none is running, the only one that exists.
+    private static func findCluster(tag: String?) throws(PlaygroundError) -> LocalCluster {
         if let tag {
             guard let cluster = LocalCluster(named: tag) else {
                 throw PlaygroundError("there is no cluster `\(tag)`; `playground start --tag \(tag)` creates it")
             }
             return cluster
         }
-        let running = running
+        let running = runningClusters
         let candidates = running.isEmpty ? LocalCluster.all : running
         guard let first = candidates.first else {
             throw PlaygroundError("there is no cluster; `playground` or `playground start` creates one")
@@ -109,7 +121,7 @@ enum Playground {
         return first
     }
 
-    private static var running: [LocalCluster] {
+    private static var runningClusters: [LocalCluster] {
         LocalCluster.all.filter { cluster in cluster.members.contains { $0.processID != nil } }
     }
 
@@ -119,11 +131,12 @@ enum Playground {
         var temporary: TemporaryCluster?
         defer { temporary?.remove() }
         let cluster = try LocalCluster.withCreationLock { () throws(PlaygroundError) in
-            if let name = arguments.tag { return try open(name, arguments) }
+            if let name = arguments.tag { return try openOrCreateCluster(name, arguments) }
             let created = try TemporaryCluster(arguments.options)
             temporary = created
             return created.cluster
         }
+
         let session = try Session(cluster)
         session.isInteractive = true
         session.ownsMembers = cluster.members.allSatisfy { $0.processID == nil }
@@ -133,23 +146,20 @@ enum Playground {
             Keyboard.forgetInterrupt()
             if session.ownsMembers, temporary == nil { cluster.stop() }
         }
+
         let kubernetes = arguments.runsKubernetes ? ControlPlane(of: cluster) : nil
         try kubernetes?.install()
         try session.start([])
-        session.introduce()
+        session.printWelcome()
         if let kubernetes { try session.startKubernetes(kubernetes) }
         defer { kubernetes?.stop() }
-        let page = arguments.pagePort.map { (port: $0, prompt: PagePrompt(sharing: session)) }
-        defer { page?.prompt.close() }
-        if let page {
-            let url = try LivePage.start(for: cluster, as: arguments.pageHost, on: page.port, page.prompt)
-            if arguments.pageHost == nil {
-                session.printLine("In a browser on this machine:\n  \(url)")
-            } else {
-                session.printLine(LivePage.warning)
-                session.printLine("In a browser (if the port is forwarded, use the outer port):\n  \(url)")
-            }
+        let pagePrompt = arguments.pagePort == nil ? nil : PagePrompt(sharing: session)
+        defer { pagePrompt?.close() }
+        if let pagePrompt, let port = arguments.pagePort {
+            let url = try LivePage.start(for: cluster, publicHost: arguments.pageHost, port: port, prompt: pagePrompt)
+            session.printPageURL(url, isPublic: arguments.pageHost != nil)
         }
+
         var prompt = Prompt(session)
         let hasSucceeded = prompt.run()
         if !session.ownsMembers {
@@ -160,7 +170,16 @@ enum Playground {
 }
 
 extension Session {
-    fileprivate func introduce() {
+    fileprivate func printPageURL(_ url: String, isPublic: Bool) {
+        if isPublic {
+            printLine(LivePage.publicAccessWarning)
+            printLine("In a browser (if the port is forwarded, use the outer port):\n  \(url)")
+        } else {
+            printLine("In a browser on this machine:\n  \(url)")
+        }
+    }
+
+    fileprivate func printWelcome() {
         if !isInteractive || !StandardStream.output.isTerminal { try? status([]) }
         printLine("From another terminal:\n  \(cluster.etcdctlCommandLine("get color"))")
         if isInteractive { printLine("Try `put color blue`, `kill leader` and `draw`. `help` lists all commands.") }

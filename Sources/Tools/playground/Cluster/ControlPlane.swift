@@ -13,35 +13,46 @@ import Disk
 import Files
 
 struct ControlPlane {
+    /// Only a backstop, since the script has its own timeouts.
+    private static let startTimeout: Nanoseconds = .seconds(3600)
+    private static let startPollInterval: Nanoseconds = .milliseconds(200)
+    private static let stopTimeout: Nanoseconds = .seconds(30)
+    /// The line that the script prints to signal that Kubernetes is up.
+    private static let readyMarker = "ready"
+
     private let cluster: LocalCluster
 
     init(of cluster: LocalCluster) { self.cluster = cluster }
 
     private var directory: String { joinPath(cluster.directory, "kubernetes") }
     private var logFile: String { joinPath(directory, "log") }
-    /// Contains the path of the directory with the programs of Kubernetes.
-    private var programsFile: String { joinPath(directory, "programs") }
-    /// No member has this port (Ports.swift).
-    private var port: Int { cluster.basePort + 50 }
-    private var process: Int32? { ChildProcess.find(["--dir", directory]) }
+    /// The file in which `install` records the directory that holds the Kubernetes binaries.
+    private var binaryLocationFile: String { joinPath(directory, "programs") }
+    private var port: Int { cluster.basePort + Ports.apiServerOffset }
+    /// The script's process ID, or nil if it isn't running.
+    private var processID: Int32? { ChildProcess.find(["--dir", directory]) }
 
     /// The command line of `kubectl` for this control plane. Nil if it is not running.
     var kubectl: [String]? {
-        guard process != nil, let programs = FileSystem().lines(of: programsFile)?.first else { return nil }
-        return [joinPath(programs, "kubectl"), "--kubeconfig=\(joinPath(directory, "kubeconfig"))"]
+        guard processID != nil, let binaryDirectory = FileSystem().lines(of: binaryLocationFile)?.first else {
+            return nil
+        }
+        return [joinPath(binaryDirectory, "kubectl"), "--kubeconfig=\(joinPath(directory, "kubeconfig"))"]
     }
 
     /// Finds the programs of Kubernetes. If they are missing, asks whether to download them.
     func install() throws(PlaygroundError) {
         let disk = FileSystem()
         try disk.wrapDiskErrors { () throws(DiskError) in try disk.createDirectories(directory) }
-        let command = ["bash", "-c", #"bash "$0" >"$1""#, try Self.script("kubernetes.sh"), programsFile]
+
+        // The script prints the binaries' directory, and the outer shell redirects that to our file.
+        let command = ["bash", "-c", #"bash "$0" >"$1""#, try Self.findScript("kubernetes.sh"), binaryLocationFile]
         do { try runProgram(command) } catch { throw PlaygroundError("--kubernetes needs the Kubernetes binaries") }
     }
 
     /// Returns when a pod could be scheduled.
     func start() throws(PlaygroundError) {
-        guard process == nil else {
+        guard processID == nil else {
             throw PlaygroundError("another prompt is already running Kubernetes on this cluster")
         }
         guard Ports.isFree(port) else {
@@ -49,33 +60,41 @@ struct ControlPlane {
         }
         let disk = FileSystem()
         let endpoints = cluster.members.map(\.clientURL).joined(separator: ",")
-        let command =
-            [try Self.script("control-plane"), "--dir", directory, "--port", "\(port)", "--endpoints", endpoints]
-            + (cluster.hasTLS ? ["--etcd-cafile", cluster.certificate] : [])
+        var command = [
+            try Self.findScript("control-plane"), "--dir", directory, "--port", "\(port)", "--endpoints", endpoints,
+        ]
+        if cluster.hasTLS { command += ["--etcd-cafile", cluster.certificate] }
+
         try disk.write([], to: logFile)
-        let script = try disk.wrapDiskErrors { () throws(DiskError) in
+        let scriptProcessID = try disk.wrapDiskErrors { () throws(DiskError) in
             try ChildProcess.start(command, log: logFile, endsWithCaller: true)
         }
-        var lines: [String] = []
-        // The script has its own time limits.
-        _ = wait(upTo: 3_600_000_000_000, every: 200_000_000) {
-            let hasEnded = ChildProcess.hasEnded(script)
-            lines = disk.lines(of: logFile) ?? []
-            return hasEnded || lines.contains("ready")
+        try waitUntilReady(scriptProcessID)
+    }
+
+    /// Polls the script's log for `readyMarker`. If it never appears, stops the script and reports the log.
+    private func waitUntilReady(_ scriptProcessID: Int32) throws(PlaygroundError) {
+        var logLines: [String] = []
+        _ = wait(upTo: Self.startTimeout, every: Self.startPollInterval) {
+            // Check for an exit before reading, so that we don't miss a failed script's last lines.
+            let hasExited = ChildProcess.hasEnded(scriptProcessID)
+            logLines = FileSystem().lines(of: logFile) ?? []
+            return hasExited || logLines.contains(Self.readyMarker)
         }
-        if lines.contains("ready") { return }
+        if logLines.contains(Self.readyMarker) { return }
         stop()
-        throw PlaygroundError((["Kubernetes did not start."] + lines).joined(separator: "\n"))
+        throw PlaygroundError((["Kubernetes did not start."] + logLines).joined(separator: "\n"))
     }
 
     func stop() {
-        guard let process else { return }
-        ChildProcess.send(.terminate, to: process)
-        _ = wait(upTo: 30_000_000_000, endsWithInterrupt: false) { ChildProcess.hasEnded(process) }
+        guard let processID else { return }
+        ChildProcess.send(.terminate, to: processID)
+        _ = wait(upTo: Self.stopTimeout, isInterruptible: false) { ChildProcess.hasEnded(processID) }
     }
 
-    /// A file of the directory `Tutorials/scripts`, which is above this program in a checkout and in an archive.
-    private static func script(_ name: String) throws(PlaygroundError) -> String {
+    /// Finds a file in `Tutorials/scripts` by searching upward from this executable, which works both in a checkout and
+    /// in a release archive.
+    private static func findScript(_ name: String) throws(PlaygroundError) -> String {
         var ancestor = ThisProcess.executable
         while ancestor != "/" && ancestor != "." {
             ancestor = parentPath(of: ancestor)

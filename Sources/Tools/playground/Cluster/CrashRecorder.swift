@@ -17,34 +17,49 @@ import Trace
 import TraceFiles
 
 enum CrashRecorder {
-    /// Calls `kill`, and adds the event to the trace of this member. Without a trace, it only calls `kill`.
-    static func record(to cluster: LocalCluster, about name: String, killing kill: () -> Void) {
-        // A member writes its trace every 20 ms. In a script, the previous command would otherwise be lost with the process.
-        _ = wait(upTo: 50_000_000) { false }
+    /// Long enough for a member to flush its trace, which it does every 20 ms.
+    private static let traceFlushDelay: Nanoseconds = .milliseconds(50)
+    /// How much of a trace file we read to find its first record.
+    private static let headBytes = 4096
+    /// How much of a trace file we read to find its last record.
+    private static let tailBytes = 64 * 1024
+
+    /// Calls `kill` and records the member's crash. If its trace can't be read or written, the event is skipped.
+    static func record(crashOf name: String, in cluster: LocalCluster, causedBy kill: () -> Void) {
+        // In a script, the previous command has only just finished. Its events would be lost with the process.
+        sleepUnlessInterrupted(for: traceFlushDelay)
         let time = TraceTime(monotonic: SystemClock.nanosecondsSinceBoot, wall: SystemClock.wallNanoseconds)
         kill()
-        guard let member = id(of: name, in: cluster) else { return }
+
+        // Find where the member's trace ends.
+        guard let member = memberID(of: name, in: cluster) else { return }
         let disk = FileSystem()
-        let names = TraceFileNames(member: member, directory: cluster.traceDirectory)
-        guard let path = try? names.traceFiles(on: disk).last, let last = lastRecord(of: path, on: disk),
-            let position = names.position(ofFileNamed: String(path.dropFirst(cluster.traceDirectory.utf8.count + 1)))
-        else { return }
+        let fileNames = TraceFileNames(member: member, directory: cluster.traceDirectory)
+        guard let lastPath = try? fileNames.traceFiles(on: disk).last else { return }
+        guard let previous = lastRecord(of: lastPath, on: disk) else { return }
+        let lastFileName = String(lastPath.dropFirst((cluster.traceDirectory + "/").utf8.count))
+        guard let lastFile = fileNames.position(ofFileNamed: lastFileName) else { return }
+
+        // Continue it with the next sequence number, in the next file.
+        let sequence = EventSequence(rawValue: previous.sequence.rawValue + 1)
         let crash = TraceRecord(
-            member: member, epoch: last.epoch, sequence: EventSequence(rawValue: last.sequence.rawValue + 1),
-            time: time,
+            member: member, epoch: previous.epoch, sequence: sequence, time: time,
             event: .faultInjected(FaultInjected(fault: .crash)))
         let line = LineTranscoder.lines([crash])
-        try? disk.open(names.traceFile(position.epoch, position.number + 1), .replacing).write(line.view, at: 0)
+        let nextPath = fileNames.traceFile(lastFile.epoch, lastFile.number + 1)
+        try? disk.open(nextPath, .replacing).write(line.view, at: 0)
     }
 
-    /// Each file begins with the member's name. The member itself may be too slow to tell its ID.
-    private static func id(of name: String, in cluster: LocalCluster) -> MemberID? {
-        let files = ((try? FileSystem().list(cluster.traceDirectory)) ?? []).filter { $0.hasSuffix(".ndjson") }
-        for file in files.sorted().reversed() {
-            var text = ByteBuffer()
-            _ = try? FileSystem().open(joinPath(cluster.traceDirectory, file), .reading).read(4096, at: 0, into: &text)
+    /// Looks up a member's ID in the trace files, whose first record has both its ID and its name. Asking the member
+    /// before killing it wouldn't be reliable, since it may be too slow to reply.
+    private static func memberID(of name: String, in cluster: LocalCluster) -> MemberID? {
+        let disk = FileSystem()
+        let files = (try? disk.list(cluster.traceDirectory)) ?? []
+        for file in files.sorted().reversed() where file.hasSuffix(".ndjson") {
+            var head = ByteBuffer()
+            _ = try? disk.open(joinPath(cluster.traceDirectory, file), .reading).read(headBytes, at: 0, into: &head)
             var lines = TraceLines()
-            lines.feed(text.view)
+            lines.feed(head.view)
             guard let first = try? lines.next(), case .memberStarted(let started) = first.event else { continue }
             if started.name == name { return first.member }
         }
@@ -54,10 +69,12 @@ enum CrashRecorder {
     /// The last complete line.
     private static func lastRecord(of path: String, on disk: FileSystem) -> TraceRecord? {
         guard let file = try? disk.open(path, .reading), let size = try? file.size() else { return nil }
-        var end = ByteBuffer()
-        let tail = min(size, 64 * 1024)
-        guard (try? file.read(tail, at: size - tail, into: &end)) != nil else { return nil }
-        let lines = end.view.lossyText.split(separator: "\n", omittingEmptySubsequences: false).dropLast()
+        var tail = ByteBuffer()
+        let length = min(size, tailBytes)
+        guard (try? file.read(length, at: size - length, into: &tail)) != nil else { return nil }
+
+        // Anything after the last newline is a partial record.
+        let lines = tail.view.lossyText.split(separator: "\n", omittingEmptySubsequences: false).dropLast()
         let line = ByteSlice(utf8: String(lines.last ?? ""))
         return try? TraceRecord(line: line.view)
     }

@@ -47,22 +47,28 @@ struct LocalCluster: Sendable {
 
     /// An existing cluster. Nil if no cluster has this name.
     init?(named name: String) {
-        let fileSystem = FileSystem()
-        guard let line = fileSystem.lines(of: joinPath(Self.directory(of: name), "port"))?.first, let port = Int(line)
-        else { return nil }
+        let disk = FileSystem()
+        let directory = Self.directory(of: name)
+        guard let line = disk.lines(of: joinPath(directory, "port"))?.first, let port = Int(line) else { return nil }
         self.name = name
-        self.basePort = port
-        hasTLS = fileSystem.fileExists(joinPath(Self.directory(of: name), "certificate.pem"))
+        basePort = port
+        hasTLS = disk.fileExists(joinPath(directory, "certificate.pem"))
     }
 
     /// All clusters, running or not.
-    static var all: [LocalCluster] { ((try? FileSystem().list(root)) ?? []).compactMap { LocalCluster(named: $0) } }
+    static var all: [LocalCluster] {
+        let names = (try? FileSystem().list(root)) ?? []
+        return names.compactMap { LocalCluster(named: $0) }
+    }
 
     // MARK: Creating and removing
 
-    /// Heartbeats and election timeouts are five times longer, so that people can watch. A follower waits for the full
-    /// timeout even if all its connections to the leader have closed.
-    private static let slowMotion = [
+    private static let maxTagBytes = 39
+    private static let creationLockTimeout: Nanoseconds = .seconds(30)
+
+    /// Makes heartbeat intervals and election timeouts five times longer, so that people can watch. A follower also
+    /// waits for the full timeout even if all its connections to the leader have closed.
+    private static let slowMotionFlags = [
         "--heartbeat-interval", "500", "--election-timeout", "5000", "--experimental-early-election=false",
     ]
 
@@ -82,7 +88,7 @@ struct LocalCluster: Sendable {
             return try disk.open(joinPath(root, ".lock"), .creatingIfMissing)
         }
         defer { withExtendedLifetime(lock) {} }
-        guard wait(upTo: 30_000_000_000, until: { (try? lock.tryLock(.exclusive)) == true }) else {
+        guard wait(upTo: creationLockTimeout, until: { (try? lock.tryLock(.exclusive)) == true }) else {
             throw PlaygroundError("another `playground` is still starting a cluster; try again when it has finished")
         }
         return try body()
@@ -90,33 +96,46 @@ struct LocalCluster: Sendable {
 
     /// Writes all files of a new cluster, but does not start it. Call this in `withCreationLock`.
     static func create(_ name: String, _ options: Options) throws(PlaygroundError) -> LocalCluster {
-        guard !name.isEmpty, name.utf8.count < 40, !name.hasPrefix("."), name.allSatisfy(isPlain) else {
+        guard isValidTag(name) else {
             throw PlaygroundError("a tag consists of letters, digits, `-`, `_` and `.`, and `\(name)` does not")
         }
         let disk = FileSystem()
         let directory = Self.directory(of: name)
         try disk.wrapDiskErrors { () throws(DiskError) in try disk.createDirectories(directory) }
         let port = try Ports.choose(for: directory, members: options.size)
+        try disk.write(sharedFlags(for: name, options), to: joinPath(directory, "flags"))
+        try disk.write(["\(port)"], to: joinPath(directory, "port"))
+
+        // Now that it has a port file, the directory counts as a cluster and we can add the members.
+        guard let cluster = LocalCluster(named: name) else { throw PlaygroundError("cannot read \(directory)") }
+        let members = (1...options.size).map { MemberProcess($0, of: cluster) }
+        for member in members { try member.create(among: members, state: .new) }
+        return cluster
+    }
+
+    /// Whether `name` is safe to use as a directory name.
+    private static func isValidTag(_ name: String) -> Bool {
+        guard !name.isEmpty, name.utf8.count <= maxTagBytes, !name.hasPrefix(".") else { return false }
+        return name.allSatisfy { $0.isASCII && ($0.isLetter || $0.isNumber || "-_.".contains($0)) }
+    }
+
+    /// Returns the server flags that are the same for every member. With TLS, it also creates the certificate they
+    /// name.
+    private static func sharedFlags(for name: String, _ options: Options) throws(PlaygroundError) -> [String] {
+        let directory = Self.directory(of: name)
         var flags = ["--initial-cluster-token", name, "--trace-dir", joinPath(directory, "trace")]
+
         // A forgotten `load` must not fill the disk with traces.
         flags += ["--trace-total-bytes", "200000000", "--trace-file-bytes", "2000000"]
         // Thirty idle playgrounds should fit on one server.
         flags += ["--trace-thin-idle"]
         // A member reserves two files of its log in advance, which would take 128 MB.
         flags += ["--wal-file-bytes", "1048576"]
-        flags += ["--enable-fault-injection"]
-        if options.isSlowMotion { flags += Self.slowMotion }
-        if options.hasTLS { flags += try createCertificate(in: directory) }
-        try disk.write(flags, to: joinPath(directory, "flags"))
-        try disk.write(["\(port)"], to: joinPath(directory, "port"))
-        guard let cluster = LocalCluster(named: name) else { throw PlaygroundError("cannot read \(directory)") }
-        let members = (1...options.size).map { MemberProcess($0, of: cluster) }
-        for member in members { try member.create(among: members, state: "new") }
-        return cluster
-    }
 
-    private static func isPlain(_ character: Character) -> Bool {
-        character.isASCII && (character.isLetter || character.isNumber || "-_.".contains(character))
+        flags += ["--enable-fault-injection"]
+        if options.isSlowMotion { flags += slowMotionFlags }
+        if options.hasTLS { flags += try createCertificate(in: directory) }
+        return flags
     }
 
     /// One certificate for all members, which clients use as the CA. Returns the flags for it.
@@ -145,12 +164,13 @@ struct LocalCluster: Sendable {
     /// Sorted by number.
     var members: [MemberProcess] {
         let disk = FileSystem()
-        let subdirectories = (try? disk.list(directory)) ?? []
-        return subdirectories.compactMap { subdirectory in
-            guard subdirectory.hasPrefix("n"), let number = Int(subdirectory.dropFirst()) else { return nil }
-            let member = MemberProcess(number, of: self)
-            return disk.fileExists(member.commandFile) ? member : nil
-        }.sorted { $0.number < $1.number }
+        return usedMemberNumbers.sorted().map { MemberProcess($0, of: self) }.filter { disk.fileExists($0.commandFile) }
+    }
+
+    /// The numbers in the member directories' names, such as 2 for `n2`.
+    private var usedMemberNumbers: [Int] {
+        let names = (try? FileSystem().list(directory)) ?? []
+        return names.filter { $0.hasPrefix("n") }.compactMap { Int($0.dropFirst()) }
     }
 
     subscript(name: String) -> MemberProcess? { members.first { $0.name == name } }
@@ -158,11 +178,10 @@ struct LocalCluster: Sendable {
     /// The names of the members that have a process.
     var runningMemberNames: Set<String> { Set(members.filter { $0.processID != nil }.map(\.name)) }
 
-    /// The number of the next member to add. Numbers of removed members are not used again, because their logs remain.
-    var nextMemberNumber: Int {
-        let subdirectories = (try? FileSystem().list(directory)) ?? []
-        return 1 + (subdirectories.compactMap { $0.hasPrefix("n") ? Int($0.dropFirst()) : nil }.max() ?? 0)
-    }
+    /// The number for the next member to be added. We don't reuse a removed member's number, because its log is still
+    /// there.
+    var nextMemberNumber: Int { (usedMemberNumbers.max() ?? 0) + 1 }
+
 
     /// How to connect to the members.
     var clientSettings: ClientSettings {
@@ -173,17 +192,20 @@ struct LocalCluster: Sendable {
         return settings
     }
 
-    /// Our `etcdctlCommandLine` is in the same directory as this program, so it can be started in the same way: by name, or with
-    /// the path that the user has typed.
-    private static var client: String {
-        let path = joinPath(parentPath(of: ThisProcess.commandLine[0]), "etcdctl")
-        return ThisProcess.commandLine[0].contains("/") && FileSystem().fileExists(path) ? path : "etcdctl"
+    /// How the user can run `etcdctl` from their shell. It's installed next to the playground, so it can be started the
+    /// same way: through the directory they typed, or by name alone.
+    private static var etcdctlPath: String {
+        let playgroundPath = ThisProcess.commandLine[0]
+        let path = joinPath(parentPath(of: playgroundPath), "etcdctl")
+        guard playgroundPath.contains("/"), FileSystem().fileExists(path) else { return "etcdctl" }
+        return path
     }
 
     /// The command line that runs an `etcdctlCommandLine` command on this cluster.
     func etcdctlCommandLine(_ command: String) -> String {
         let endpoints = members.map { hasTLS ? $0.clientURL : "127.0.0.1:\($0.clientPort)" }.joined(separator: ",")
-        let words = [Self.client, "--endpoints=\(endpoints)"] + (hasTLS ? ["--cacert=\(certificate)"] : [])
+        var words = [Self.etcdctlPath, "--endpoints=\(endpoints)"]
+        if hasTLS { words.append("--cacert=\(certificate)") }
         return "\(commandLine(words)) \(command)"
     }
 }

@@ -9,6 +9,13 @@ import Disk
 import Files
 
 struct MemberProcess: Sendable {
+    /// The values of --initial-cluster-state: whether a member bootstraps a new cluster or joins an existing one.
+    enum InitialClusterState: String { case new, existing }
+
+    /// How long a member gets to shut down gracefully before we kill it.
+    static let shutdownTimeout: Nanoseconds = .seconds(5)
+    private static let killTimeout: Nanoseconds = .seconds(30)
+
     let number: Int
     private let cluster: LocalCluster
 
@@ -19,7 +26,7 @@ struct MemberProcess: Sendable {
 
     var name: String { "n\(number)" }
     var clientPort: Int { cluster.basePort + number }
-    var peerPort: Int { cluster.basePort + 50 + number }
+    var peerPort: Int { cluster.basePort + Ports.peerOffset + number }
     private var scheme: String { cluster.hasTLS ? "https" : "http" }
     var clientURL: String { "\(scheme)://127.0.0.1:\(clientPort)" }
     var peerURL: String { "\(scheme)://127.0.0.1:\(peerPort)" }
@@ -31,19 +38,20 @@ struct MemberProcess: Sendable {
 
     // MARK: Files
 
-    /// Writes the command line. `members` are all members of the cluster, including this one. `state` is `new` for a
-    /// new cluster or `existing` to join one.
-    func create(among members: [MemberProcess], state: String) throws(PlaygroundError) {
+    /// Creates the member's directory and saves its command line. `members` is the whole cluster, including this
+    /// member.
+    func create(among members: [MemberProcess], state: InitialClusterState) throws(PlaygroundError) {
         let disk = FileSystem()
         try disk.wrapDiskErrors { () throws(DiskError) in try disk.createDirectories(directory) }
-        let others = members.map { "\($0.name)=\($0.peerURL)" }.joined(separator: ",")
-        let own = [
+        let initialCluster = members.map { "\($0.name)=\($0.peerURL)" }.joined(separator: ",")
+        let memberCommand = [
             siblingExecutable("etcd"), "--name", name, "--data-dir", dataDirectory,
             "--listen-client-urls", clientURL, "--advertise-client-urls", clientURL,
             "--listen-peer-urls", peerURL, "--initial-advertise-peer-urls", peerURL,
-            "--initial-cluster", others, "--initial-cluster-state", state,
+            "--initial-cluster", initialCluster, "--initial-cluster-state", state.rawValue,
         ]
-        try disk.write(own + (disk.lines(of: joinPath(cluster.directory, "flags")) ?? []), to: commandFile)
+        let sharedFlags = disk.lines(of: joinPath(cluster.directory, "flags")) ?? []
+        try disk.write(memberCommand + sharedFlags, to: commandFile)
     }
 
     /// The command line that starts this member, beginning with the path of the server.
@@ -63,10 +71,10 @@ struct MemberProcess: Sendable {
 
     /// Does not wait until the member serves. With `endsWithCaller`, it is killed when this program ends.
     func start(endsWithCaller: Bool, adding flags: [String] = []) throws(PlaygroundError) {
-        for (port, use) in [(clientPort, "clients"), (peerPort, "other members")] where !Ports.isFree(port) {
+        for (port, audience) in [(clientPort, "clients"), (peerPort, "other members")] where !Ports.isFree(port) {
             throw PlaygroundError(
                 """
-                \(name) cannot start: another process is using port \(port), where it listens for \(use).
+                \(name) cannot start: another process is using port \(port), where it listens for \(audience).
                 `ss -ltnp sport = :\(port)` shows which one. Stop that process, or use another --tag.
                 """)
         }
@@ -76,21 +84,24 @@ struct MemberProcess: Sendable {
         }
     }
 
-    /// Ends the process as a crash would (kill -9), and waits until it has ended.
-    func kill() { end(.kill, within: 30_000_000_000, endsWithInterrupt: false) }
+    /// Crashes the server with SIGKILL and waits for it to exit.
+    func kill() { signalAndWait(.kill, timeout: Self.killTimeout, isInterruptible: false) }
 
-    /// Asks the process to end. If it does not do so in time, or after Ctrl-C, it is killed.
-    func stop() { if !end(.terminate, within: 5_000_000_000) { kill() } }
+    /// Shuts the server down gracefully. Kills it if that times out or the user presses Ctrl-C.
+    func stop() {
+        let hasExited = signalAndWait(.terminate, timeout: Self.shutdownTimeout, isInterruptible: true)
+        if !hasExited { kill() }
+    }
 
-    /// Asks the process to end, and does not wait.
-    func terminate() { processID.map { ChildProcess.send(.terminate, to: $0) } }
+    /// Starts a graceful shutdown with SIGTERM, without waiting for it.
+    func terminate() {
+        if let processID { ChildProcess.send(.terminate, to: processID) }
+    }
 
     @discardableResult
-    private func end(
-        _ signal: ChildProcess.Signal, within nanoseconds: UInt64, endsWithInterrupt: Bool = true
-    ) -> Bool {
+    private func signalAndWait(_ signal: ChildProcess.Signal, timeout: Nanoseconds, isInterruptible: Bool) -> Bool {
         guard let processID else { return true }
         ChildProcess.send(signal, to: processID)
-        return wait(upTo: nanoseconds, endsWithInterrupt: endsWithInterrupt) { ChildProcess.hasEnded(processID) }
+        return wait(upTo: timeout, isInterruptible: isInterruptible) { ChildProcess.hasEnded(processID) }
     }
 }

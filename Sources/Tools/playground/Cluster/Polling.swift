@@ -10,37 +10,56 @@ import EtcdCaller
 import EventLoop
 import Files
 
+/// A duration, in the unit that timers and the monotonic clock use.
+typealias Nanoseconds = UInt64
+
+extension Nanoseconds {
+    static func milliseconds(_ count: UInt64) -> Nanoseconds { count * 1_000_000 }
+    static func seconds(_ count: UInt64) -> Nanoseconds { count * 1_000_000_000 }
+}
+
 /// Checks a condition every 10 milliseconds, or at another interval. Returns false if it does not become true in time,
 /// or after Ctrl-C.
 func wait<Failure: Error>(
-    upTo nanoseconds: UInt64, every interval: UInt64 = 10_000_000, endsWithInterrupt: Bool = true,
+    upTo timeout: Nanoseconds, every interval: Nanoseconds = .milliseconds(10), isInterruptible: Bool = true,
     until condition: () throws(Failure) -> Bool
 ) throws(Failure) -> Bool {
-    let end = SystemClock.monotonicNanoseconds + nanoseconds
-    let alarm = BinarySemaphore()
+    let deadline = SystemClock.monotonicNanoseconds + timeout
+    // Nothing signals this semaphore, so waiting on it just sleeps.
+    let semaphore = BinarySemaphore()
     while true {
         if try condition() { return true }
-        if SystemClock.monotonicNanoseconds > end || (endsWithInterrupt && Keyboard.isInterrupted) { return false }
-        _ = alarm.wait(upTo: interval)
+        if SystemClock.monotonicNanoseconds > deadline { return false }
+        if isInterruptible, Keyboard.isInterrupted { return false }
+        _ = semaphore.wait(upTo: interval)
     }
+}
+
+func sleepUnlessInterrupted(for duration: Nanoseconds) {
+    _ = wait(upTo: duration) { false }
 }
 
 /// Says once, after a second, why a command waits.
 struct WaitNotice {
-    private var end = SystemClock.monotonicNanoseconds + 1_000_000_000
+    private static let delay: Nanoseconds = .seconds(1)
+    private let dueTime = SystemClock.monotonicNanoseconds + Self.delay
+    private var wasPrinted = false
 
-    mutating func check(_ session: Session) {
-        guard SystemClock.monotonicNanoseconds > end else { return }
-        end = .max
-        session.printLine(
-            "Still waiting: \(session.reasonForWaiting)" + (session.pageCommand == nil ? " Ctrl-C gives up." : ""))
+    mutating func printIfDue(in session: Session) {
+        guard !wasPrinted, SystemClock.monotonicNanoseconds > dueTime else { return }
+        wasPrinted = true
+        let cancelHint = session.pageCommand == nil ? " Ctrl-C gives up." : ""
+        session.printLine("Still waiting: \(session.reasonForWaiting)" + cancelHint)
     }
 }
 
 extension Session {
+    private static let interruptCheckInterval: Nanoseconds = .milliseconds(20)
+
     /// Starts an operation, which calls a function with its result, and waits for this result.
     func waitForResult<Value>(of operation: (@escaping (Value) -> Void) -> Void) throws(PlaygroundError) -> Value {
         let loop = client.loop
+
         // The loop did not run since the last call. Let it notice first which connections were closed meanwhile.
         loop.runTurn()
         var value: Value?
@@ -48,15 +67,17 @@ extension Session {
             value = $0
             loop.stop()
         }
-        let pulse = Timer(on: loop) { loop.stop() }
-        pulse.start(after: 20_000_000, repeating: 20_000_000)
-        defer { pulse.stop() }
+
+        // The timer makes `run` return regularly, so that we can check for Ctrl-C.
+        let timer = Timer(on: loop) { loop.stop() }
+        timer.start(after: Self.interruptCheckInterval, repeating: Self.interruptCheckInterval)
+        defer { timer.stop() }
         var waitNotice = WaitNotice()
         while true {
             loop.run()
             if let value { return value }
             if Keyboard.isInterrupted { throw PlaygroundError("no response yet. A write may still be applied later") }
-            waitNotice.check(self)
+            waitNotice.printIfDue(in: self)
         }
     }
 

@@ -17,17 +17,32 @@
 import EventLoop
 
 enum Ports {
-    private static let first = 10_000
-    private static let ranges = 220
+    /// The distance from a member's client port to its peer port.
+    static let peerOffset = 50
+    /// The Kubernetes API server's offset from the base port. It's unused otherwise, because there's no member 0.
+    static let apiServerOffset = peerOffset
+    /// The highest member number that a range has ports for.
+    static let maxMemberNumber = peerOffset - 1
+
+    private static let lowestPort = 10_000
+    private static let portsPerRange = 100
+    private static let rangeCount = 220
+    private static let hashMultiplier = 31
 
     /// The first port of a range for a cluster in this directory.
     static func choose(for directory: String, members: Int) throws(PlaygroundError) -> Int {
-        let owned = Set(LocalCluster.all.map(\.basePort))
-        let hash = directory.utf8.reduce(0) { ($0 * 31 + Int($1)) % ranges }
-        for offset in 0..<ranges {
-            let port = first + 100 * ((hash + offset) % ranges)
-            let isFree = (1...members).allSatisfy { Self.isFree(port + $0) && Self.isFree(port + 50 + $0) }
-            if isFree, !owned.contains(port) { return port }
+        // A stopped cluster isn't listening on its ports, but will need them again.
+        let reservedBasePorts = Set(LocalCluster.all.map(\.basePort))
+
+        // Swift's own hashing is seeded differently in each process, so we use a simple polynomial hash.
+        let preferredRange = directory.utf8.reduce(0) { hash, byte in (hash * hashMultiplier + Int(byte)) % rangeCount }
+
+        for attempt in 0..<rangeCount {
+            let basePort = lowestPort + portsPerRange * ((preferredRange + attempt) % rangeCount)
+            let arePortsFree = (1...members).allSatisfy { number in
+                isFree(basePort + number) && isFree(basePort + peerOffset + number)
+            }
+            if arePortsFree, !reservedBasePorts.contains(basePort) { return basePort }
         }
         throw PlaygroundError(
             "no port range is free; `playground clean --tag NAME` removes a cluster that you do not need")

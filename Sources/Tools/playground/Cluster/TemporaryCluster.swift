@@ -11,24 +11,26 @@ import Disk
 import Files
 
 struct TemporaryCluster {
+    private static let markerFileName = "temporary"
+
     let cluster: LocalCluster
-    /// The locked file.
-    private let owner: OpenFile
+    /// The marker file, which we keep open to hold the lock.
+    private let lockedMarker: OpenFile
 
     /// Removes the clusters of prompts that were killed. Call this in `LocalCluster.exclusively`.
     static func removeAbandoned() throws(PlaygroundError) {
         let disk = FileSystem()
-        for old in LocalCluster.all {
-            let mark = joinPath(old.directory, "temporary")
-            guard disk.fileExists(mark), let file = try? disk.open(mark, .writing) else { continue }
-            if (try? file.tryLock(.exclusive)) == true { try old.remove() }
+        for cluster in LocalCluster.all {
+            let markerPath = joinPath(cluster.directory, Self.markerFileName)
+            guard disk.fileExists(markerPath), let file = try? disk.open(markerPath, .writing) else { continue }
+            if (try? file.tryLock(.exclusive)) == true { try cluster.remove() }
         }
     }
 
     /// Call this in `LocalCluster.exclusively`.
     init(_ options: LocalCluster.Options) throws(PlaygroundError) {
         try Self.removeAbandoned()
-        let disk = FileSystem()
+
         var name = "demo"
         var number = 1
         while LocalCluster(named: name) != nil {
@@ -36,9 +38,11 @@ struct TemporaryCluster {
             name = "demo-\(number)"
         }
         cluster = try LocalCluster.create(name, options)
-        let mark = joinPath(cluster.directory, "temporary")
-        owner = try disk.wrapDiskErrors { () throws(DiskError) in
-            let file = try disk.open(mark, .creatingIfMissing)
+
+        let disk = FileSystem()
+        let markerPath = joinPath(cluster.directory, Self.markerFileName)
+        lockedMarker = try disk.wrapDiskErrors { () throws(DiskError) in
+            let file = try disk.open(markerPath, .creatingIfMissing)
             _ = try file.tryLock(.exclusive)
             return file
         }

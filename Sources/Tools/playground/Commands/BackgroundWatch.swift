@@ -15,15 +15,18 @@ import Prompts
 import Synchronization
 
 final class BackgroundWatch: Sendable {
-    private let shared: Shared
+    private static let stopCheckInterval: Nanoseconds = .milliseconds(50)
+
+    private let shared: SharedState
     private let thread: WorkerThread
 
-    private final class Shared: Sendable {
+    /// The state that both the watch's thread and its owner use.
+    private final class SharedState: Sendable {
         let isStopping = Atomic(false)
     }
 
     init(_ request: WatchCreateRequest, on settings: ClientSettings, print: @escaping @Sendable (String) -> Void) {
-        let shared = Shared()
+        let shared = SharedState()
         self.shared = shared
         thread = WorkerThread(named: "watch") {
             guard let client = try? EtcdCaller(settings) else { return }
@@ -34,10 +37,11 @@ final class BackgroundWatch: Sendable {
                 case .failure(let status): print("watch was canceled (\(status.message))")
                 }
             }
+
             let timer = Timer(on: client.loop) {
                 if shared.isStopping.load(ordering: .acquiring) { client.loop.stop() }
             }
-            timer.start(after: 0, repeating: 50_000_000)
+            timer.start(after: 0, repeating: Self.stopCheckInterval)
             client.loop.run()
             timer.stop()
             watcher.cancel()
@@ -51,40 +55,51 @@ final class BackgroundWatch: Sendable {
 }
 
 extension Session {
+    /// Limits the number of threads and connections that watches can take up.
+    private static let maxWatches = 16
+
     /// `watch color`, `watch /config/*` and `watch stop`. From the shell, it runs until Ctrl-C.
     func watch(_ command: PromptCommand) throws(PlaygroundError) {
         if command.words == ["stop"] {
             stopWatches()
             return printLine("All watches have stopped.")
         }
-        guard background.watches.withLock({ $0.count }) < 16 else {
-            throw PlaygroundError("there are 16 watches already; `watch stop` stops them")
+        guard background.watches.withLock({ $0.count }) < Self.maxWatches else {
+            throw PlaygroundError("there are \(Self.maxWatches) watches already; `watch stop` stops them")
         }
-        let (key, end) = command.keys
-        // With a first revision, the watch misses nothing that happens before it is connected.
-        var first = command.revision
-        if first == .zero {
-            guard let header = client.statuses(of: [try endpoint(for: command)])[0].reply?.header else {
-                throw PlaygroundError("the member does not respond")
-            }
-            first = header.revision.next
-        }
-        let keys = command.words.joined(separator: " to ")
-        printLine(
-            "Watching \(keys) from revision \(first). \(isInteractive ? "`watch stop`" : "Ctrl-C") stops the watch.")
-        let request = WatchCreateRequest(key: key, rangeEnd: end, startRevision: first)
+
+        let (key, rangeEnd) = command.keys
+        let revision = try startRevision(for: command)
+        let keyRange = command.words.joined(separator: " to ")
+        let howToStop = isInteractive ? "`watch stop`" : "Ctrl-C"
+        printLine("Watching \(keyRange) from revision \(revision). \(howToStop) stops the watch.")
+
+        let request = WatchCreateRequest(key: key, rangeEnd: rangeEnd, startRevision: revision)
         var settings = cluster.clientSettings
         if let names = command.endpoints { settings.endpoints = names.compactMap { cluster[$0]?.clientURL } }
-        let watch = BackgroundWatch(request, on: settings) { [prompt = pageCommand?.prompt] text in
-            if let prompt { prompt.print(text) } else { Prompt.printAboveInput(text) }
+        let watch = BackgroundWatch(request, on: settings) { [pagePrompt = pageCommand?.prompt] text in
+            if let pagePrompt { pagePrompt.print(text) } else { Prompt.printAboveInput(text) }
         }
         background.watches.withLock { $0.append(watch) }
+
         if isInteractive { return }
-        while !Keyboard.isInterrupted { _ = wait(upTo: 1_000_000_000) { false } }
+        while !Keyboard.isInterrupted { sleepUnlessInterrupted(for: .seconds(1)) }
         stopWatches()
     }
 
+    /// Returns the revision from --rev, or else the one that the next write will get. Starting at an explicit revision
+    /// means that we won't miss writes made while the watch's thread is still connecting.
+    private func startRevision(for command: PromptCommand) throws(PlaygroundError) -> Revision {
+        if command.revision != .zero { return command.revision }
+        let member = try endpoint(for: command)
+        guard let header = client.statuses(of: [member])[0].reply?.header else {
+            throw PlaygroundError("the member does not respond")
+        }
+        return header.revision.next
+    }
+
     func stopWatches() {
-        for watch in background.watches.withLock({ exchange(&$0, with: []) }) { watch.stop() }
+        let watches = background.watches.withLock { exchange(&$0, with: []) }
+        for watch in watches { watch.stop() }
     }
 }

@@ -16,28 +16,43 @@ import TraceModel
 
 extension Session {
     func runRequest(_ command: PromptCommand, typedAs line: [String]) throws(PlaygroundError) {
-        // Each command from a shell is a new process, so `last` has to be remembered in a file.
-        let file = joinPath(cluster.directory, "lease")
-        let last = LeaseID(rawValue: FileSystem().lines(of: file)?.first.flatMap { Int64($0, radix: 16) } ?? 0)
-        let call = try wrapParseErrors { () throws(PromptError) in try EtcdctlCall(command, lastLease: last) }
+        let lastLease = readLastLease()
+        let call = try wrapParseErrors { () throws(PromptError) in try EtcdctlCall(command, lastLease: lastLease) }
         var response = ByteSlice()
         try recordRequest(line) { () throws(PlaygroundError) in response = try perform(call, for: command) }
         if let lease = call.grantedLease(in: response) {
-            try FileSystem().write([String(lease.rawValue, radix: 16)], to: file)
+            try FileSystem().write([String(lease.rawValue, radix: 16)], to: lastLeaseFile)
         }
+    }
+
+    /// Holds the ID that `--lease=last` refers to, in hex. It's a file because each shell command is a new process.
+    private var lastLeaseFile: String { joinPath(cluster.directory, "lease") }
+
+    /// Returns the most recently granted lease's ID, or 0 if there's none.
+    private func readLastLease() -> LeaseID {
+        guard let line = FileSystem().lines(of: lastLeaseFile)?.first, let id = Int64(line, radix: 16) else {
+            return LeaseID(rawValue: 0)
+        }
+        return LeaseID(rawValue: id)
     }
 
     /// Sends a call, and prints and returns its response.
     @discardableResult
     func perform(_ call: EtcdctlCall, for command: PromptCommand) throws(PlaygroundError) -> ByteSlice {
-        let response = try send(call.request, as: call.path) { () throws(PlaygroundError) in try endpoint(for: command)
+        let response = try send(call.request, as: call.path) { () throws(PlaygroundError) in
+            try endpoint(for: command)
         }
         do {
-            printLine(
-                table(of: try call.formatResponse(response), titles: command.tableHeader),
-                isTable: !command.tableHeader.isEmpty)
-        } catch { throw PlaygroundError("\(error)") }
+            printResult(try call.formatResponse(response), of: command)
+        } catch {
+            throw PlaygroundError("\(error)")
+        }
         return response
+    }
+
+    /// Prints a command's result, as a table if the command asked for one.
+    private func printResult(_ text: String, of command: PromptCommand) {
+        printLine(table(of: text, titles: command.tableHeader), isTable: !command.tableHeader.isEmpty)
     }
 
     func endpoint(for command: PromptCommand) throws(PlaygroundError) -> MemberProcess {
@@ -48,10 +63,16 @@ extension Session {
         }
         let running = cluster.members.filter { $0.processID != nil }
         guard let first = running.first else { throw PlaygroundError("no member is running; `start` starts them") }
-        // There's no point in waiting for a leader if too few members are left to elect one, or if the read doesn't need one.
-        if 2 * running.count <= cluster.members.count || command.flags["--consistency"] == "s" {
+
+        // There's no point in waiting for a leader if too few members are left to elect one. Nor does a serializable
+        // read need one, since it's served from a member's local data. In both cases we settle for the best member
+        // available.
+        let isMajorityRunning = 2 * running.count > cluster.members.count
+        let isSerializableRead = command.flags["--consistency"] == "s"
+        if !isMajorityRunning || isSerializableRead {
             let replying = client.statuses(of: running).filter { $0.reply != nil }
-            return (replying.first(where: \.isLeader) ?? replying.first)?.member ?? first
+            if let leader = replying.first(where: \.isLeader) { return leader.member }
+            return replying.first?.member ?? first
         }
         return try leader().member
     }
@@ -59,10 +80,12 @@ extension Session {
     /// `endpoint status` and `endpoint health`.
     func queryEndpoints(_ command: PromptCommand) throws(PlaygroundError) {
         var report = EndpointReport(command)
-        for member in cluster.members where command.endpoints?.contains(member.name) != false {
+        for member in cluster.members {
+            if let names = command.endpoints, !names.contains(member.name) { continue }
             let call = report.call
             let start = SystemClock.wallNanoseconds
-            let (text, isError): (String, Bool)
+            let text: String
+            let isError: Bool
             do {
                 text = try call.formatResponse(send(call.request, as: call.path, attempts: 1) { member })
                 isError = false
@@ -72,14 +95,17 @@ extension Session {
             }
             report.add(text, isError: isError, from: member.name, after: SystemClock.wallNanoseconds - start)
         }
-        printLine(
-            table(of: report.rows.joined(separator: "\n"), titles: command.tableHeader),
-            isTable: !command.tableHeader.isEmpty)
+        printResult(report.rows.joined(separator: "\n"), of: command)
         if !report.errors.isEmpty { throw PlaygroundError(report.errors.joined(separator: "\n")) }
     }
 
-    /// For Tab. We look in the traces, because asking a member would put a read on the timeline that the user never typed.
-    func keysForCompletion() -> [String] { (pageCommand?.outline ?? (try? readTraces())?.1)?.storedKeys ?? [] }
+    /// Returns the stored keys for tab completion. We look in the traces, because asking a member would put a read on
+    /// the timeline that the user never typed.
+    func keysForCompletion() -> [String] {
+        if let outline = pageCommand?.outline { return outline.storedKeys }
+        guard let traces = try? readTraces() else { return [] }
+        return traces.overview.storedKeys
+    }
 
     func loadExampleData(_ words: [String]) throws(PlaygroundError) {
         let (entries, summary) = ExampleData.named(words[0])

@@ -14,14 +14,14 @@ import Files
 
 extension Session {
     func etcdctl(_ words: [String]) throws(PlaygroundError) {
-        var variables = ["ETCDCTL_ENDPOINTS": cluster.members.map(\.clientURL).joined(separator: ",")]
-        if cluster.hasTLS { variables["ETCDCTL_CACERT"] = cluster.certificate }
+        var environment = ["ETCDCTL_ENDPOINTS": cluster.members.map(\.clientURL).joined(separator: ",")]
+        if cluster.hasTLS { environment["ETCDCTL_CACERT"] = cluster.certificate }
         let words = replacingValues(in: words) { flag, value in
             guard flag == "--endpoints" else { return value }
             let names = value.split(separator: ",").map(String.init)
             return names.map { cluster[$0]?.clientURL ?? $0 }.joined(separator: ",")
         }
-        try runProgram([siblingExecutable("etcdctl")] + words, adding: variables)
+        try runProgram([siblingExecutable("etcdctl")] + words, adding: environment)
     }
 
     func etcdutl(_ words: [String]) throws(PlaygroundError) {
@@ -33,25 +33,38 @@ extension Session {
         try runProgram([siblingExecutable("etcdutl")] + words)
     }
 
-    /// `replace` receives each argument with the word before it, and each `--flag=value` in two parts.
-    private func replacingValues(in words: [String], by replace: (String, String) -> String) -> [String] {
-        zip([""] + words, words).map { before, word in
+    /// Maps each argument through `replace`, which also gets the flag that the value may belong to. That's the first
+    /// half of a `--flag=value` argument, and otherwise the previous word.
+    private func replacingValues(in words: [String], by replace: (_ flag: String, _ value: String) -> String)
+        -> [String]
+    {
+        var result: [String] = []
+        var previousWord = ""
+        for word in words {
             let parts = word.split(separator: "=", maxSplits: 1).map(String.init)
-            return word.hasPrefix("--") && parts.count == 2
-                ? "\(parts[0])=\(replace(parts[0], parts[1]))" : replace(before, word)
+            if word.hasPrefix("--"), parts.count == 2 {
+                let flag = parts[0]
+                let value = replace(flag, parts[1])
+                result.append("\(flag)=\(value)")
+            } else {
+                result.append(replace(previousWord, word))
+            }
+            previousWord = word
         }
+        return result
     }
 }
 
 /// The path of a program that is in the same directory as this one.
 func siblingExecutable(_ name: String) -> String { joinPath(parentPath(of: ThisProcess.executable), name) }
 
-/// Runs a program that writes to this terminal. Its input is empty.
-func runProgram(_ command: [String], adding variables: [String: String] = [:]) throws(PlaygroundError) {
-    let code = try FileSystem().wrapDiskErrors { () throws(DiskError) in
-        ChildProcess.wait(for: try ChildProcess.start(command, adding: variables))
+/// Runs a program to completion, with empty input and its output going to our terminal. Throws if it fails.
+func runProgram(_ command: [String], adding environment: [String: String] = [:]) throws(PlaygroundError) {
+    let exitCode = try FileSystem().wrapDiskErrors { () throws(DiskError) in
+        ChildProcess.wait(for: try ChildProcess.start(command, adding: environment))
     }
-    guard code == 0 else {
-        throw PlaygroundError("\(command[0].split(separator: "/").last ?? "") exited with code \(code)")
+    guard exitCode == 0 else {
+        let programName = command[0].split(separator: "/").last ?? ""
+        throw PlaygroundError("\(programName) exited with code \(exitCode)")
     }
 }

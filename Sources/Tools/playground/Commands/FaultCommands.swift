@@ -9,92 +9,134 @@
 //
 // READ NEXT  LoadGenerator.swift
 
-import Bytes
-import EtcdCaller
-import EventLoop
 import Files
-import HTTP
-import JSON
-import TLS
 
 extension Session {
+    // MARK: Network links
+
+    private enum LinkChange { case cut, reconnect, keep }
+
+    /// Decides what should happen to the link between two members, given their names.
+    private typealias LinkRule = (_ member: String, _ peer: String) -> LinkChange
+
     func cut(_ words: [String]) throws(PlaygroundError) {
         // Otherwise the command would cut the link at one end, and then fail at the other.
         for name in words { _ = try runningMember(name) }
-        try changeLinks(at: words) { Set([$0, $1]) == Set(words) ? true : nil }
+        try changeLink(between: words, .cut)
     }
 
     func isolate(_ words: [String]) throws(PlaygroundError) {
-        let name = try runningMember(words[0]).name
-        try changeLinks(at: [name] + cluster.members.map(\.name).filter { $0 != name }) {
-            $0 == name || $1 == name ? true : nil
+        let isolated = try runningMember(words[0]).name
+        let peers = cluster.members.map(\.name).filter { $0 != isolated }
+        try changeLinks(at: [isolated] + peers) { member, peer in
+            member == isolated || peer == isolated ? .cut : .keep
         }
     }
 
     /// Links within a group work afterwards, even if they were cut before.
     func partition(_ words: [String]) throws(PlaygroundError) {
         let groups = words.split(separator: "|")
-        let isApart = { (one: String, other: String) in !groups.contains { $0.contains(one) && $0.contains(other) } }
+        let names = Array(groups.joined())
+        func shareGroup(_ member: String, _ peer: String) -> Bool {
+            groups.contains { $0.contains(member) && $0.contains(peer) }
+        }
+
         // We reconnect first, or the old and new cuts together could cause an outage that nobody asked for.
-        try changeLinks(at: Array(groups.joined())) { isApart($0, $1) ? nil : false }
-        try changeLinks(at: Array(groups.joined()), isApart)
+        try changeLinks(at: names) { member, peer in shareGroup(member, peer) ? .reconnect : .keep }
+        try changeLinks(at: names) { member, peer in shareGroup(member, peer) ? .reconnect : .cut }
     }
 
-    /// `isCut` says what the link between two members should become, or nil to leave it as it is.
-    private func changeLinks(at names: [String], _ isCut: @escaping (String, String) -> Bool?) throws(PlaygroundError) {
+    private func changeLink(between names: [String], _ change: LinkChange) throws(PlaygroundError) {
+        try changeLinks(at: names) { member, peer in Set([member, peer]) == Set(names) ? change : .keep }
+    }
+
+    /// Applies `rule` at each of the named members that's running.
+    private func changeLinks(at names: [String], _ rule: LinkRule) throws(PlaygroundError) {
         try changeFaults(of: names.compactMap { cluster[$0] }) { member throws(PlaygroundError) in
-            try changeLinks(of: member, isCut)
+            try changeLinks(of: member, rule)
         }
     }
 
-    /// Changes only this member's end of each link.
-    private func changeLinks(of member: MemberProcess, _ isCut: @escaping (String, String) -> Bool?)
+    /// Applies `rule` to this member's end of each of its links.
+    private func changeLinks(of member: MemberProcess, _ rule: LinkRule) throws(PlaygroundError) {
+        // Work out which peers should end up blocked. We skip any that have never started, and so have no log file,
+        // because the other members don't know their names yet.
+        let knownNames = cluster.members.filter { FileSystem().fileExists($0.logFile) }.map(\.name)
+        let cuts = try activeFaults([.cut], of: member)
+        let peersToBlock = knownNames.filter { peer in
+            guard peer != member.name else { return false }
+            switch rule(member.name, peer) {
+            case .cut: return true
+            case .reconnect: return false
+            case .keep: return cuts.contains { $0.peers.contains(peer) }
+            }
+        }
+
+        // One fault can cover several links and can only end as a whole, so it has to go if any of them is reconnected.
+        var obsoleteCuts: [ActiveFault] = []
+        var coveredPeers: [String] = []
+        for cut in cuts {
+            if cut.peers.contains(where: { rule(member.name, $0) == .reconnect }) {
+                obsoleteCuts.append(cut)
+            } else {
+                coveredPeers += cut.peers
+            }
+        }
+
+        // Inject the new fault before ending the old ones, so that no message slips through a link that stays cut.
+        let uncoveredPeers = peersToBlock.filter { !coveredPeers.contains($0) }
+        if !uncoveredPeers.isEmpty { try injectCut(from: uncoveredPeers, at: member) }
+        try endFaults(obsoleteCuts, at: member)
+    }
+
+    // MARK: Delays, disks and pauses
+
+    private static let diskFaults: [ActiveFault.Kind] = [.slowDisk, .hangDisk]
+
+    /// Runs `delay MEMBER MILLISECONDS`, where 0 ends the delay.
+    func delay(_ words: [String]) throws(PlaygroundError) {
+        let milliseconds = words[1]
+        try replaceFaults([.delay], with: milliseconds == "0" ? nil : .delay, arguments: words)
+    }
+
+    func slowDisk(_ words: [String]) throws(PlaygroundError) {
+        try replaceFaults(Self.diskFaults, with: .slowDisk, arguments: words)
+    }
+
+    func hangDisk(_ words: [String]) throws(PlaygroundError) {
+        try replaceFaults(Self.diskFaults, with: .hangDisk, arguments: words)
+    }
+
+    func pause(_ words: [String]) throws(PlaygroundError) {
+        try replaceFaults([], with: .pause, arguments: words)
+    }
+
+    func resume(_ words: [String]) throws(PlaygroundError) {
+        try replaceFaults([.pause], with: nil, arguments: words)
+    }
+
+    /// Replaces a member's faults of the given kinds with a new one, or just ends them if `newKind` is nil. The server
+    /// would otherwise add a second delay to the first. `arguments` are the member's name and, optionally,
+    /// milliseconds.
+    private func replaceFaults(_ oldKinds: [ActiveFault.Kind], with newKind: ActiveFault.Kind?, arguments: [String])
         throws(PlaygroundError)
     {
-        // A member that has never started has no name that the others would know.
-        let all = cluster.members.filter { FileSystem().fileExists($0.logFile) }.map(\.name)
-        let peers = { (fault: JSONValue) in fault["peers"]?.elements?.compactMap(\.string) ?? [] }
-        let cuts = try activeFaults(["cut"], of: member)
-        let wanted = all.filter { $0 != member.name && isCut(member.name, $0) ?? cuts.flatMap(peers).contains($0) }
-
-        // One fault can cover several links, and can only end as a whole. We begin its replacement first, so no message
-        // slips through a link that stays cut.
-        let isKept = { (fault: JSONValue) in !peers(fault).contains { isCut(member.name, $0) == false } }
-        let missing = wanted.filter { !cuts.filter(isKept).flatMap(peers).contains($0) }
-        if !missing.isEmpty { try request("POST", #"{"fault":"cut","peers":\#(missing)}"#, of: member) }
-        try end(cuts.filter { !isKept($0) }, at: member)
-    }
-
-    func delay(_ words: [String]) throws(PlaygroundError) {
-        try replace(["delay"], with: words[1] == "0" ? nil : "delay", words)
-    }
-    func slowDisk(_ words: [String]) throws(PlaygroundError) { try replace(Self.diskFaults, with: "slow-disk", words) }
-    func hangDisk(_ words: [String]) throws(PlaygroundError) { try replace(Self.diskFaults, with: "hang-disk", words) }
-    func pause(_ words: [String]) throws(PlaygroundError) { try replace([], with: "pause", words) }
-    func resume(_ words: [String]) throws(PlaygroundError) { try replace(["pause"], with: nil, words) }
-    private static let diskFaults = ["slow-disk", "hang-disk"]
-
-    /// The server adds faults up, but a second `delay` should replace the first. `words` are the member and any milliseconds.
-    private func replace(_ kinds: [String], with new: String?, _ words: [String]) throws(PlaygroundError) {
-        let member = try runningMember(words[0])
-        let old = try activeFaults(kinds, of: member)
-        guard let new else { return try end(old, at: member) }
+        let member = try runningMember(arguments[0])
+        let oldFaults = try activeFaults(oldKinds, of: member)
+        guard let newKind else { return try endFaults(oldFaults, at: member) }
 
         // If we ended the old fault first, the member would recover for a moment, and the timeline would say so.
-        let amount = words.dropFirst().map { #","milliseconds":\#($0)"# }.joined()
-        let body = #"{"fault":"\#(new)"\#(amount)}"#
-        try request(old.isEmpty ? "POST" : "PUT", body, path: old.first.map(path) ?? "", of: member)
-        try end(Array(old.dropFirst()), at: member)
+        try injectFault(newKind, milliseconds: arguments.dropFirst().first, replacing: oldFaults.first, at: member)
+        try endFaults(Array(oldFaults.dropFirst()), at: member)
     }
+
 
     /// Ends every fault, one member's faults, or the cut between two members. A member that is down stays down.
     func heal(_ words: [String]) throws(PlaygroundError) {
         switch words.count {
-        case 0:
-            try changeFaults(of: cluster.members) { member throws(PlaygroundError) in try request("DELETE", of: member)
-            }
+        case 0: try changeFaults(of: cluster.members, endAllFaults)
         case 1: try heal(member: words[0])
-        default: try changeLinks(at: words) { Set([$0, $1]) == Set(words) ? false : nil }
+        default: try changeLink(between: words, .reconnect)
         }
     }
 
@@ -102,9 +144,9 @@ extension Session {
     private func heal(member name: String) throws(PlaygroundError) {
         try changeFaults(of: cluster.members) { member throws(PlaygroundError) in
             if member.name == name {
-                try request("DELETE", of: member)
+                try endAllFaults(at: member)
             } else {
-                try changeLinks(of: member) { _, peer in peer == name ? false : nil }
+                try changeLinks(of: member) { _, peer in peer == name ? .reconnect : .keep }
             }
         }
     }
@@ -113,56 +155,10 @@ extension Session {
     private func changeFaults(of members: [MemberProcess], _ change: (MemberProcess) throws(PlaygroundError) -> Void)
         throws(PlaygroundError)
     {
-        var silent: [MemberProcess] = []
+        var failedMembers: [MemberProcess] = []
         for member in members where member.processID != nil {
-            do { try change(member) } catch { silent.append(member) }
+            do { try change(member) } catch { failedMembers.append(member) }
         }
-        for member in silent { try change(member) }
+        for member in failedMembers { try change(member) }
     }
-
-    /// The faults that are active, in words.
-    func faults() -> [(member: MemberProcess, effect: String)] {
-        cluster.members.flatMap { member in
-            let faults = (try? request("GET", of: member))?["faults"]?.elements ?? []
-            return faults.map { (member, $0["effect"]?.string ?? "") }
-        }
-    }
-
-    private func activeFaults(_ kinds: [String], of member: MemberProcess) throws(PlaygroundError) -> [JSONValue] {
-        (try request("GET", of: member)["faults"]?.elements ?? []).filter { kinds.contains($0["fault"]?.string ?? "") }
-    }
-
-    private func end(_ faults: [JSONValue], at member: MemberProcess) throws(PlaygroundError) {
-        for fault in faults { try request("DELETE", path: path(of: fault), of: member) }
-    }
-
-    private func path(of fault: JSONValue) -> String { "/\(fault["id"]?.integer(Int.self) ?? 0)" }
-
-    @discardableResult
-    private func request(_ method: String, _ body: String? = nil, path: String = "", of member: MemberProcess)
-        throws(PlaygroundError)
-        -> JSONValue
-    {
-        guard let endpoint = Endpoint("127.0.0.1:\(member.clientPort)") else { throw PlaygroundError("invalid port") }
-        var tls: TLSContext?
-        if cluster.hasTLS { tls = try? TLSContext(.client, files: cluster.clientSettings.tls) }
-        let page = HTTPClient(to: endpoint, tls: tls, on: client.loop)
-        defer { page.close() }
-        let reply: HTTPReply = try waitForResult { done in
-            let body = body.map { ByteSlice(utf8: $0) }
-            page.fetch(method, "/debug/faults" + path, body: body, timeout: 1_000_000_000, done: done)
-        }
-        guard case .reply(let status, _, let text) = reply else {
-            throw PlaygroundError("\(member.name) does not respond")
-        }
-        guard status == 200, let json = try? JSONValue(parsing: text.view) else {
-            throw PlaygroundError("\(member.name): \(text.lossyText.withoutTrailingNewline)")
-        }
-        return json
-    }
-}
-
-extension String {
-    /// Without a line break at the end.
-    var withoutTrailingNewline: String { hasSuffix("\n") ? String(dropLast()) : self }
 }

@@ -25,17 +25,20 @@ import Prompts
 import Synchronization
 
 final class LoadGenerator: Sendable {
-    private static let interval: UInt64 = 10_000_000
-    private let shared: Shared
+    private static let requestInterval: Nanoseconds = .milliseconds(10)
+    private static let requestTimeout: Nanoseconds = .seconds(2)
+
+    private let shared: SharedState
     private let thread: WorkerThread
 
-    private final class Shared: Sendable {
+    /// The state that both the generator's thread and its owner use.
+    private final class SharedState: Sendable {
         let report = Mutex(LoadReport())
         let isStopping = Atomic(false)
     }
 
     init(on settings: ClientSettings) {
-        let shared = Shared()
+        let shared = SharedState()
         self.shared = shared
         thread = WorkerThread(named: "load") { Self.run(settings, shared) }
     }
@@ -49,88 +52,145 @@ final class LoadGenerator: Sendable {
         return report
     }
 
-    private static func run(_ settings: ClientSettings, _ shared: Shared) {
+    /// The body of the generator's thread.
+    private static func run(_ settings: ClientSettings, _ shared: SharedState) {
         var settings = settings
-        settings.requestTimeout = 2_000_000_000
+        settings.requestTimeout = requestTimeout
         guard let client = try? EtcdCaller(settings) else { return }
         defer { client.close() }
-        let all = DeleteRangeRequest(key: "load/", rangeEnd: "load0")
-        _ = try? client.call(all)
-        var confirmed: Set<ByteSlice> = []
-        var number = 0
-        var open = 0
+
+        let workload = Workload(client: client, shared: shared)
+        workload.deleteOldKeys()
         let timer = Timer(on: client.loop) {
-            if shared.isStopping.load(ordering: .acquiring) {
-                if open == 0 { client.loop.stop() }
-                return
+            if !shared.isStopping.load(ordering: .acquiring) {
+                workload.sendWriteAndRead()
+            } else if workload.requestsInFlight == 0 {
+                client.loop.stop()
             }
-            number += 1
-            open += 2
-            let key = ByteSlice(utf8: "load/\(number)")
-            let read = {
-                client.call(RangeRequest(key: key)) { result in
-                    open -= 1
-                    shared.report.withLock { report in
-                        if case .success = result { report.reads += 1 } else { report.errors += 1 }
-                    }
-                }
-            }
-            // The client uses the members in turn. With a fixed order and two or four of them, some would get no
-            // writes.
-            let isReadFirst = Bool.random()
-            if isReadFirst { read() }
-            client.call(PutRequest(key: key, value: "x")) { result in
-                open -= 1
-                shared.report.withLock { report in
-                    guard case .success = result else { return report.errors += 1 }
-                    report.recordWrite(at: EventLoop.preciseNow)
-                    confirmed.insert(key)
-                }
-            }
-            if !isReadFirst { read() }
         }
-        timer.start(after: 0, repeating: interval)
+        timer.start(after: 0, repeating: requestInterval)
         client.loop.run()
         timer.stop()
-        let request = RangeRequest(key: "load/", rangeEnd: "load0", keysOnly: true)
-        guard let reply = try? client.call(request) else { return }
-        let missing = confirmed.subtracting(reply.kvs.map(\.key)).count
-        shared.report.withLock { $0.lostWrites = missing }
+        workload.countLostWrites()
+    }
+
+    /// Sends the requests and records their outcomes. Only the generator's thread uses it.
+    private final class Workload {
+        // The range of keys that start with "load/". In ASCII, "0" comes right after "/".
+        private let rangeStart: ByteSlice = "load/"
+        private let rangeEnd: ByteSlice = "load0"
+
+        private let client: EtcdCaller
+        private let shared: SharedState
+        private var acknowledgedKeys: Set<ByteSlice> = []
+        private var lastKeyNumber = 0
+        private(set) var requestsInFlight = 0
+
+        init(client: EtcdCaller, shared: SharedState) {
+            self.client = client
+            self.shared = shared
+        }
+
+        /// Deletes the keys from an earlier run, which could hide a lost write.
+        func deleteOldKeys() {
+            _ = try? client.call(DeleteRangeRequest(key: rangeStart, rangeEnd: rangeEnd))
+        }
+
+        func sendWriteAndRead() {
+            lastKeyNumber += 1
+            let key = ByteSlice(utf8: "load/\(lastKeyNumber)")
+
+            // The client picks members round-robin. With a fixed order and an even number of members, half of them
+            // would never get a write.
+            if Bool.random() {
+                read(key)
+                write(key)
+            } else {
+                write(key)
+                read(key)
+            }
+        }
+
+        private func read(_ key: ByteSlice) {
+            requestsInFlight += 1
+            client.call(RangeRequest(key: key)) { [self] result in
+                requestsInFlight -= 1
+                switch result {
+                case .success: shared.report.withLock { $0.reads += 1 }
+                case .failure: shared.report.withLock { $0.errors += 1 }
+                }
+            }
+        }
+
+        private func write(_ key: ByteSlice) {
+            requestsInFlight += 1
+            client.call(PutRequest(key: key, value: "x")) { [self] result in
+                requestsInFlight -= 1
+                switch result {
+                case .success:
+                    shared.report.withLock { $0.recordWrite(at: EventLoop.preciseNow) }
+                    acknowledgedKeys.insert(key)
+                case .failure:
+                    shared.report.withLock { $0.errors += 1 }
+                }
+            }
+        }
+
+        /// Reports how many acknowledged keys are missing from the cluster, provided that it can still serve a read.
+        func countLostWrites() {
+            let request = RangeRequest(key: rangeStart, rangeEnd: rangeEnd, keysOnly: true)
+            guard let response = try? client.call(request) else { return }
+            let lostKeys = acknowledgedKeys.subtracting(response.kvs.map(\.key))
+            shared.report.withLock { $0.lostWrites = lostKeys.count }
+        }
     }
 }
 
 extension Session {
+    private static let firstWriteTimeout: Nanoseconds = .seconds(2)
+
     /// `load` and `load stop`, or `load 10` for ten seconds.
     func load(_ words: [String]) throws(PlaygroundError) {
-        if words.first == "stop" {
-            guard let load = background.load.withLock({ $0.take() }) else {
-                throw PlaygroundError("no load is running")
-            }
-            return printLine(load.stop().summary)
-        }
-        let load = try background.load.withLock { [cluster] running throws(PlaygroundError) in
+        if words.first == "stop" { return try stopLoad() }
+
+        let generator = try background.load.withLock { [cluster] running throws(PlaygroundError) in
             guard running == nil else { throw PlaygroundError("a load is already running; stop it with `load stop`") }
-            running = LoadGenerator(on: cluster.clientSettings)
-            return running!
+            let generator = LoadGenerator(on: cluster.clientSettings)
+            running = generator
+            return generator
         }
-        _ = wait(upTo: 2_000_000_000) { load.report.writes > 0 }
+
+        // Let the traffic get going before the next command has a chance to break something.
+        _ = wait(upTo: Self.firstWriteTimeout) { generator.report.writes > 0 }
         if words.isEmpty, isInteractive {
             return printLine("100 writes and 100 reads per second. `load stop` stops them and shows the result.")
         }
-        report(load, upTo: words.first.flatMap { Int($0) } ?? .max)
-        if self.load === load { try self.load(["stop"]) }
+
+        let seconds = words.first.flatMap { Int($0) }
+        printProgress(of: generator, forSeconds: seconds ?? .max)
+        if self.load === generator { try stopLoad() }
     }
 
-    /// Prints a line per second, until the time is over, Ctrl-C is pressed or another prompt stops the load.
-    private func report(_ load: LoadGenerator, upTo seconds: Int) {
-        var before = load.report
+    private func stopLoad() throws(PlaygroundError) {
+        guard let generator = background.load.withLock({ $0.take() }) else {
+            throw PlaygroundError("no load is running")
+        }
+        printLine(generator.stop().summary)
+    }
+
+    /// Prints each second's throughput until the time is up, the user presses Ctrl-C or another prompt stops the load.
+    private func printProgress(of generator: LoadGenerator, forSeconds seconds: Int) {
+        var previous = generator.report
         for second in 1...seconds {
-            if wait(upTo: 1_000_000_000, until: { self.load !== load }) || Keyboard.isInterrupted { return }
-            let now = load.report
-            printLine(
-                "second \(second): \(now.writes - before.writes) writes, \(now.reads - before.reads) reads, "
-                    + "\(now.errors - before.errors) failed")
-            before = now
+            let wasStopped = wait(upTo: .seconds(1)) { self.load !== generator }
+            if wasStopped || Keyboard.isInterrupted { return }
+
+            let current = generator.report
+            let writes = current.writes - previous.writes
+            let reads = current.reads - previous.reads
+            let errors = current.errors - previous.errors
+            printLine("second \(second): \(writes) writes, \(reads) reads, \(errors) failed")
+            previous = current
         }
     }
 }

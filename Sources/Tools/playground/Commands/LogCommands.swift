@@ -13,6 +13,11 @@ import Files
 import JSON
 
 struct FormattedLogLine {
+    /// The fields that aren't printed as name=value pairs.
+    private static let standardFields = ["level", "ts", "caller", "msg"]
+    private static let timeLength = "21:32:37.624".count
+    private static let levelWidth = "error".count
+
     /// The time of day, which orders the lines of several members.
     let time: String
     let text: String
@@ -23,14 +28,21 @@ struct FormattedLogLine {
             text = "\(member.name) \(line)"
             return
         }
-        time = (json["ts"]?.string ?? "").split(separator: "T").last.map { String($0.prefix(12)) } ?? ""
-        let others = fields.filter { !["level", "ts", "caller", "msg"].contains($0.name) }
-        let rest = others.map { "  \($0.name)=\(Self.text(of: $0.value))" }.joined()
-        let level = json["level"]?.string ?? ""
-        text = "\(time) \(member.name) \(level)\(level.utf8.count < 5 ? " " : "") \(json["msg"]?.string ?? "")\(rest)"
+        let timestamp = json["ts"]?.string ?? ""
+        let timeOfDay = timestamp.split(separator: "T").last ?? ""
+        time = String(timeOfDay.prefix(Self.timeLength))
+
+        var level = json["level"]?.string ?? ""
+        if level.utf8.count < Self.levelWidth { level += " " }
+        var message = json["msg"]?.string ?? ""
+        for field in fields where !Self.standardFields.contains(field.name) {
+            message += "  \(field.name)=\(Self.format(field.value))"
+        }
+        text = "\(time) \(member.name) \(level) \(message)"
     }
 
-    private static func text(of value: JSONValue) -> String {
+    /// Returns a string without its quotes, and any other value as JSON.
+    private static func format(_ value: JSONValue) -> String {
         if let text = value.string { return text }
         var json = JSONWriter()
         json.value(value)
@@ -38,63 +50,94 @@ struct FormattedLogLine {
         return text.view.lossyText
     }
 
-    /// The last line of a member's log.
-    static func last(of member: MemberProcess) -> FormattedLogLine? { lines(of: member).lines.last }
+    /// Returns the last line that a member logged, if any.
+    static func last(of member: MemberProcess) -> FormattedLogLine? {
+        var reader = ServerLogReader(member: member)
+        return reader.readNewLines().last
+    }
+}
 
-    /// The lines after a position, and the position after them. Without a position, the last lines.
-    static func lines(of member: MemberProcess, after position: Int? = nil) -> (lines: [FormattedLogLine], end: Int) {
+/// Follows a member's log file as it grows, like tail -f.
+private struct ServerLogReader {
+    /// How far before the end of the file the first read starts.
+    private static let initialBytes = 16 * 1024
+
+    let member: MemberProcess
+    /// Where the next read starts. Nil before the first one.
+    var offset: Int?
+
+    /// Returns the complete lines added since the last call. The first call returns the last lines in the file.
+    mutating func readNewLines() -> [FormattedLogLine] {
+        let isFirstRead = offset == nil
         guard let file = try? FileSystem().open(member.logFile, .reading), let size = try? file.size() else {
-            return ([], position ?? 0)
+            // If the file appears later, all of it will be new.
+            if isFirstRead { offset = 0 }
+            return []
         }
-        let start = position ?? max(0, size - 16 * 1024)
+        let start = offset ?? max(0, size - Self.initialBytes)
+        offset = start
         var bytes = ByteBuffer()
-        guard (try? file.read(max(0, size - start), at: start, into: &bytes)) != nil else { return ([], start) }
-        // The last line may be incomplete.
-        let count = bytes.view.array.lastIndex(of: UInt8(ascii: "\n")).map { $0 + 1 } ?? 0
-        let lines = bytes.view[0..<count].lossyText.split(separator: "\n")
-        return (
-            lines.dropFirst(start > 0 && position == nil ? 1 : 0).map { FormattedLogLine($0, of: member) },
-            start + count
-        )
+        guard (try? file.read(max(0, size - start), at: start, into: &bytes)) != nil else { return [] }
+
+        // The member may be partway through writing a line, which we leave for next time.
+        guard let lastNewline = bytes.view.array.lastIndex(of: UInt8(ascii: "\n")) else { return [] }
+        let length = lastNewline + 1
+        offset = start + length
+
+        let lines = bytes.view[0..<length].lossyText.split(separator: "\n")
+        let mayStartMidLine = isFirstRead && start > 0
+        return lines.dropFirst(mayStartMidLine ? 1 : 0).map { FormattedLogLine($0, of: member) }
     }
 }
 
 extension Session {
+    /// How many existing lines `logs` shows, divided evenly among the members.
+    private static let recentLogLines = 20
+    private static let logPollInterval: Nanoseconds = .milliseconds(100)
+
     /// `logs`, `logs n2`, or `logs follow` until Ctrl-C.
     func logs(_ words: [String]) throws(PlaygroundError) {
         let isFollowing = words.last == "follow"
         if isFollowing, pageCommand != nil {
             throw PlaygroundError("`logs follow` only works in the playground's terminal")
         }
-        let members = words.first.flatMap { cluster[$0] }.map { [$0] } ?? cluster.members
+        var members = cluster.members
+        if let name = words.first, let member = cluster[name] { members = [member] }
         for member in members { printLine("\(member.name): \(member.logFile)") }
-        var ends: [Int?] = members.map { _ in nil }
+
+        var readers = members.map { ServerLogReader(member: $0) }
+        var isFirstPass = true
         repeat {
-            var found: [FormattedLogLine] = []
-            for (position, member) in members.enumerated() {
-                let (lines, end) = FormattedLogLine.lines(of: member, after: ends[position])
-                found += ends[position] == nil ? lines.suffix(20 / members.count) : lines[...]
-                ends[position] = end
+            var lines: [FormattedLogLine] = []
+            for index in readers.indices {
+                let limit = isFirstPass ? Self.recentLogLines / members.count : Int.max
+                lines += readers[index].readNewLines().suffix(limit)
             }
-            let columns = StandardStream.output.columns
-            for line in found.sorted(by: { $0.time < $1.time }) {
-                printLine(columns.map { String(line.text.prefix($0)) } ?? line.text)
-            }
-            if isFollowing { _ = wait(upTo: 100_000_000) { Keyboard.isInterrupted } }
+            printInTimeOrder(lines)
+            isFirstPass = false
+            if isFollowing { sleepUnlessInterrupted(for: Self.logPollInterval) }
         } while isFollowing && !Keyboard.isInterrupted
+    }
+
+    /// Prints log lines, truncated to the terminal's width if there is one.
+    private func printInTimeOrder(_ lines: [FormattedLogLine]) {
+        let width = StandardStream.output.columns ?? .max
+        for line in lines.sorted(by: { $0.time < $1.time }) { printLine(String(line.text.prefix(width))) }
     }
 
     /// Prints the command lines of the members, as you would type them in a shell.
     func printCommandLines(_ words: [String]) throws(PlaygroundError) {
         printLine("# `stop` shuts down the members. Then each of these commands starts one, in its own terminal:")
         for member in cluster.members {
-            var line = ""
-            for word in member.command {
-                if word.hasPrefix("--"), !line.isEmpty {
+            let command = member.command
+            guard let executable = command.first else { continue }
+            var line = "\n" + executable
+            for word in command.dropFirst() {
+                if word.hasPrefix("--") {
                     printLine(line + " \\")
                     line = "   "
                 }
-                line += (line.isEmpty ? "\n" : " ") + word
+                line += " " + word
             }
             printLine(line)
         }

@@ -17,11 +17,22 @@ import Prompts
 import Protobuf
 
 extension Session {
+    private static let startupTimeout: Nanoseconds = .seconds(30)
+    /// How long a removed member gets to exit by itself before we stop it.
+    private static let removedMemberExitTimeout: Nanoseconds = .seconds(1)
+    private static let membershipRetryTimeout: Nanoseconds = .seconds(10)
+    private static let membershipRetryInterval: Nanoseconds = .milliseconds(200)
+
     func status(_ words: [String]) throws(PlaygroundError) {
         let rows = MemberStatus.table(client.health(of: cluster.members), isColored: isColored)
         printLine(rows.joined(separator: "\n"), isTable: true)
         if let load { printLine(load.report.statusLine) }
-        for (member, effect) in faults() { printLine("\(member.name): \(effect)") }
+        var faultLines: [String] = []
+        for member in cluster.members {
+            guard let faults = try? activeFaults(of: member) else { continue }
+            faultLines += faults.map { "\(member.name): \($0.effect)" }
+        }
+        for line in faultLines { printLine(line) }
     }
 
     // MARK: Starting
@@ -30,22 +41,27 @@ extension Session {
     func start(_ words: [String]) throws(PlaygroundError) {
         let members = words.isEmpty ? cluster.members : [try member(words[0])]
         let stopped = members.filter { $0.processID == nil }
-        if stopped.isEmpty, words.count > 1 { throw PlaygroundError("\(words[0]) is running; stop it first") }
-        if stopped.isEmpty { return printLine(words.isEmpty ? "All members are running." : "\(words[0]) is running.") }
-        let begin = SystemClock.monotonicNanoseconds
-        for member in stopped { try member.start(endsWithCaller: ownsMembers, adding: Array(words.dropFirst())) }
+        let extraFlags = Array(words.dropFirst())
+        if stopped.isEmpty {
+            guard extraFlags.isEmpty else { throw PlaygroundError("\(words[0]) is running; stop it first") }
+            return printLine(words.isEmpty ? "All members are running." : "\(words[0]) is running.")
+        }
+
+        let startTime = SystemClock.monotonicNanoseconds
+        for member in stopped { try member.start(endsWithCaller: ownsMembers, adding: extraFlags) }
         let names = stopped.map(\.name).joined(separator: ", ")
+
         // The page shows when they have a leader, and has no Ctrl-C to end the wait.
         if pageCommand != nil { return printLine("Started \(names).") }
         try waitUntilServing(stopped)
-        let time = Waterfall.formatDuration(Int64(SystemClock.monotonicNanoseconds - begin))
-        printLine("\(names) became ready in \(time).")
+        let elapsed = Waterfall.formatDuration(Int64(SystemClock.monotonicNanoseconds - startTime))
+        printLine("\(names) became ready in \(elapsed).")
     }
 
-    /// Waits until the members know a leader. If one of them ends instead, shows the reason.
-    func waitUntilServing(_ members: [MemberProcess]) throws(PlaygroundError) {
+    /// Waits until each member knows who the leader is. If one exits instead, the error includes its last log line.
+    private func waitUntilServing(_ members: [MemberProcess]) throws(PlaygroundError) {
         var waiting = members
-        let isDone = try wait(upTo: 30_000_000_000) { () throws(PlaygroundError) in
+        let areAllServing = try wait(upTo: Self.startupTimeout) { () throws(PlaygroundError) in
             waiting = client.statuses(of: waiting).filter { !$0.hasLeader }.map(\.member)
             for member in waiting where member.processID == nil {
                 let reason = FormattedLogLine.last(of: member).map { "\n\($0.text)" } ?? ""
@@ -53,18 +69,19 @@ extension Session {
             }
             return waiting.isEmpty
         }
-        if isDone { return }
+        if areAllServing { return }
+
         let names = waiting.map(\.name).joined(separator: ", ")
         if Keyboard.isInterrupted { throw PlaygroundError("stopped waiting for \(names) to become ready") }
-        let list = waiting.count == 1 ? "\(names) has" : "\(names) have"
-        throw PlaygroundError("\(list) no leader yet: more than half of the members must be running and connected")
+        let subject = waiting.count == 1 ? "\(names) has" : "\(names) have"
+        throw PlaygroundError("\(subject) no leader yet: more than half of the members must be running and connected")
     }
 
     // MARK: Ending
 
     func kill(_ words: [String]) throws(PlaygroundError) {
         let member = try runningMember(words[0])
-        CrashRecorder.record(to: cluster, about: member.name) { member.kill() }
+        CrashRecorder.record(crashOf: member.name, in: cluster) { member.kill() }
     }
 
     func wipe(_ words: [String]) throws(PlaygroundError) {
@@ -88,27 +105,33 @@ extension Session {
 
     func add(_ words: [String]) throws(PlaygroundError) {
         let member = MemberProcess(cluster.nextMemberNumber, of: cluster)
-        guard member.number < 50 else { throw PlaygroundError("this cluster has run out of ports; start a new one") }
-        if try entry(of: member) == nil {
-            try retrying(.unhealthy) { () throws(PlaygroundError) in
-                try callLeader(MemberAddRequest(peerURLs: [member.peerURL], isLearner: true))
-            }
+        guard member.number <= Ports.maxMemberNumber else {
+            throw PlaygroundError("this cluster has run out of ports; start a new one")
         }
-        try member.create(among: cluster.members + [member], state: "existing")
+
+        // An earlier `add` may have registered the member before it was interrupted by Ctrl-C.
+        if try memberListEntry(of: member) == nil {
+            try callLeader(MemberAddRequest(peerURLs: [member.peerURL], isLearner: true), retryingOn: .unhealthy)
+        }
+
+        try member.create(among: cluster.members + [member], state: .existing)
         try member.start(endsWithCaller: ownsMembers)
         printLine("\(member.name) has joined as a learner: it receives the log, but does not vote.")
+
         try waitUntilServing([member])
-        guard let id = try entry(of: member)?.id else {
+        guard let id = try memberListEntry(of: member)?.id else {
             throw PlaygroundError("\(member.name) was removed in the meantime")
         }
-        try retrying(.learnerNotReady) { () throws(PlaygroundError) in try callLeader(MemberPromoteRequest(id: id)) }
+        try callLeader(MemberPromoteRequest(id: id), retryingOn: .learnerNotReady)
         printLine("\(member.name) has caught up and is now a voter.")
     }
 
     func remove(_ words: [String]) throws(PlaygroundError) {
         let member = try member(words[0])
-        if let entry = try entry(of: member) {
-            try retrying(.unhealthy) { () throws(PlaygroundError) in try callLeader(MemberRemoveRequest(id: entry.id)) }
+
+        // If the member isn't listed, perhaps after an interrupted `remove`, only the cleanup is left to do.
+        if let entry = try memberListEntry(of: member) {
+            try callLeader(MemberRemoveRequest(id: entry.id), retryingOn: .unhealthy)
         }
         try discard(member)
         printLine("\(member.name) was removed from the cluster, and its data was deleted.")
@@ -116,45 +139,53 @@ extension Session {
 
     /// `member add`, `promote`, `remove` and `list`: the steps of `add` and `remove`, one at a time.
     func changeMembers(_ command: PromptCommand) throws(PlaygroundError) {
-        var ids: [String: MemberID] = [:]
-        for member in cluster.members where ["promote", "remove"].contains(command.words[0]) {
-            ids[member.name] = try entry(of: member)?.id
+        let subcommand = command.words[0]
+        let target = command.words.last ?? ""
+
+        // The API identifies existing members by ID, but we let the user type their names too.
+        var idsByName: [String: MemberID] = [:]
+        if subcommand == "promote" || subcommand == "remove" {
+            for member in cluster.members { idsByName[member.name] = try memberListEntry(of: member)?.id }
         }
-        let name = command.words.last ?? ""
-        let all = cluster.members
-        let new = MemberProcess(Int(name.dropFirst()) ?? 0, of: cluster)
+
+        // `member add` needs a peer URL, which follows from the number in a name like n4.
+        let members = cluster.members
+        let newMember = MemberProcess(Int(target.dropFirst()) ?? 0, of: cluster)
         let call = try wrapParseErrors { () throws(PromptError) in
-            try EtcdctlCall.member(command, ids: ids) { _ throws(PromptError) in
-                guard new.name == name, (1..<50).contains(new.number) else {
-                    throw PromptError("the members here are called n1 to n49")
+            try EtcdctlCall.member(command, ids: idsByName) { _ throws(PromptError) in
+                guard newMember.name == target, (1...Ports.maxMemberNumber).contains(newMember.number) else {
+                    throw PromptError("the members here are called n1 to n\(Ports.maxMemberNumber)")
                 }
-                return new.peerURL
+                return newMember.peerURL
             }
         }
         try perform(call, for: command)
-        if command.words[0] == "add" {
-            try new.create(among: all.filter { $0.name != name } + [new], state: "existing")
-        }
-        if command.words[0] == "remove",
-            let gone = all.first(where: { $0.name == name || ids[$0.name]?.description == name })
-        {
-            try discard(gone)
-            printLine("The playground has deleted \(gone.name)'s data directory.")
+
+        // The cluster has accepted the change, so update our own files to match.
+        if subcommand == "add" {
+            let peers = members.filter { $0.name != target }
+            try newMember.create(among: peers + [newMember], state: .existing)
+        } else if subcommand == "remove" {
+            let removed = members.first { $0.name == target || idsByName[$0.name]?.description == target }
+            guard let removed else { return }
+            try discard(removed)
+            printLine("The playground has deleted \(removed.name)'s data directory.")
         }
     }
 
     /// Cleans up after a member that has been removed from the cluster.
     private func discard(_ member: MemberProcess) throws(PlaygroundError) {
-        // It ends by itself when it learns that it was removed.
-        if !wait(upTo: 1_000_000_000, until: { member.processID == nil }) { member.stop() }
+        // A member exits by itself once it learns that it's been removed.
+        let hasExited = wait(upTo: Self.removedMemberExitTimeout) { member.processID == nil }
+        if !hasExited { member.stop() }
         try member.remove()
     }
 
-    /// The member in the cluster's own list. After Ctrl-C, the list and the directories can differ, so `add` and
-    /// `remove` continue where the last attempt has ended.
-    private func entry(of member: MemberProcess) throws(PlaygroundError) -> ClusterMember? {
-        let list = try callLeader(MemberListRequest(linearizable: true))
-        return (try? MemberListResponse(decoding: list))?.members.first { $0.peerURLs.contains(member.peerURL) }
+    /// Looks a member up in the leader's member list, which can differ from our directories. Nil if it isn't listed.
+    private func memberListEntry(of member: MemberProcess) throws(PlaygroundError) -> ClusterMember? {
+        let response = try callLeader(MemberListRequest(linearizable: true))
+        guard let list = try? MemberListResponse(decoding: response) else { return nil }
+        return list.members.first { $0.peerURLs.contains(member.peerURL) }
     }
 
     func transfer(_ words: [String]) throws(PlaygroundError) {
@@ -168,22 +199,24 @@ extension Session {
         printLine("\(leader.member.name) has made \(target.name) the leader.")
     }
 
-    /// Repeats a membership change for up to ten seconds while the leader rejects it with this error. The reason may
-    /// pass: the leader accepts a new member once it has been connected to enough voters for five seconds, and a
-    /// promotion once the learner has nearly all entries.
-    private func retrying<Result>(
-        _ rejection: APIError, _ body: () throws(PlaygroundError) -> Result
-    ) throws(PlaygroundError) {
-        var last: PlaygroundError?
-        let isDone = try wait(upTo: 10_000_000_000, every: 200_000_000) { () throws(PlaygroundError) in
-            do throws(PlaygroundError) { _ = try body() } catch {
-                guard error.apiError == rejection else { throw error }
-                last = error
+    /// Sends a membership change, retrying while the leader rejects it with `transientError`. The leader only accepts a
+    /// new member once it's been connected to enough voters for five seconds, and a promotion once the learner has
+    /// nearly caught up.
+    private func callLeader(_ request: some UnaryRequest, retryingOn transientError: APIError) throws(PlaygroundError) {
+        var lastError: PlaygroundError?
+        func attempt() throws(PlaygroundError) -> Bool {
+            do throws(PlaygroundError) {
+                try callLeader(request)
+                return true
+            } catch {
+                guard error.apiError == transientError else { throw error }
+                lastError = error
                 return false
             }
-            return true
         }
-        if !isDone, let last { throw last }
+        let wasAccepted = try wait(
+            upTo: Self.membershipRetryTimeout, every: Self.membershipRetryInterval, until: attempt)
+        if !wasAccepted, let lastError { throw lastError }
     }
 }
 
@@ -192,8 +225,9 @@ extension LocalCluster {
     func stop() {
         let processes = members.compactMap(\.processID)
         for member in members { member.terminate() }
-        // A second SIGTERM would make a member exit at once, without finishing its shutdown.
-        _ = wait(upTo: 5_000_000_000) { processes.allSatisfy(ChildProcess.hasEnded) }
+
+        // We wait here instead of calling each member's `stop`, because a second SIGTERM would cut its shutdown short.
+        _ = wait(upTo: MemberProcess.shutdownTimeout) { processes.allSatisfy(ChildProcess.hasEnded) }
         for member in members { member.kill() }
     }
 }

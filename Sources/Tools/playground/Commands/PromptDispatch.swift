@@ -26,32 +26,52 @@ extension Session {
     }
 
     private func run(_ command: PromptCommand, typedAs line: [String]) throws(PlaygroundError) {
+        let words = command.words
         switch command.name {
-        case "help": printLine(grammar.help(command.words.first))
-        case "member": try changeMembers(command)
+        // Inspecting the cluster.
+        case "help": printLine(grammar.help(words.first))
+        case "status": try status(words)
         case "endpoint": try queryEndpoints(command)
-        case "etcdctl": try recordRequest(line) { () throws(PlaygroundError) in try etcdctl(command.words) }
-        case "replay": try draw([command.name] + command.words)
-        case "watch": try watch(command)
-        case "exit": throw PlaygroundError("`exit` leaves a prompt; `stop` shuts down the members")
-        default:
-            if let method = methods[command.name] {
-                try method(command.words)
-            } else {
-                try runRequest(command, typedAs: line)
-            }
-        }
-    }
+        case "draw": try draw(words)
+        case "replay": try draw([command.name] + words)
+        case "logs": try logs(words)
+        case "commands": try printCommandLines(words)
 
-    private var methods: [String: ([String]) throws(PlaygroundError) -> Void] {
-        [
-            "status": status, "draw": draw, "logs": logs, "commands": printCommandLines,
-            "data": loadExampleData, "load": load(_:), "etcdutl": etcdutl, "kubectl": kubectl,
-            "kill": kill, "pause": pause, "cut": cut, "isolate": isolate, "partition": partition,
-            "slow-disk": slowDisk, "hang-disk": hangDisk, "heal": heal, "delay": delay,
-            "resume": resume, "wipe": wipe,
-            "start": start, "stop": stop, "restart": restart, "transfer": transfer, "add": add, "remove": remove,
-        ]
+        // Using it.
+        case "watch": try watch(command)
+        case "data": try loadExampleData(words)
+        case "load": try load(words)
+        case "etcdctl": try recordRequest(line) { () throws(PlaygroundError) in try etcdctl(words) }
+        case "etcdutl": try etcdutl(words)
+        case "kubectl": try kubectl(words)
+
+        // Breaking it.
+        case "kill": try kill(words)
+        case "wipe": try wipe(words)
+        case "pause": try pause(words)
+        case "resume": try resume(words)
+        case "cut": try cut(words)
+        case "isolate": try isolate(words)
+        case "partition": try partition(words)
+        case "delay": try delay(words)
+        case "slow-disk": try slowDisk(words)
+        case "hang-disk": try hangDisk(words)
+        case "heal": try heal(words)
+
+        // Operating it.
+        case "start": try start(words)
+        case "stop": try stop(words)
+        case "restart": try restart(words)
+        case "transfer": try transfer(words)
+        case "add": try add(words)
+        case "remove": try remove(words)
+        case "member": try changeMembers(command)
+
+        case "exit": throw PlaygroundError("`exit` leaves a prompt; `stop` shuts down the members")
+
+        // Everything else, such as `put` and `get`, is a single etcd request.
+        default: try runRequest(command, typedAs: line)
+        }
     }
 
     var grammar: Grammar {

@@ -29,14 +29,16 @@ struct MemberStatus {
     fileprivate(set) var isLagging = false
 
     var id: MemberID { reply?.header?.memberID ?? .none }
-    var isLeader: Bool { reply.map { $0.leader == id && id != .none } ?? false }
-    var hasLeader: Bool { reply.map { $0.leader != .none } ?? false }
+    private var leaderID: MemberID { reply?.leader ?? .none }
+    var hasLeader: Bool { leaderID != .none }
+    var isLeader: Bool { hasLeader && leaderID == id }
     var term: Term { reply?.raftTerm ?? .zero }
     var revision: Revision { reply?.header?.revision ?? .zero }
 
     private var role: String {
         guard let reply else { return "-" }
-        return reply.isLearner ? "learner" : isLeader ? "leader" : "follower"
+        if reply.isLearner { return "learner" }
+        return isLeader ? "leader" : "follower"
     }
 
     private enum Health: String {
@@ -46,52 +48,85 @@ struct MemberStatus {
     }
 
     private var health: Health {
-        // After its start, a member serves no client until it has found a leader.
-        guard let reply else { return isConnected ? .noReply : member.processID == nil ? .stopped : .starting }
-        if reply.leader == .none { return .noLeader }
-        return !reply.errors.isEmpty ? .alarm : isLagging ? .lagging : .ok
+        guard let reply else {
+            if isConnected { return .noReply }
+            // A member that has just started doesn't serve clients until it has found a leader.
+            return member.processID == nil ? .stopped : .starting
+        }
+        if !hasLeader { return .noLeader }
+        if !reply.errors.isEmpty { return .alarm }
+        return isLagging ? .lagging : .ok
     }
 
     // MARK: The table
 
-    private static let widths = [6, 8, 4, 8, 8, 9]
+    private struct Column {
+        let title: String
+        /// Shorter cells are padded to this many characters.
+        var width = 0
+        var isRightAligned = false
+    }
+
+    private static let columns = [
+        Column(title: "MEMBER", width: 6),
+        Column(title: "ROLE", width: 8),
+        Column(title: "TERM", width: 4, isRightAligned: true),
+        Column(title: "REVISION", width: 8, isRightAligned: true),
+        Column(title: "DATABASE", width: 8, isRightAligned: true),
+        Column(title: "HEALTH", width: 9),
+        Column(title: "CLIENTS CONNECT TO"),
+    ]
 
     static func table(_ statuses: [MemberStatus], isColored: Bool) -> [String] {
-        let head = row(["MEMBER", "ROLE", "TERM", "REVISION", "DATABASE", "HEALTH", "CLIENTS CONNECT TO"])
-        return [isColored ? "\u{1B}[1m\(head)\u{1B}[0m" : head]
-            + statuses.map { status in
-                let reply = status.reply
-                let cells = [
-                    status.member.name, status.role, reply.map { "\($0.raftTerm)" } ?? "-",
-                    reply == nil ? "-" : "\(status.revision)", reply.map { size($0.dbSize) } ?? "-",
-                    status.health.rawValue, status.member.clientURL,
-                ]
-                let color = status.isLeader ? 32 : status.health == .ok ? 0 : 31
-                return isColored ? "\u{1B}[\(color)m\(row(cells))\u{1B}[0m" : row(cells)
-            }
+        let header = formatRow(columns.map(\.title))
+        var lines = [isColored ? EscapeCodes.styled(header, .bold) : header]
+        for status in statuses {
+            let row = formatRow(status.cells)
+            lines.append(isColored ? EscapeCodes.styled(row, status.rowStyle) : row)
+        }
+        return lines
     }
 
-    /// Numbers are aligned to the right.
-    private static func row(_ cells: [String]) -> String {
-        zip(cells, widths.indices).map { cell, column in
-            let space = String(repeating: " ", count: max(0, widths[column] - cell.count))
-            return (2...4).contains(column) ? space + cell : cell + space
-        }.joined(separator: "  ") + "  " + (cells.last ?? "")
+    private var cells: [String] {
+        guard let reply else { return [member.name, role, "-", "-", "-", health.rawValue, member.clientURL] }
+        let databaseSize = Self.formatSize(reply.dbSize)
+        return [member.name, role, "\(term)", "\(revision)", databaseSize, health.rawValue, member.clientURL]
     }
 
-    private static func size(_ bytes: Int64) -> String {
+    private var rowStyle: EscapeCodes.Style {
+        if isLeader { return .green }
+        return health == .ok ? .plain : .red
+    }
+
+    private static func formatRow(_ cells: [String]) -> String {
+        let paddedCells = zip(cells, columns).map { cell, column in
+            let padding = String(repeating: " ", count: max(0, column.width - cell.count))
+            return column.isRightAligned ? padding + cell : cell + padding
+        }
+        return paddedCells.joined(separator: "  ")
+    }
+
+    private static func formatSize(_ bytes: Int64) -> String {
         bytes < 1_000_000 ? "\(bytes / 1000) kB" : "\(bytes / 1_000_000) MB"
     }
 }
 
 extension EtcdCaller {
+    /// Kept short, because one unresponsive member holds up the whole table.
+    private static let statusTimeout: Nanoseconds = .milliseconds(300)
+    /// How long a member gets to catch up before it counts as lagging.
+    private static let catchUpDelay: Nanoseconds = .milliseconds(100)
+
     /// The rows of the table. While clients write, some member is always a few milliseconds behind, so it is asked again.
     func health(of members: [MemberProcess]) -> [MemberStatus] {
-        let first = statuses(of: members)
-        let newest = first.map(\.revision).max() ?? .zero
-        let isBehind = { (status: MemberStatus) in status.reply != nil && status.revision < newest }
-        guard first.contains(where: isBehind) else { return first }
-        _ = BinarySemaphore().wait(upTo: 100_000_000)
+        let initialStatuses = statuses(of: members)
+        let newestRevision = initialStatuses.map(\.revision).max() ?? .zero
+        let isBehind = { (status: MemberStatus) in status.reply != nil && status.revision < newestRevision }
+        guard initialStatuses.contains(where: isBehind) else { return initialStatuses }
+
+        // Under load, some member is always a few milliseconds behind. So we sleep, ask again, and only flag the
+        // members that still haven't reached the revision we saw the first time.
+        _ = BinarySemaphore().wait(upTo: Self.catchUpDelay)
         return statuses(of: members).map { status in
             var status = status
             status.isLagging = isBehind(status)
@@ -102,18 +137,18 @@ extension EtcdCaller {
     /// Asks all members at the same time. A member that does not reply within 300 milliseconds counts as silent.
     func statuses(of members: [MemberProcess]) -> [MemberStatus] {
         guard !members.isEmpty else { return [] }
-        var replies: [Int: Result<StatusResponse, GRPCStatus>] = [:]
+        var resultsByNumber: [Int: Result<StatusResponse, GRPCStatus>] = [:]
         _ = wait { (done: @escaping (Bool) -> Void) in
             for member in members {
                 guard let client = try? only(member.clientURL) else { return done(false) }
-                client.call(StatusRequest(), timeout: 300_000_000) { result in
-                    replies[member.number] = result
-                    if replies.count == members.count { done(true) }
+                client.call(StatusRequest(), timeout: Self.statusTimeout) { result in
+                    resultsByNumber[member.number] = result
+                    if resultsByNumber.count == members.count { done(true) }
                 }
             }
         }
         return members.map { member in
-            switch replies[member.number] {
+            switch resultsByNumber[member.number] {
             case .success(let reply)?: MemberStatus(member: member, reply: reply, isConnected: true)
             case .failure(let error)?:
                 MemberStatus(member: member, reply: nil, isConnected: error.code == .deadlineExceeded)

@@ -23,126 +23,165 @@ struct LineEditor {
         case choices([String])
         /// Ctrl-C in an empty line.
         case interrupted
-        case end
+        /// Ctrl-D on an empty line.
+        case endOfInput
     }
+
+    /// The control characters, named for what they do here.
+    private enum Key {
+        static let ignored: Character = "\u{00}"
+        static let home: Character = "\u{01}"  // Ctrl-A
+        static let left: Character = "\u{02}"  // Ctrl-B
+        static let cancel: Character = "\u{03}"  // Ctrl-C
+        static let delete: Character = "\u{04}"  // Ctrl-D
+        static let end: Character = "\u{05}"  // Ctrl-E
+        static let right: Character = "\u{06}"  // Ctrl-F
+        static let alternateBackspace: Character = "\u{08}"  // Ctrl-H
+        static let deleteToEnd: Character = "\u{0B}"  // Ctrl-K
+        static let down: Character = "\u{0E}"  // Ctrl-N
+        static let up: Character = "\u{10}"  // Ctrl-P
+        static let deleteToStart: Character = "\u{15}"  // Ctrl-U
+        static let escape: Character = "\u{1B}"
+        static let backspace: Character = "\u{7F}"
+
+        /// Translates the characters that follow ESC. Terminals differ in which form they send.
+        static func forEscapeSequence(_ sequence: String) -> Character {
+            switch sequence {
+            case "[A", "OA": up
+            case "[B", "OB": down
+            case "[C", "OC": right
+            case "[D", "OD": left
+            case "[H", "OH", "[1~": home
+            case "[F", "OF", "[4~": end
+            case "[3~": delete
+            default: ignored
+            }
+        }
+    }
+
+    /// How much of the line we show however narrow the terminal is.
+    private static let minVisibleCharacters = 10
 
     private var text: [Character] = []
     private var cursor = 0
-    /// Earlier lines, and the current one at the end.
-    private var lines: [String] = [""]
-    private var position = 0
-    /// Text after Enter, if several lines were pasted. The next call of `handleInput` processes it first.
-    private var pending: [Character] = []
-
-    /// The escape sequences of keys without a character, and the control characters with the same effect.
-    private static let keys: [String: Character] = [
-        "[A": "\u{10}", "[B": "\u{0E}", "[C": "\u{06}", "[D": "\u{02}", "[H": "\u{01}", "[F": "\u{05}", "[1~": "\u{01}",
-        "[4~": "\u{05}", "[3~": "\u{04}", "OA": "\u{10}", "OB": "\u{0E}", "OC": "\u{06}", "OD": "\u{02}",
-        "OH": "\u{01}",
-        "OF": "\u{05}",
-    ]
+    /// The submitted lines, oldest first, followed by a slot for the new one.
+    private var history: [String] = [""]
+    /// The history entry being edited.
+    private var historyIndex = 0
+    /// Input that we haven't processed yet, such as the rest of a multiline paste.
+    private var pendingInput: [Character] = []
 
     /// Processes what the keyboard sent. `completions` returns what the last word of a line could become.
     mutating func handleInput(_ bytes: [UInt8], completions: (String) -> [String]) -> Outcome {
-        pending += Array(String(decoding: bytes, as: UTF8.self))
-        while !pending.isEmpty {
-            let outcome = press(nextKey(), completions)
+        pendingInput += Array(String(decoding: bytes, as: UTF8.self))
+        while !pendingInput.isEmpty {
+            let outcome = handleKey(nextKey(), completions)
             if outcome != .editing { return outcome }
         }
         return .editing
     }
 
     private mutating func nextKey() -> Character {
-        let first = pending.removeFirst()
-        guard first == "\u{1B}", let second = pending.first, second == "[" || second == "O" else { return first }
-        var sequence = String(pending.removeFirst())
-        while let next = pending.first {
-            sequence.append(pending.removeFirst())
+        let first = pendingInput.removeFirst()
+        guard first == Key.escape, pendingInput.first == "[" || pendingInput.first == "O" else { return first }
+
+        // The sequence ends with a letter or a tilde.
+        var sequence = String(pendingInput.removeFirst())
+        while let next = pendingInput.first {
+            sequence.append(pendingInput.removeFirst())
             if next.isLetter || next == "~" { break }
         }
-        return Self.keys[sequence] ?? "\u{0}"
+        return Key.forEscapeSequence(sequence)
     }
 
-    private mutating func press(_ key: Character, _ completions: (String) -> [String]) -> Outcome {
+    private mutating func handleKey(_ key: Character, _ completions: (String) -> [String]) -> Outcome {
         switch key {
-        case "\r", "\n", "\r\n": return finish()
-        case "\t": return complete(completions)
-        case "\u{03}" where text.isEmpty: return .interrupted
-        case "\u{04}" where text.isEmpty: return .end
-        case "\u{03}": replace(with: "")
-        case "\u{04}": if cursor < text.count { text.remove(at: cursor) }
-        case "\u{7F}", "\u{08}":
+        case "\r", "\n", "\r\n": return submitLine()
+        case "\t": return completeWord(completions)
+        case Key.cancel where text.isEmpty: return .interrupted
+        case Key.delete where text.isEmpty: return .endOfInput
+        case Key.cancel: replaceText(with: "")
+        case Key.delete: if cursor < text.count { text.remove(at: cursor) }
+        case Key.backspace, Key.alternateBackspace:
             guard cursor > 0 else { break }
             cursor -= 1
             text.remove(at: cursor)
-        case "\u{01}": cursor = 0
-        case "\u{05}": cursor = text.count
-        case "\u{02}": cursor = max(0, cursor - 1)
-        case "\u{06}": cursor = min(text.count, cursor + 1)
-        case "\u{0B}": text.removeSubrange(cursor...)
-        case "\u{15}":
+        case Key.home: cursor = 0
+        case Key.end: cursor = text.count
+        case Key.left: cursor = max(0, cursor - 1)
+        case Key.right: cursor = min(text.count, cursor + 1)
+        case Key.deleteToEnd: text.removeSubrange(cursor...)
+        case Key.deleteToStart:
             text.removeSubrange(..<cursor)
             cursor = 0
-        case "\u{10}": recall(position - 1)
-        case "\u{0E}": recall(position + 1)
-        case _ where key < " ": break
+        case Key.up: recallHistory(at: historyIndex - 1)
+        case Key.down: recallHistory(at: historyIndex + 1)
         default:
+            let isControlCharacter = key < " "
+            if isControlCharacter { break }
             text.insert(key, at: cursor)
             cursor += 1
         }
         return .editing
     }
 
-    private mutating func replace(with line: String) {
+    private mutating func replaceText(with line: String) {
         text = Array(line)
         cursor = text.count
     }
 
-    private mutating func recall(_ wanted: Int) {
-        guard lines.indices.contains(wanted) else { return }
-        lines[position] = String(text)
-        position = wanted
-        replace(with: lines[position])
+    /// Switches to another history entry, if it exists, keeping any edits to the current one.
+    private mutating func recallHistory(at index: Int) {
+        guard history.indices.contains(index) else { return }
+        history[historyIndex] = String(text)
+        historyIndex = index
+        replaceText(with: history[index])
     }
 
-    private mutating func finish() -> Outcome {
+    /// Returns the line and starts a new one. Empty lines and immediate repeats aren't added to the history.
+    private mutating func submitLine() -> Outcome {
         let line = String(text)
-        lines[lines.count - 1] = line
-        if line.isEmpty || line == lines.dropLast().last { lines.removeLast() }
-        lines.append("")
-        position = lines.count - 1
-        replace(with: "")
+        history.removeLast()
+        if !line.isEmpty, line != history.last { history.append(line) }
+
+        history.append("")
+        historyIndex = history.count - 1
+        replaceText(with: "")
         return .line(line)
     }
 
-    private mutating func complete(_ completions: (String) -> [String]) -> Outcome {
-        let before = text[..<cursor]
-        let word = before.suffix(while: { $0 != " " })
-        let choices = completions(String(before))
-        guard var common = choices.first else { return .editing }
-        for choice in choices { while !choice.hasPrefix(common) { common.removeLast() } }
-        if choices.count == 1, !common.hasSuffix("=") { common += " " }
-        let rest = Array(common).dropFirst(word.count)
-        if rest.isEmpty { return .choices(choices) }
-        text.insert(contentsOf: rest, at: cursor)
-        cursor += rest.count
+    /// Extends the word before the cursor to the longest prefix that all of its completions share.
+    private mutating func completeWord(_ completions: (String) -> [String]) -> Outcome {
+        let beforeCursor = text[..<cursor]
+        let choices = completions(String(beforeCursor))
+        guard var commonPrefix = choices.first else { return .editing }
+        for choice in choices {
+            while !choice.hasPrefix(commonPrefix) { commonPrefix.removeLast() }
+        }
+
+        // A unique match finishes the word, unless it's a flag that still needs its value.
+        if choices.count == 1, !commonPrefix.hasSuffix("=") { commonPrefix += " " }
+
+        let typedLength = beforeCursor.reversed().prefix { $0 != " " }.count
+        let addition = Array(commonPrefix).dropFirst(typedLength)
+        if addition.isEmpty { return .choices(choices) }
+        text.insert(contentsOf: addition, at: cursor)
+        cursor += addition.count
         return .editing
     }
 
     /// What to print to show the line after a prompt, on a terminal with this many columns. Of a line that is too long,
     /// only a part next to the cursor is shown.
     func display(after prompt: String, columns: Int) -> String {
-        let space = max(10, columns - prompt.count - 1)
-        let start = max(0, cursor - space)
-        let shown = text[start..<min(text.count, start + space)]
-        let back = TextPage.displayWidth(String(text[cursor..<max(cursor, start + shown.count)]))
-        return "\r\u{1B}[K" + prompt + String(shown) + (back > 0 ? "\u{1B}[\(back)D" : "")
-    }
-}
+        // Leave the last column free for the cursor.
+        let capacity = max(Self.minVisibleCharacters, columns - prompt.count - 1)
+        let start = max(0, cursor - capacity)
+        let end = min(text.count, start + capacity)
+        var output = EscapeCodes.clearLine + prompt + String(text[start..<end])
 
-extension ArraySlice {
-    /// The longest end of the slice whose elements all satisfy a condition.
-    fileprivate func suffix(while condition: (Element) -> Bool) -> ArraySlice {
-        self[(lastIndex { !condition($0) }.map { $0 + 1 } ?? startIndex)...]
+        // Printing leaves the terminal's cursor at the end, so move it back. Some characters are two columns wide.
+        let columnsAfterCursor = TextPage.displayWidth(String(text[cursor..<end]))
+        if columnsAfterCursor > 0 { output += EscapeCodes.moveLeft(columnsAfterCursor) }
+        return output
     }
 }

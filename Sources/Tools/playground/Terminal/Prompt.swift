@@ -13,6 +13,12 @@ import Prompts
 import Synchronization
 
 struct Prompt {
+    private static let label = "playground> "
+    /// The width we assume if the terminal doesn't report one.
+    private static let defaultColumns = 80
+    private static let maxListedCompletions = 50
+    private static let controlC: UInt8 = 0x03
+
     private let session: Session
     private let isTerminal = Keyboard.isTerminal && StandardStream.output.isTerminal
     private var editor = LineEditor()
@@ -21,12 +27,15 @@ struct Prompt {
     private var script: [UInt8] = []
     private var hasFailed = false
 
-    /// What the terminal shows of the line that is being typed. Empty while a command runs.
-    private static let typed = Mutex("")
+    /// The output that redraws the line being typed. Empty while a command runs.
+    private static let displayedInput = Mutex("")
 
     /// Prints a line from another thread, above the one that is being typed.
     static func printAboveInput(_ line: String) {
-        typed.withLock { _ = StandardStream.output.write(($0.isEmpty ? "" : "\r\u{1B}[K") + line + "\n" + $0) }
+        displayedInput.withLock { input in
+            let erase = input.isEmpty ? "" : EscapeCodes.clearLine
+            _ = StandardStream.output.write(erase + line + "\n" + input)
+        }
     }
 
     init(_ session: Session) { self.session = session }
@@ -38,7 +47,7 @@ struct Prompt {
             session.stopWatches()
             panel?.close()
         }
-        while let line = isTerminal ? readLine() : readScript() {
+        while let line = isTerminal ? readTerminalLine() : readScriptLine() {
             let words = InputLine(line).words
             if words == ["exit"] || words == ["quit"] { break }
             do throws(PlaygroundError) { try session.run(line: line) } catch {
@@ -46,6 +55,7 @@ struct Prompt {
                 hasFailed = true
             }
             panel?.show(session.load)
+
             if Keyboard.isInterrupted {
                 guard isTerminal, Keyboard.isCommandInterrupted else { break }
                 Keyboard.forgetInterrupt()
@@ -54,50 +64,61 @@ struct Prompt {
         return isTerminal || !hasFailed
     }
 
-    /// Nil if the user has left.
-    private mutating func readLine() -> String? {
+    /// Lets the user edit a line, and returns it when they press Enter. Returns nil if the prompt should exit.
+    private mutating func readTerminalLine() -> String? {
         let output = StandardStream.output
-        let prompt = "playground> "
         let grammar = session.grammar
-        var editor = editor
-        defer {
-            self.editor = editor
-            Self.typed.withLock { $0 = "" }
-        }
+        defer { Self.displayedInput.withLock { $0 = "" } }
+
         return Keyboard.raw {
-            var bytes: [UInt8] = []
+            // Start without reading, to show the prompt and let the editor process anything left over from a paste.
+            var input: [UInt8] = []
             while true {
-                let outcome = editor.handleInput(bytes) { grammar.completions(of: $0) }
-                let display = editor.display(after: prompt, columns: output.columns ?? 80)
-                Self.typed.withLock { $0 = display }
+                let outcome = editor.handleInput(input) { grammar.completions(of: $0) }
+                input = []
+                let display = editor.display(after: Self.label, columns: output.columns ?? Self.defaultColumns)
+                Self.displayedInput.withLock { $0 = display }
                 output.write(display)
+
                 switch outcome {
-                case .editing: break
+                case .editing:
+                    guard let keystrokes = Self.readKeystrokes() else { return nil }
+                    input = keystrokes
                 case .choices(let words):
-                    output.write("\n\(words.prefix(50).joined(separator: "  "))\(words.count > 50 ? "  ..." : "")\n")
-                case .interrupted: output.write("\n`exit` stops the cluster.\n")
+                    let list = words.prefix(Self.maxListedCompletions).joined(separator: "  ")
+                    let ellipsis = words.count > Self.maxListedCompletions ? "  ..." : ""
+                    output.write("\n\(list)\(ellipsis)\n")
+                case .interrupted:
+                    output.write("\n`exit` stops the cluster.\n")
                 case .line(let line):
-                    output.write("\r\u{1B}[K\(prompt)\(line)\n")
+                    output.write("\(EscapeCodes.clearLine)\(Self.label)\(line)\n")
                     return line
-                case .end:
+                case .endOfInput:
                     output.write("\n")
                     return nil
                 }
-                bytes = []
-                if outcome != .editing { continue }
-                switch Keyboard.read() {
-                case .bytes(let typed): bytes = typed
-                case .interrupted where Keyboard.isCommandInterrupted: bytes = [3]  // as if Ctrl-C was typed
-                case .interrupted, .end: return nil
-                }
-                // A command that begins now was not interrupted.
-                if Keyboard.isCommandInterrupted { Keyboard.forgetInterrupt() }
             }
         }
     }
 
-    /// Nil at the end of the script.
-    private mutating func readScript() -> String? {
+    /// Blocks until the user types something. SIGINT counts as typing Ctrl-C. Returns nil on any other signal that we
+    /// catch, or at the end of the input.
+    private static func readKeystrokes() -> [UInt8]? {
+        let keystrokes: [UInt8]
+        switch Keyboard.read() {
+        case .bytes(let bytes): keystrokes = bytes
+        case .interrupted where Keyboard.isCommandInterrupted: keystrokes = [controlC]
+        case .interrupted, .end: return nil
+        }
+
+        // Clear the signal, or it would cancel the next command.
+        if Keyboard.isCommandInterrupted { Keyboard.forgetInterrupt() }
+        return keystrokes
+    }
+
+    /// Echoes and returns the script's next line, even if it lacks a final newline. Returns nil at the end, or on a
+    /// signal.
+    private mutating func readScriptLine() -> String? {
         while true {
             if let end = script.firstIndex(of: UInt8(ascii: "\n")) {
                 let line = String(decoding: script[..<end], as: UTF8.self)

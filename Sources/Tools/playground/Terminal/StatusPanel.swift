@@ -25,12 +25,16 @@ import Prompts
 import Synchronization
 
 final class StatusPanel: Sendable {
-    private static let interval: UInt64 = 250_000_000
-    private let shared: Shared
+    private static let refreshInterval: Nanoseconds = .milliseconds(250)
+    /// The rows we need on top of one per member, for the rest of the panel and a usable prompt above it.
+    private static let minExtraRows = 12
+
+    private let shared: SharedState
     private let thread: WorkerThread
 
-    private final class Shared: Sendable {
-        let alarm = BinarySemaphore()
+    /// The state that both the panel's thread and the prompt use.
+    private final class SharedState: Sendable {
+        let wakeup = BinarySemaphore()
         let isStopping = Atomic(false)
         /// The load in the background, whose numbers are a line of the panel.
         let load = Mutex<LoadGenerator?>(nil)
@@ -39,8 +43,9 @@ final class StatusPanel: Sendable {
     /// Nil if the terminal is not suitable.
     init?(of cluster: LocalCluster) {
         let isDumb = ThisProcess.environment.contains { $0.name == "TERM" && $0.value == "dumb" }
-        guard !isDumb, let rows = StandardStream.output.rows, rows >= cluster.members.count + 12 else { return nil }
-        let shared = Shared()
+        guard !isDumb, let rows = StandardStream.output.rows else { return nil }
+        guard rows >= cluster.members.count + Self.minExtraRows else { return nil }
+        let shared = SharedState()
         self.shared = shared
         thread = WorkerThread(named: "panel") { Self.run(cluster, shared) }
     }
@@ -49,47 +54,63 @@ final class StatusPanel: Sendable {
 
     func close() {
         shared.isStopping.store(true, ordering: .releasing)
-        shared.alarm.signal()
+        shared.wakeup.signal()
         thread.join()
     }
 
-    private static func run(_ cluster: LocalCluster, _ shared: Shared) {
+    /// The body of the panel's thread.
+    private static func run(_ cluster: LocalCluster, _ shared: SharedState) {
         guard let client = try? EtcdCaller(cluster.clientSettings) else { return }
         defer { client.close() }
-        var (shown, height, rows): ([String], Int, Int) = ([], 0, 0)
+
+        let output = StandardStream.output
+        var shownLines: [String] = []
+        var screenRows = 0
         while !shared.isStopping.load(ordering: .acquiring) {
             var lines = MemberStatus.table(client.health(of: cluster.members), isColored: Session.isColored)
             if let load = shared.load.withLock({ $0 }) { lines.append(load.report.statusLine) }
-            let current = StandardStream.output.rows ?? rows
-            if lines.count != height || current != rows {
-                StandardStream.output.write(reserve(lines.count, of: current, instead: height))
-                height = lines.count
-                rows = current
-                shown = []
+
+            // If the panel or the terminal has changed height, the scroll region has to move.
+            let currentRows = output.rows ?? screenRows
+            if lines.count != shownLines.count || currentRows != screenRows {
+                screenRows = currentRows
+                output.write(resizeSequence(from: shownLines.count, to: lines.count, screenRows: screenRows))
+                shownLines = []
             }
-            if lines != shown { StandardStream.output.write(paint(lines, at: rows)) }
-            shown = lines
-            _ = shared.alarm.wait(upTo: interval)
+
+            if lines != shownLines { output.write(drawSequence(for: lines, screenRows: screenRows)) }
+            shownLines = lines
+            _ = shared.wakeup.wait(upTo: refreshInterval)
         }
-        StandardStream.output.write(reserve(0, of: rows, instead: height))
+        output.write(resizeSequence(from: shownLines.count, to: 0, screenRows: screenRows))
     }
 
-    /// Makes all lines scroll except the last `height` and an empty one above them.
-    private static func reserve(_ height: Int, of rows: Int, instead old: Int) -> String {
-        let erased = old > 0 ? "\u{1B}7\u{1B}[\(max(1, rows - old));1H\u{1B}[J\u{1B}8" : ""
-        if height == 0 { return erased + "\u{1B}7\u{1B}[r\u{1B}8" }
-        // ESC D moves the cursor down, and scrolls if the cursor is in the last line. Moving up again by the same
-        // number of lines leaves the cursor above the panel.
-        let space = String(repeating: "\u{1B}D", count: height + 1) + "\u{1B}[\(height + 1)A"
-        return erased + space + "\u{1B}7\u{1B}[1;\(rows - height - 1)r\u{1B}8"
+    /// Returns the output that erases the old panel and reserves room for a new one, with a blank row above it. A
+    /// height of 0 means no panel.
+    private static func resizeSequence(from oldHeight: Int, to newHeight: Int, screenRows: Int) -> String {
+        var output = ""
+        if oldHeight > 0 {
+            let moveAbovePanel = EscapeCodes.moveToStart(ofRow: max(1, screenRows - oldHeight))
+            output += EscapeCodes.preservingCursor(moveAbovePanel + EscapeCodes.eraseToEndOfScreen)
+        }
+        if newHeight == 0 { return output + EscapeCodes.preservingCursor(EscapeCodes.resetScrollRegion) }
+
+        // The prompt may be in the rows we need. Moving down and back up scrolls it out of the way if so, and otherwise
+        // changes nothing.
+        let reservedRows = newHeight + 1
+        output += String(repeating: EscapeCodes.moveDownOrScroll, count: reservedRows)
+        output += EscapeCodes.moveUp(reservedRows)
+        return output + EscapeCodes.preservingCursor(EscapeCodes.setScrollRegion(lastRow: screenRows - reservedRows))
     }
 
-    private static func paint(_ lines: [String], at rows: Int) -> String {
-        // Without automatic line breaks (mode 7), a line cannot reach into the next one.
-        var output = "\u{1B}7\u{1B}[?7l"
-        for (number, line) in lines.enumerated() {
-            output += "\u{1B}[\(rows - lines.count + number + 1);1H\u{1B}[K\(line)"
+    /// Returns the output that draws `lines` at the bottom of the screen.
+    private static func drawSequence(for lines: [String], screenRows: Int) -> String {
+        // Turn wrapping off, so that a long line can't spill into the next row.
+        var output = EscapeCodes.disableWrapping
+        let firstRow = screenRows - lines.count + 1
+        for (index, line) in lines.enumerated() {
+            output += EscapeCodes.moveToStart(ofRow: firstRow + index) + EscapeCodes.eraseToEndOfLine + line
         }
-        return output + "\u{1B}[?7h\u{1B}8"
+        return EscapeCodes.preservingCursor(output + EscapeCodes.enableWrapping)
     }
 }

@@ -31,6 +31,22 @@ extension LocalCluster {
 }
 
 extension Session {
+    /// The members' traces, as read at one moment.
+    struct Traces {
+        let reader: RunReader<FileSystem>
+        /// The whole run: every event if the traces are short, and otherwise the outline.
+        let overview: CausalHistory
+    }
+
+    // Members buffer their events for a few milliseconds, so we wait before reading their traces.
+    private static let traceFlushDelay: Nanoseconds = .milliseconds(60)
+    private static let replayFlushDelay: Nanoseconds = .milliseconds(100)
+    /// How long we keep rereading incomplete traces. Under constant load, some events will always be missing.
+    private static let completeTraceTimeout: Nanoseconds = .milliseconds(400)
+    /// How much trace data a replay includes in full detail, which comes to roughly 100,000 events.
+    private static let replayBytes = 25_000_000
+    private static let defaultDiagramColumns = 80
+
     func draw(_ arguments: [String]) throws(PlaygroundError) {
         switch try parseDrawCommand(arguments) {
         case .help(let text): show(text)
@@ -57,14 +73,12 @@ extension Session {
     private func drawTraces(_ command: DrawCommand) throws(PlaygroundError) {
         // The page shows its Lecture button on every diagram, although the timeline has no such form.
         var command = command
-        if pageCommand?.kind == .diagram, command.diagram == .timeline, command.episode == nil,
-            command.level == .lecture
-        {
-            command.level = .plain
-        }
+        let isOverallTimeline = command.diagram == .timeline && command.episode == nil
+        if pageCommand?.kind == .diagram, isOverallTimeline, command.level == .lecture { command.level = .plain }
+
         do {
-            let (kind, request) = try request(for: command)
-            let diagram = try kind.draw(request, width: textWidth(for: command, orElse: 80))
+            let (kind, request) = try diagramRequest(for: command)
+            let diagram = try kind.draw(request, width: textWidth(for: command, orElse: Self.defaultDiagramColumns))
             if command.format == .mermaid { return try deliver(diagram.mermaidSource(), for: command) }
             try deliver(diagram.canvas, diagram.text, for: command)
         } catch let error as DiagramError {
@@ -76,15 +90,23 @@ extension Session {
         } catch { throw PlaygroundError("\(error)") }
     }
 
-    private func request(for command: DrawCommand) throws -> (DiagramKind, DiagramRequest) {
-        let (reader, overview) = try readTraces()
-        // On the page, a number means what it does on the page's timeline, which still has the episodes of deleted files.
-        var (kind, request) = try command.request(
-            in: command.episode == nil ? overview : pageCommand?.outline ?? overview)
-        if pageCommand != nil, let start = request.episode?.start, start < reader.deletedUntil ?? .min {
+    /// Works out which diagram a command asks for, and loads the events needed to draw it.
+    private func diagramRequest(for command: DrawCommand) throws -> (kind: DiagramKind, request: DiagramRequest) {
+        let traces = try readTraces()
+        let reader = traces.reader
+        let overview = traces.overview
+
+        // An episode number from the live page refers to the page's timeline. That can be numbered differently from
+        // ours, because it still has the episodes from trace files that have since been deleted.
+        var timeline = overview
+        if command.episode != nil, let pageOutline = pageCommand?.outline { timeline = pageOutline }
+        var (kind, request) = try command.request(in: timeline)
+        let earliestTracedTime = reader.deletedUntil ?? .min
+        if pageCommand != nil, let start = request.episode?.start, start < earliestTracedTime {
             throw PlaygroundError(
                 "that episode can't be drawn any more, because the members have deleted their oldest traces")
         }
+
         // These filters search the whole run, so an excerpt would give the wrong answer.
         if reader.isOutlined, [.terms, .indexes, .window, .request].contains(where: command.has) {
             throw PlaygroundError(
@@ -100,32 +122,33 @@ extension Session {
         return (kind, request)
     }
 
-    /// The members write their events a few milliseconds later, so the last command may be missing in their traces at
-    /// first, and a message may be in the receiver's trace before it is in the sender's.
-    func readTraces() throws(DiskError) -> (RunReader<FileSystem>, CausalHistory) {
-        let end = SystemClock.monotonicNanoseconds + 400_000_000
+    /// Reads all members' traces, retrying briefly if they're incomplete. Members flush independently, so a message can
+    /// appear in the receiver's trace before it's in the sender's.
+    func readTraces() throws(DiskError) -> Traces {
+        let deadline = SystemClock.monotonicNanoseconds + Self.completeTraceTimeout
         while true {
-            _ = wait(upTo: 60_000_000) { false }
+            sleepUnlessInterrupted(for: Self.traceFlushDelay)
             var reader = try RunReader(cluster.traceFiles(), on: FileSystem())
             reader.running = cluster.runningMemberNames
             var history = try reader.overview()
             history.promptRequests = cluster.typedRequests
             let isComplete = history.truncatedMembers.isEmpty && history.problems.count == 0
-            // While clients write all the time, some events are always missing.
-            if isComplete || reader.isOutlined || SystemClock.monotonicNanoseconds > end { return (reader, history) }
+            if isComplete || reader.isOutlined || SystemClock.monotonicNanoseconds > deadline {
+                return Traces(reader: reader, overview: history)
+            }
         }
     }
 
     /// `replay`, or `replay FILE.html`. Long traces keep their outline, and their newest 100,000 events or so.
     private func replay(_ command: DrawCommand) throws(PlaygroundError) {
-        // The members write their events a few milliseconds later.
-        _ = wait(upTo: 100_000_000) { false }
+        sleepUnlessInterrupted(for: Self.replayFlushDelay)
         let (outline, history) = try FileSystem().wrapDiskErrors { () throws(DiskError) in
-            let budget = 25_000_000
-            var reader = try RunReader(cluster.traceFiles(), on: FileSystem(), budget: budget, isBounded: true)
+            var reader = try RunReader(
+                cluster.traceFiles(), on: FileSystem(), budget: Self.replayBytes, isBounded: true)
             reader.running = cluster.runningMemberNames
             let outline = try reader.overview()
-            return (outline, reader.isOutlined ? try reader.excerpt(from: nil, bytes: budget) : outline)
+            let history = reader.isOutlined ? try reader.excerpt(from: nil, bytes: Self.replayBytes) : outline
+            return (outline, history)
         }
         guard history.count > 0 else { throw PlaygroundError("\(cluster.traceDirectory) contains no events") }
         do { try DiagramRequest(history, filter: command.filter).requireKeys() } catch {
@@ -138,16 +161,18 @@ extension Session {
     // MARK: Output
 
     func textWidth(for command: DrawCommand, orElse fallback: Int) -> Int {
-        command.width ?? (command.output == nil ? StandardStream.output.columns : nil) ?? fallback
+        if let width = command.width { return width }
+        if command.output == nil, let columns = StandardStream.output.columns { return columns }
+        return fallback
     }
 
     /// Saves or shows a diagram in the format that the command asks for.
     func deliver(_ canvas: Canvas, _ text: TextPage, for command: DrawCommand) throws(PlaygroundError) {
-        switch command.format ?? (pageCommand?.kind == .diagram ? .svg : .txt) {
+        let defaultFormat: OutputFormat = pageCommand?.kind == .diagram ? .svg : .txt
+        switch command.format ?? defaultFormat {
         case .txt:
-            try deliver(
-                pageCommand == nil ? command.terminalText(text, terminalWantsColor: isColored) : text.plain,
-                for: command)
+            let output = pageCommand == nil ? command.terminalText(text, terminalWantsColor: isColored) : text.plain
+            try deliver(output, for: command)
         case .dot: try deliver(canvas.dot, for: command)
         case .svg: try deliver(canvas, as: .svg, for: command)
         case .png: try deliver(canvas, as: .png, for: command)
@@ -190,9 +215,9 @@ extension Session {
         var output = ByteBuffer()
         do { try Graphviz.render(canvas.dot, as: format, into: &output) } catch { throw PlaygroundError("\(error)") }
         if format == .svg {
-            let page = canvas.svg(finishing: output.view.lossyText)
+            let finishedSVG = canvas.svg(finishing: output.view.lossyText)
             output.removeAll()
-            output.append(page)
+            output.append(finishedSVG)
         }
         return output
     }

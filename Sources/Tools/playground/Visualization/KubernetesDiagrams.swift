@@ -15,40 +15,49 @@ import KubernetesStory
 import Prompts
 
 extension Session {
+    /// How long we give the controllers to react to a `kubectl` command that has only just finished.
+    private static let controllerDelay: Nanoseconds = .milliseconds(500)
+    private static let defaultStoryColumns = 100
+
     /// Unless the command chooses what to show, draws the last `kubectl` command and what followed it.
     func drawKubernetes(_ command: DrawCommand) throws(PlaygroundError) {
-        var choice = StoryOptions(command)
-        if command.subject == nil, ![.revisions, .name, .namespace, .keys, .all].contains(where: command.has) {
-            choice.isLastCommand = true
+        var options = StoryOptions(command)
+        let hasSelection = [.revisions, .name, .namespace, .keys, .all].contains(where: command.has)
+        if command.subject == nil, !hasSelection { options.isLastCommand = true }
+
+        sleepUnlessInterrupted(for: Self.controllerDelay)
+        let story = try loadStory(options)
+        if command.format == .html {
+            let svg = try Self.svg(of: story)
+            try deliver(story.html(svg: svg), for: command)
+        } else {
+            let width = textWidth(for: command, orElse: Self.defaultStoryColumns)
+            try deliver(story.diagram, story.text(width: width), for: command)
         }
-        // The controllers need a moment to answer a command.
-        _ = wait(upTo: 500_000_000) { false }
-        let story = try story(choice)
-        if command.format == .html { return try deliver(story.html(svg: try Self.svg(of: story)), for: command) }
-        try deliver(story.diagram, story.text(width: textWidth(for: command, orElse: 100)), for: command)
     }
 
     /// Empty if no member answers, or if Kubernetes has done nothing.
     func kubernetesView() -> String {
-        guard !cluster.runningMemberNames.isEmpty, let story = try? story(StoryOptions()),
-            let svg = try? Self.svg(of: story)
-        else { return "" }
+        guard !cluster.runningMemberNames.isEmpty else { return "" }
+        guard let story = try? loadStory(StoryOptions()), let svg = try? Self.svg(of: story) else { return "" }
         return story.viewForReplay(svg: svg)
     }
 
-    private func story(_ choice: StoryOptions) throws(PlaygroundError) -> Story {
+    private func loadStory(_ options: StoryOptions) throws(PlaygroundError) -> Story {
         // A member that is cut off has an old history.
         var settings = cluster.clientSettings
-        let revision = { (status: MemberStatus) in status.reply?.header?.revision.rawValue ?? 0 }
-        if let newest = statuses().filter({ $0.reply != nil }).max(by: { revision($0) < revision($1) }) {
+        let responding = statuses().filter { $0.reply != nil }
+        if let newest = responding.max(by: { $0.revision < $1.revision }) {
             settings.endpoints = [newest.member.clientURL]
         }
+
         do throws(StoryError) {
-            let history = try KeyHistory(asking: settings, around: choice.revisions)
+            let history = try KeyHistory(asking: settings, around: options.revisions)
             guard history.hasKubernetes else {
                 throw StoryError("Kubernetes has written nothing here lately. `playground --kubernetes` starts it")
             }
-            return try Story(history, refusals: try WriteConflict.all(inTraces: [cluster.traceDirectory]), choice)
+            let conflicts = try WriteConflict.all(inTraces: [cluster.traceDirectory])
+            return try Story(history, refusals: conflicts, options)
         } catch { throw PlaygroundError(error.description) }
     }
 

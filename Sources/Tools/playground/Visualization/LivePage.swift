@@ -36,16 +36,34 @@ import TLS
 import TraceModel
 
 final class LivePage: HTTPService {
-    /// How many bytes of each trace one response covers in full. The present must be cheap enough to poll in a debug build.
-    private static let excerptBytes = (present: 50_000, past: 200_000)
-    static let warning = """
+    // How many bytes of each member's trace a response covers in full detail. The present gets less, because it must be
+    // cheap enough to poll in a debug build.
+    private static let presentExcerptBytes = 50_000
+    private static let pastExcerptBytes = 200_000
+    private static let traceReadInterval: Nanoseconds = .seconds(1)
+
+    // Connecting takes no token. With limits sized for etcd, a stranger could use up a laptop's memory, or the file
+    // descriptors that the prompt needs.
+    private static let maxConnections = 500
+    private static let maxStreamsPerConnection: UInt32 = 16
+    private static let maxClientMemoryBytes = 128 << 20
+
+    private static let maxCommandBytes = 200
+    /// Truncating a requested time to this length keeps it from overflowing when it's converted to nanoseconds.
+    private static let maxTimeDigits = 12
+    private static let nanosecondsPerMillisecond: Int64 = 1_000_000
+    private static let tokenBytes = 16
+    private static let loopbackNames = ["127.0.0.1", "localhost", "[::1]"]
+
+    static let publicAccessWarning = """
         Warning: the page listens on every network interface, and the connection isn't encrypted.
         Anyone who has the URL or can see your traffic can read and change all keys, kill members
         and put load on this machine. Only use --page-host on a network you trust.
         """
+
     /// The name from --page-host, which we accept in addition to the loopback names.
     private let publicHost: String?
-    private let token = Randomness.bytes(16).array.map { String(256 + Int($0), radix: 16).dropFirst() }.joined()
+    private let token = LivePage.makeToken()
     private let cluster: LocalCluster
     private let prompt: PagePrompt
     private var reader: RunReader<FileSystem>
@@ -55,24 +73,28 @@ final class LivePage: HTTPService {
     private var pending: [Int: HTTPExchange] = [:]
     private var replies: Mailbox<PageCommand>?
 
-    /// Serves the page until the program ends, and returns its address. Port 0 means any free one.
-    static func start(for cluster: LocalCluster, as host: String?, on port: UInt16, _ prompt: PagePrompt)
-        throws(PlaygroundError)
-        -> String
+    // MARK: Starting
+
+    /// Starts the server's thread, which runs until the process exits, and returns the page's URL. Port 0 means any
+    /// free port.
+    static func start(for cluster: LocalCluster, publicHost: String?, port: UInt16, prompt: PagePrompt)
+        throws(PlaygroundError) -> String
     {
-        let address = Mutex<Result<String, PlaygroundError>?>(nil)
-        let isReady = BinarySemaphore()
+        let startupResult = Mutex<Result<String, PlaygroundError>?>(nil)
+        let startupFinished = BinarySemaphore()
         _ = WorkerThread(named: "page") {
             let report = { (result: Result<String, PlaygroundError>) in
-                address.withLock { $0 = result }
-                isReady.signal()
+                startupResult.withLock { $0 = result }
+                startupFinished.signal()
             }
-            do { try LivePage(cluster, host, prompt).run(on: port) { report(.success($0)) } } catch {
+            do {
+                try LivePage(cluster, publicHost, prompt).run(on: port) { url in report(.success(url)) }
+            } catch {
                 report(.failure(PlaygroundError("\(error)")))
             }
         }
-        isReady.wait()
-        return try address.withLock { $0! }.get()
+        startupFinished.wait()
+        return try startupResult.withLock { $0! }.get()
     }
 
     private init(_ cluster: LocalCluster, _ publicHost: String?, _ prompt: PagePrompt) throws(DiskError) {
@@ -82,106 +104,154 @@ final class LivePage: HTTPService {
         reader = try RunReader(cluster.traceFiles(), on: FileSystem(), budget: 0, isBounded: true)
     }
 
-    private func run(on port: UInt16, reporting report: (String) -> Void) throws(PlaygroundError) {
+    /// Starts listening, passes the page's URL to `onListening`, and runs the event loop forever.
+    private func run(on port: UInt16, onListening: (String) -> Void) throws(PlaygroundError) {
         let loop = EventLoop()
         // Connecting takes no token. With limits sized for etcd, a stranger could use up a laptop's memory, or the file
         // descriptors that the prompt needs.
         var limits = HTTPLimits()
-        limits.connections = 500
-        limits.concurrentStreams = 16
+        limits.connections = Self.maxConnections
+        limits.concurrentStreams = Self.maxStreamsPerConnection
         let server = HTTPServer(
-            on: loop, limits: limits, memory: ClientMemory(limit: 128 << 20, on: loop), service: self)
+            on: loop, limits: limits, memory: ClientMemory(limit: Self.maxClientMemoryBytes, on: loop), service: self)
 
         // Behind Docker or a forwarder, the public name isn't one of our own addresses, so we listen on all of them.
         let endpoint = Endpoint.tcp(host: publicHost == nil ? "127.0.0.1" : "0.0.0.0", port: port)
-        guard let address = endpoint.numericAddress, let own = try? server.listen(at: address) else {
+        guard let address = endpoint.numericAddress, let boundAddress = try? server.listen(at: address) else {
             throw PlaygroundError(
                 "the page can't listen on \(endpoint). Choose a free port above 1023 with --page-port")
         }
         replies = Mailbox(on: loop) { [unowned self] commands in
-            for command in commands {
-                respond(
-                    pending.removeValue(forKey: command.id)!, command.hasFailed ? 409 : 200,
-                    command.output.joined(separator: "\n"))
-            }
+            for command in commands { respond(toFinished: command) }
         }
+
         // Keep reading while no browser asks, or members might delete files that we haven't seen.
         let timer = Timer(on: loop) { [unowned self] in try? reader.update(cluster.traceFiles()) }
-        timer.start(after: 0, repeating: 1_000_000_000)
-        report("http://\(publicHost ?? "127.0.0.1"):\(own.port)/?token=\(token)")
+        timer.start(after: 0, repeating: Self.traceReadInterval)
+        onListening("http://\(publicHost ?? "127.0.0.1"):\(boundAddress.port)/?token=\(token)")
         withExtendedLifetime((server, timer)) { loop.run() }
     }
 
+    // MARK: Routing
+
     func serve(_ exchange: HTTPExchange) {
         guard isAllowed(exchange) else { return respond(exchange, 403, "Use the URL that `playground` printed.") }
-        switch (exchange.method.lossyText, exchange.path.lossyText, PageCommand.Kind(rawValue: exchange.path.lossyText))
-        {
+        let path = exchange.path.lossyText
+        switch (exchange.method.lossyText, path, PageCommand.Kind(rawValue: path)) {
         case ("GET", "/", _): respond(exchange, 200, ReplayPage.live, as: "text/html")
-        case ("GET", "/output", _): respond(exchange, 200, output, as: "application/json")
+        case ("GET", "/output", _): respond(exchange, 200, transcriptJSON, as: "application/json")
         case ("GET", "/data", _):
             do {
-                respond(exchange, 200, try data(for: exchange), as: "application/json")
+                respond(exchange, 200, try timelineJSON(for: exchange), as: "application/json")
             } catch {
                 respond(exchange, 500, "Can't read the traces: \(error)")
             }
         case ("POST", _, let kind?):
-            exchange.receiver = BodyCollector(upTo: 200) { [unowned self] in
+            exchange.receiver = BodyCollector(upTo: Self.maxCommandBytes) { [unowned self] in
                 submit($0.lossyText, as: kind, for: exchange)
             }
         default: respond(exchange, 404, "There is no such page.")
         }
     }
 
+    /// Returns a query parameter's value, which is empty if the parameter is missing.
+    private func parameter(_ name: String, of exchange: HTTPExchange) -> Substring {
+        let prefix = name + "="
+        for pair in exchange.query.lossyText.split(separator: "&") where pair.hasPrefix(prefix) {
+            return pair.dropFirst(prefix.count)
+        }
+        return ""
+    }
+
+    // MARK: Access control
+
+    /// Returns a random token in hex.
+    private static func makeToken() -> String {
+        var token = ""
+        for byte in Randomness.bytes(tokenBytes).array {
+            let digits = String(byte, radix: 16)
+            token += digits.count == 1 ? "0" + digits : digits
+        }
+        return token
+    }
+
     private func isAllowed(_ exchange: HTTPExchange) -> Bool {
         let host = exchange.authority.lossyText.lowercased()
-        let isKnown = ["127.0.0.1", "localhost", "[::1]", publicHost].compactMap(\.self).contains {
-            host == $0 || host.hasPrefix($0 + ":") && UInt16(host.dropFirst($0.count + 1)) != nil
+        return isKnownHost(host) && hasTrustedOrigin(exchange, host: host) && hasValidToken(exchange)
+    }
+
+    /// Whether a `Host` header is one of our names, with or without a port. This defeats DNS rebinding.
+    private func isKnownHost(_ host: String) -> Bool {
+        var names = Self.loopbackNames
+        if let publicHost { names.append(publicHost) }
+        return names.contains { name in
+            guard host.hasPrefix(name + ":") else { return host == name }
+            let port = host.dropFirst(name.count + 1)
+            return UInt16(port) != nil
         }
-        guard isKnown else { return false }
-        // An HTTPS forwarder changes the scheme, and may also rewrite `Host` to a loopback name.
-        let origins = ["http://\(host)"] + (publicHost.map { ["https://\(host)", "https://\($0)"] } ?? [])
+    }
+
+    /// Returns false if the browser says that another site made the request.
+    private func hasTrustedOrigin(_ exchange: HTTPExchange, host: String) -> Bool {
+        guard let origin = exchange.head["origin"]?.lossyText else { return true }
+
         // Browsers vouch for our own page in a header that scripts can't set, but only over HTTPS or loopback.
-        let isOwn = exchange.head["sec-fetch-site"]?.lossyText == "same-origin"
-        if let origin = exchange.head["origin"]?.lossyText, !origins.contains(origin), !isOwn { return false }
-        // Compare all bytes, so that the time of the response does not reveal how many were right.
+        if exchange.head["sec-fetch-site"]?.lossyText == "same-origin" { return true }
+
+        // An HTTPS forwarder changes the scheme, and may also rewrite `Host` to a loopback name.
+        var trustedOrigins = ["http://\(host)"]
+        if let publicHost { trustedOrigins += ["https://\(host)", "https://\(publicHost)"] }
+        return trustedOrigins.contains(origin)
+    }
+
+    private func hasValidToken(_ exchange: HTTPExchange) -> Bool {
         let given = parameter("token", of: exchange).utf8
-        let wanted = token.utf8
-        return given.count == wanted.count && zip(given, wanted).reduce(0) { $0 | ($1.0 ^ $1.1) } == 0
+        guard given.count == token.utf8.count else { return false }
+
+        // Compare in constant time, so that the latency doesn't reveal how many bytes were right.
+        var difference: UInt8 = 0
+        for (givenByte, expectedByte) in zip(given, token.utf8) { difference |= givenByte ^ expectedByte }
+        return difference == 0
     }
 
-    private func parameter(_ name: String, of exchange: HTTPExchange) -> Substring {
-        exchange.query.lossyText.split(separator: "&").first { $0.hasPrefix(name + "=") }?.dropFirst(name.count + 1)
-            ?? ""
-    }
+    // MARK: Responses
 
-    /// Everything the page needs to show one moment, or the present. Its times are milliseconds since the first event.
-    private func data(for exchange: HTTPExchange) throws(DiskError) -> String {
-        let time = Int64(parameter("at", of: exchange).prefix(12))
+    /// Returns everything the page needs to show the present, or the moment in the `at` parameter. The page measures
+    /// time in milliseconds since the first event.
+    private func timelineJSON(for exchange: HTTPExchange) throws(DiskError) -> String {
+        let requestedMilliseconds = Int64(parameter("at", of: exchange).prefix(Self.maxTimeDigits))
         let isRingOnly = parameter("details", of: exchange).isEmpty
+
         let now = SystemClock.wallNanoseconds
         reader.running = cluster.runningMemberNames
         reader.runningCheckedAt = now
         try reader.update(cluster.traceFiles())
         let outline = try reader.overview()
         self.outline = outline
-        let origin = outline.count == 0 ? now : outline.span.lowerBound
-        let history = try reader.excerpt(
-            from: time.map { origin + $0 * 1_000_000 },
-            bytes: outline.members.count * (time == nil ? Self.excerptBytes.present : Self.excerptBytes.past))
-        let milliseconds = { (moment: Int64) in Int(max(origin, min(moment, now)) - origin) / 1_000_000 }
 
-        return object { json in
+        // Add the full detail for the requested moment.
+        let runStart = outline.count == 0 ? now : outline.span.lowerBound
+        let excerptStart = requestedMilliseconds.map { runStart + $0 * Self.nanosecondsPerMillisecond }
+        let bytesPerMember = excerptStart == nil ? Self.presentExcerptBytes : Self.pastExcerptBytes
+        let history = try reader.excerpt(from: excerptStart, bytes: outline.members.count * bytesPerMember)
+
+        func pageTime(_ wallTime: Int64) -> Int {
+            let clamped = max(runStart, min(wallTime, now))
+            return Int((clamped - runStart) / Self.nanosecondsPerMillisecond)
+        }
+
+        return encodeObject { json in
             json.key("replay")
             json.raw(json: cluster.replay(of: history, outline: outline, isRingOnly: isRingOnly).json)
-            json.field("now", milliseconds(now))
-            json.field("first", milliseconds(history.detailedRange.lowerBound))
-            json.field("last", milliseconds(history.detailedRange.upperBound))
-            json.field("deletedUntil", milliseconds(reader.deletedUntil ?? origin))
+            json.field("now", pageTime(now))
+            json.field("first", pageTime(history.detailedRange.lowerBound))
+            json.field("last", pageTime(history.detailedRange.upperBound))
+            json.field("deletedUntil", pageTime(reader.deletedUntil ?? runStart))
         }
     }
 
-    private var output: String {
-        object { json in
+    private var transcriptJSON: String {
+        encodeObject { json in
             json.list("rows", prompt.transcript.withLock { $0 }) { json, row in
                 json.field("text", row.text)
                 json.field("isTyped", row.style == .typed ? 1 : 0)
@@ -191,7 +261,7 @@ final class LivePage: HTTPService {
         }
     }
 
-    private func object(_ fields: (inout JSONWriter) -> Void) -> String {
+    private func encodeObject(_ fields: (inout JSONWriter) -> Void) -> String {
         var json = JSONWriter(escaping: .asGo)
         json.object(fields)
         let text = json.finish()
@@ -207,13 +277,22 @@ final class LivePage: HTTPService {
             PageCommand(id: id, kind: kind, line: line, outline: outline, prompt: prompt), replyingTo: replies)
     }
 
+    private func respond(toFinished command: PageCommand) {
+        let exchange = pending.removeValue(forKey: command.id)!
+        respond(exchange, command.hasFailed ? 409 : 200, command.output.joined(separator: "\n"))
+    }
+
     private func respond(_ exchange: HTTPExchange, _ status: Int, _ text: String, as type: String = "text/plain") {
-        // Without a referrer, some browsers would send `Origin: null` for our own page, and we'd reject its commands.
-        let fields = [
-            ("content-type", type + "; charset=utf-8"), ("x-content-type-options", "nosniff"),
-            ("cache-control", "no-store"), ("referrer-policy", "same-origin"), ("x-frame-options", "DENY"),
+        let headers = [
+            ("content-type", type + "; charset=utf-8"),
+            ("x-content-type-options", "nosniff"),
+            ("cache-control", "no-store"),
+            // Hide the URL and its token from other sites. With no referrer at all, some browsers would send
+            // `Origin: null` for our own page, and we'd reject its commands.
+            ("referrer-policy", "same-origin"),
+            ("x-frame-options", "DENY"),
         ]
         let body = ByteSlice(utf8: text)
-        exchange.respond(status, fields, body: body.view)
+        exchange.respond(status, headers, body: body.view)
     }
 }

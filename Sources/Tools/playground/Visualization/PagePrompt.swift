@@ -18,8 +18,14 @@ import TraceModel
 
 /// One request from the page, and what it has printed so far.
 struct PageCommand: Sendable {
-    /// A `diagram` is a `draw` command that returns SVG instead of text.
-    enum Kind: String { case command = "/command", diagram = "/diagram", completion = "/complete" }
+    /// What the page is asking for. The raw value is the request's URL path.
+    enum Kind: String {
+        case command = "/command"
+        /// A `draw` command that returns SVG instead of text.
+        case diagram = "/diagram"
+        /// The tab completions for a partial line.
+        case completion = "/complete"
+    }
 
     let id: Int
     let kind: Kind
@@ -39,61 +45,97 @@ struct PageCommand: Sendable {
 
 final class PagePrompt: Sendable {
     static let threadCount = 12
+    private static let closeTimeout: Nanoseconds = .seconds(30)
+
+    // The page fetches the whole transcript each time, so these limits trade scrollback for small responses.
+    private static let maxRowBytes = 10_000
+    private static let maxTranscriptRows = 200
+    private static let maxTranscriptBytes = 50_000
 
     enum Style { case typed, output, table, error }
 
-    /// The latest output. The server keeps it, so it survives a reload and every open tab shows the same.
-    let transcript = Mutex<[(text: String, style: Style)]>([])
-    private let waiting = Mutex<[(command: PageCommand, replies: Mailbox<PageCommand>)]>([])
-    private let alarm = BinarySemaphore()
-    private let state = Mutex((isOpen: true, running: 0))
+    struct TranscriptRow {
+        let text: String
+        let style: Style
+    }
+
+    private struct Job {
+        let command: PageCommand
+        /// Carries the finished command back to the web server's thread.
+        let replies: Mailbox<PageCommand>
+    }
+
+    private struct PoolState {
+        var isOpen = true
+        var runningJobs = 0
+    }
+
+    /// The latest output. The server keeps it, so it survives a reload and is the same in every open tab.
+    let transcript = Mutex<[TranscriptRow]>([])
+    private let queue = Mutex<[Job]>([])
+    private let jobAvailable = BinarySemaphore()
+    private let state = Mutex(PoolState())
+    private let cluster: LocalCluster
+    private let ownsMembers: Bool
     private let background: Session.BackgroundTasks
 
     init(sharing terminal: Session) {
+        cluster = terminal.cluster
+        ownsMembers = terminal.ownsMembers
         background = terminal.background
         for _ in 0..<Self.threadCount {
-            _ = WorkerThread(named: "page-prompt") { [cluster = terminal.cluster, owns = terminal.ownsMembers] in
-                self.work(on: cluster, owns)
-            }
+            _ = WorkerThread(named: "page-prompt") { self.runWorker() }
         }
     }
 
     func submit(_ command: PageCommand, replyingTo replies: Mailbox<PageCommand>) {
         if command.kind != .completion { print("› " + command.line, as: .typed) }
-        waiting.withLock { $0.append((command, replies)) }
-        alarm.signal()
+        queue.withLock { $0.append(Job(command: command, replies: replies)) }
+        jobAvailable.signal()
     }
 
     func print(_ text: String, as style: Style = .output) {
-        let start = String(decoding: text.utf8.prefix(10_000), as: UTF8.self)
+        var shownText = String(decoding: text.utf8.prefix(Self.maxRowBytes), as: UTF8.self)
+        if shownText != text { shownText += "\n... (cut short; use the terminal to see everything)" }
+
         transcript.withLock { rows in
-            rows.append((start == text ? text : start + "\n... (cut short; use the terminal to see everything)", style))
-            while rows.count > 200 || rows.reduce(0, { $0 + $1.text.utf8.count }) > 50_000 { rows.removeFirst() }
+            rows.append(TranscriptRow(text: shownText, style: style))
+            var totalBytes = rows.reduce(0) { sum, row in sum + row.text.utf8.count }
+            while rows.count > Self.maxTranscriptRows || totalBytes > Self.maxTranscriptBytes {
+                let oldest = rows.removeFirst()
+                totalBytes -= oldest.text.utf8.count
+            }
         }
     }
 
     /// Waits for the running commands and drops all later ones, so that no member starts while the cluster shuts down.
     func close() {
         state.withLock { $0.isOpen = false }
-        _ = background.load.withLock { $0.take() }?.stop()
-        _ = wait(upTo: 30_000_000_000) { state.withLock { $0.running == 0 } }
+
+        // Stopping the generator also ends any `load SECONDS` command that we'd otherwise have to wait for.
+        let generator = background.load.withLock { $0.take() }
+        _ = generator?.stop()
+        _ = wait(upTo: Self.closeTimeout) { state.withLock { $0.runningJobs == 0 } }
     }
 
-    private func work(on cluster: LocalCluster, _ ownsMembers: Bool) {
+    private func runWorker() {
         while true {
-            guard let next = waiting.withLock({ $0.isEmpty ? nil : $0.removeFirst() }) else {
-                alarm.wait()
+            guard let job = queue.withLock({ $0.isEmpty ? nil : $0.removeFirst() }) else {
+                jobAvailable.wait()
                 continue
             }
             // Two signals in a row may wake only one thread, so we pass the signal on.
-            alarm.signal()
-            state.withLock { $0.running += 1 }
-            if state.withLock({ $0.isOpen }) { next.replies.post(execute(next.command, on: cluster, ownsMembers)) }
-            state.withLock { $0.running -= 1 }
+            jobAvailable.signal()
+
+            // Count the job before checking `isOpen`, or `close` could return just as we start running it.
+            state.withLock { $0.runningJobs += 1 }
+            if state.withLock({ $0.isOpen }) { job.replies.post(execute(job.command)) }
+            state.withLock { $0.runningJobs -= 1 }
         }
     }
 
-    private func execute(_ command: PageCommand, on cluster: LocalCluster, _ ownsMembers: Bool) -> PageCommand {
+    /// Runs a command in a new session, and returns it with its output and any error filled in.
+    private func execute(_ command: PageCommand) -> PageCommand {
         var command = command
         do throws(PlaygroundError) {
             let session = try Session(cluster, background)

@@ -12,13 +12,30 @@ import Synchronization
 import TraceModel
 
 extension LocalCluster {
-    /// The live page runs several commands at once, and reads the file all the time.
-    fileprivate static let requestsLock = Mutex(())
-    fileprivate var requestsFile: String { joinPath(directory, "requests") }
+    // The whole file is rewritten for every request, so these limits keep it small.
+    private static let maxRequests = 100
+    private static let maxWordsPerRequest = 20
+    private static let maxFieldLength = 500
+
+    /// Serializes this process's access to the file. The live page runs commands concurrently, and keeps reading it.
+    private static let requestsLock = Mutex(())
+    private var requestsFile: String { joinPath(directory, "requests") }
 
     var typedRequests: [PromptRequest] {
-        Self.requestsLock.withLock { _ in FileSystem().lines(of: requestsFile) ?? [] }.compactMap {
-            PromptRequest(line: $0)
+        let lines = Self.requestsLock.withLock { _ in FileSystem().lines(of: requestsFile) ?? [] }
+        return lines.compactMap { PromptRequest(line: $0) }
+    }
+
+    /// Records a request that has just finished, dropping the oldest one if the history is full.
+    fileprivate func appendRequest(_ words: [String], startTime: Int64, outcome: String) {
+        let endTime = SystemClock.wallNanoseconds
+        let fields = ["\(startTime)", "\(endTime)", outcome] + words.prefix(Self.maxWordsPerRequest)
+        let line = fields.map { Typography.printable($0.prefix(Self.maxFieldLength)) }.joined(separator: "\t")
+
+        Self.requestsLock.withLock { _ in
+            let oldLines = FileSystem().lines(of: requestsFile) ?? []
+            // Ignore errors, because a full disk mustn't make an acknowledged write look as if it had failed.
+            try? FileSystem().write(oldLines.suffix(Self.maxRequests - 1) + [line], to: requestsFile)
         }
     }
 }
@@ -26,22 +43,21 @@ extension LocalCluster {
 extension Session {
     /// Runs a command, and records it if it reads or changes keys or leases.
     func recordRequest(_ line: [String], _ run: () throws(PlaygroundError) -> Void) throws(PlaygroundError) {
-        let start = SystemClock.wallNanoseconds
-        guard let typed = PromptRequest(line, from: start, to: start, reply: .missing) else { return try run() }
-        let words = (typed.endpoints.map { ["--endpoints=\($0)"] } ?? []) + typed.arguments
-        var reply = "ok"
-        defer {
-            let fields = ["\(start)", "\(SystemClock.wallNanoseconds)", reply] + words.prefix(20)
-            let new = fields.map { Typography.printable($0.prefix(500)) }.joined(separator: "\t")
-            LocalCluster.requestsLock.withLock { _ in
-                let old = FileSystem().lines(of: cluster.requestsFile) ?? []
-                // A full disk must not turn a confirmed write into an error.
-                try? FileSystem().write(old.suffix(99) + [new], to: cluster.requestsFile)
-            }
+        // Parse the line to find out whether it's such a request. The end time and reply are only placeholders.
+        let startTime = SystemClock.wallNanoseconds
+        guard let request = PromptRequest(line, from: startTime, to: startTime, reply: .missing) else {
+            return try run()
         }
-        do { try run() } catch {
-            // etcdctl has printed its error itself, and its exit code explains nothing.
-            reply = line[0] == "etcdctl" ? "" : String(error.description.prefix { $0 != "\n" })
+        var words = request.arguments
+        if let endpoints = request.endpoints { words.insert("--endpoints=\(endpoints)", at: 0) }
+
+        do {
+            try run()
+            cluster.appendRequest(words, startTime: startTime, outcome: "ok")
+        } catch {
+            // etcdctl prints its own errors. All we get is its exit code, which explains nothing.
+            let message = line[0] == "etcdctl" ? "" : String(error.description.prefix { $0 != "\n" })
+            cluster.appendRequest(words, startTime: startTime, outcome: message)
             throw error
         }
     }
