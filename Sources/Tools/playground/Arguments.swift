@@ -1,4 +1,11 @@
-// Arguments.swift: the command line of `playground`.
+// Arguments.swift: parses the `playground` command line.
+//
+// A command line mixes the playground's own options with a command and that command's flags:
+//
+//     playground get color --rev=3 --tag class
+//
+// We pick out the options we know, here --tag, and leave everything else in `words`. Those are parsed later, by the
+// same grammar as a line typed at the prompt.
 //
 // READ NEXT  PromptDispatch.swift
 
@@ -6,6 +13,7 @@ import EventLoop
 import OptionReader
 import Prompts
 
+/// The playground's own options, and the command to run.
 struct Arguments {
     private static let allowedClusterSizes = [1, 3, 5, 7]
     private static let anyFreePort: UInt16 = 0
@@ -14,18 +22,19 @@ struct Arguments {
 
     /// The command and its arguments; empty for the prompt.
     private(set) var words: [String] = []
+    /// The cluster's name, or nil if --tag wasn't given.
     private(set) var tag: String?
-    /// Nil without a page, and 0 for any free port.
+    /// The live page's port, where 0 means any free one. Nil if no page was requested.
     private(set) var pagePort: UInt16?
     /// The name that other machines use for the page. Nil keeps the page on the loopback address.
     private(set) var pageHost: String?
     private(set) var runsKubernetes = false
     private(set) var options = LocalCluster.Options()
-    /// The options that only a new cluster can have.
+    /// The given options that only apply when creating a cluster, so that we can reject them for an existing one.
     private(set) var creationOptions: [String] = []
 
     init(_ arguments: [String]) throws(PlaygroundError) {
-        // The value of a put may be a negative number.
+        // Arguments may start with a dash, because `put` can take a negative number as its value.
         var reader = OptionReader(arguments.prefix { $0 != "--" }, allowsDashInArguments: true) { PlaygroundError($0) }
         var hasPage = false
         while let option = try reader.nextOption() {

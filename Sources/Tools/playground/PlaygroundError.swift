@@ -1,13 +1,15 @@
-// PlaygroundError.swift: what went wrong, and small files that are read and written as lines.
+// PlaygroundError.swift: the error that every playground command throws.
 //
-// READ NEXT  StatusTable.swift
+// A failed command ends with a message for the user, so errors from other modules are converted to this one type.
+//
+// READ NEXT  StateFiles.swift
 
 import Disk
 import EtcdAPI
 import Files
 import Prompts
 
-/// The message for a command that has failed. Where possible, it says what the user can do.
+/// Why a command failed. Where possible, the message also says what to do next.
 struct PlaygroundError: Error, CustomStringConvertible {
     let description: String
     /// The error that a member replied with, if that is why the command failed.
@@ -19,12 +21,13 @@ struct PlaygroundError: Error, CustomStringConvertible {
     }
 }
 
-/// Reports a mistake in a command like any other problem.
+/// Runs `body`, converting a syntax error in the user's command to a `PlaygroundError`.
 func wrapParseErrors<Value>(_ body: () throws(PromptError) -> Value) throws(PlaygroundError) -> Value {
     do { return try body() } catch { throw PlaygroundError(error.description) }
 }
 
 extension FileSystem {
+    /// Runs `body`, converting a failed system call to a `PlaygroundError`.
     @discardableResult
     func wrapDiskErrors<Result>(_ body: () throws(DiskError) -> Result) throws(PlaygroundError) -> Result {
         do throws(DiskError) { return try body() } catch { throw PlaygroundError("\(error)") }

@@ -1,8 +1,10 @@
-// Session.swift: a cluster, a client connected to it, and the terminal.
+// Session.swift: what a command needs to run: a cluster, a client connected to it, and somewhere to print.
 //
-// All commands are methods of a session, in an extension for each subject. They work in the same way at the prompt and
-// for a single command from the shell. The main difference is that a prompt can own the members: then they end with it,
-// even if it is killed.
+// Each command is a method of `Session`, grouped by topic into extensions such as FaultCommands.swift. The same method
+// runs whether the command was typed at the prompt, passed as shell arguments or sent by the live page. This file has
+// what they share: printing, sending a request, and finding a member by name or role.
+//
+// Commands are synchronous, and a session belongs to one thread. The live page creates a session for each command.
 //
 // READ NEXT  Polling.swift
 
@@ -23,14 +25,15 @@ final class Session {
     let cluster: LocalCluster
     /// Whether commands come from a prompt.
     var isInteractive = false
-    /// Whether the members end with this program.
+    /// Whether the members we start should exit with this process, even if it's killed.
     var ownsMembers = false
     let client: EtcdCaller
     let background: BackgroundTasks
-    /// Where the output goes if the commands come from the live page. Nil for the terminal.
+    /// The live page's request that this session is serving, which collects the output. Nil in the terminal.
     var pageCommand: PageCommand?
 
-    /// What keeps running between commands. The terminal and the page share it, so either can stop what the other started.
+    /// What keeps running between commands. The terminal and the page share it, so either can stop what the other
+    /// started.
     final class BackgroundTasks: Sendable {
         let load = Mutex<LoadGenerator?>(nil)
         let watches = Mutex<[BackgroundWatch]>([])
@@ -49,6 +52,7 @@ final class Session {
         }
     }
 
+    /// Prints to the terminal or the live page, unless `text` is empty. `isTable` only affects the page's styling.
     func printLine(_ text: String, isTable: Bool = false) {
         if text.isEmpty { return }
         if pageCommand == nil {
@@ -58,12 +62,14 @@ final class Session {
         }
     }
 
+    /// Sends a request to the leader, waiting for one if necessary, and returns the encoded response.
     @discardableResult
     func callLeader<Request: UnaryRequest>(_ request: Request) throws(PlaygroundError) -> ByteSlice {
         try send(request.encoded(), as: Request.path) { () throws(PlaygroundError) in try leader().member }
     }
 
-    /// Sends a request to one member. If that fails in a way that makes a retry safe, it chooses a member again.
+    /// Calls the gRPC method at `path` on one member, and returns the encoded response. If the call fails and is safe
+    /// to retry, it calls `chooseMember` again, since the leader may have changed.
     func send(
         _ request: ByteSlice, as path: String, attempts: Int = 3,
         to chooseMember: () throws(PlaygroundError) -> MemberProcess
@@ -89,16 +95,16 @@ final class Session {
         }
     }
 
-    // MARK: Members by name
+    // MARK: Finding members
 
     func statuses() -> [MemberStatus] { client.statuses(of: cluster.members) }
 
-    /// Waits until the members have a leader.
+    /// Returns the leader's status, waiting for an election if there's no leader.
     func leader() throws(PlaygroundError) -> MemberStatus {
         var leader: MemberStatus?
         var waitNotice = WaitNotice()
         _ = wait(upTo: Self.leaderTimeout, every: Self.leaderPollInterval) {
-            // An old leader that is cut off from the others has an earlier term.
+            // A partitioned leader may not know that it's been replaced, so we take the one with the highest term.
             leader = statuses().filter(\.isLeader).max { $0.term < $1.term }
             if leader == nil { waitNotice.printIfDue(in: self) }
             return leader != nil
@@ -116,7 +122,7 @@ final class Session {
         return member
     }
 
-    /// Finds `n2`, or one of the words that stand for a member: `leader`, `follower`.
+    /// Finds a member by its name, such as `n2`, or by its role: `leader` or `follower`.
     func member(_ word: String) throws(PlaygroundError) -> MemberProcess {
         if word == "leader" { return try leader().member }
         if word == "follower" {

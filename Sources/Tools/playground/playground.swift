@@ -40,7 +40,7 @@ enum Playground {
         }
     }
 
-    /// Returns false if a command of a script has failed.
+    /// Runs the given command, or the prompt if there's none. Returns false if a command in a piped script failed.
     private static func run(_ arguments: Arguments) throws(PlaygroundError) -> Bool {
         switch arguments.words.first {
         case nil: return try openPrompt(arguments)
@@ -79,7 +79,8 @@ enum Playground {
         }
     }
 
-    /// Parses before it looks for the cluster, so that `--help` works without one.
+    /// Runs `draw` or `replay`. It parses the command before looking for the cluster, so that `--help` works without
+    /// one.
     private static func draw(_ words: [String], tag: String?) throws(PlaygroundError) {
         switch try parseDrawCommand(words) {
         case .help(let text): StandardStream.output.write(text + "\n")
@@ -127,7 +128,10 @@ enum Playground {
 
     // MARK: The prompt
 
+    /// Starts the cluster, runs the prompt until the user exits, and cleans up. Returns false if a scripted command
+    /// failed.
     private static func openPrompt(_ arguments: Arguments) throws(PlaygroundError) -> Bool {
+        // Without a tag, we create a cluster just for this prompt.
         var temporary: TemporaryCluster?
         defer { temporary?.remove() }
         let cluster = try LocalCluster.withCreationLock { () throws(PlaygroundError) in
@@ -137,6 +141,7 @@ enum Playground {
             return created.cluster
         }
 
+        // If any member is already running, someone else started the cluster, and we'll leave it running.
         let session = try Session(cluster)
         session.isInteractive = true
         session.ownsMembers = cluster.members.allSatisfy { $0.processID == nil }
@@ -147,6 +152,7 @@ enum Playground {
             if session.ownsMembers, temporary == nil { cluster.stop() }
         }
 
+        // Start the members, then the optional extras that depend on them.
         let kubernetes = arguments.runsKubernetes ? ControlPlane(of: cluster) : nil
         try kubernetes?.install()
         try session.start([])
@@ -180,6 +186,7 @@ extension Session {
     }
 
     fileprivate func printWelcome() {
+        // A prompt in a terminal has `StatusPanel` to show the members instead.
         if !isInteractive || !StandardStream.output.isTerminal { try? status([]) }
         printLine("From another terminal:\n  \(cluster.etcdctlCommandLine("get color"))")
         if isInteractive { printLine("Try `put color blue`, `kill leader` and `draw`. `help` lists all commands.") }

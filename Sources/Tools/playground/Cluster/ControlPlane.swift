@@ -1,10 +1,12 @@
-// ControlPlane.swift: a real Kubernetes that keeps its data in the cluster of the playground.
+// ControlPlane.swift: runs a real Kubernetes control plane that stores its data in the playground's cluster.
 //
-//     kubectl --> API server --> n1, n2, n3          the controllers, the scheduler and a pretend node use the API server, too
+//     kubectl, the controllers, the scheduler, a fake node  -->  API server  -->  etcd (n1, n2, n3)
 //
-// The script Tutorials/scripts/control-plane starts the programs, and you can run it by hand on any etcd. They keep nothing but
-// certificates and logs, in the directory `kubernetes` of the cluster, so they simply end with the prompt. With the
-// same tag, the next control plane finds all objects in etcd again.
+// The script Tutorials/scripts/control-plane launches the Kubernetes components, and you can also run it by hand
+// against any etcd. This file starts that script, waits until it's ready, and stops it when the prompt exits.
+//
+// Stopping loses nothing, because the components only keep certificates and logs on disk, in the cluster's `kubernetes`
+// directory. With the same tag, the next control plane finds all the objects in etcd again.
 //
 // READ NEXT  Tutorials/scripts/control-plane
 
@@ -12,6 +14,7 @@ import CommandTree
 import Disk
 import Files
 
+/// A handle to a cluster's Kubernetes control plane, which may or may not be running.
 struct ControlPlane {
     /// Only a backstop, since the script has its own timeouts.
     private static let startTimeout: Nanoseconds = .seconds(3600)
@@ -32,7 +35,7 @@ struct ControlPlane {
     /// The script's process ID, or nil if it isn't running.
     private var processID: Int32? { ChildProcess.find(["--dir", directory]) }
 
-    /// The command line of `kubectl` for this control plane. Nil if it is not running.
+    /// The `kubectl` command line that connects to this control plane, or nil if it isn't running.
     var kubectl: [String]? {
         guard processID != nil, let binaryDirectory = FileSystem().lines(of: binaryLocationFile)?.first else {
             return nil
@@ -40,7 +43,7 @@ struct ControlPlane {
         return [joinPath(binaryDirectory, "kubectl"), "--kubeconfig=\(joinPath(directory, "kubeconfig"))"]
     }
 
-    /// Finds the programs of Kubernetes. If they are missing, asks whether to download them.
+    /// Locates the Kubernetes binaries, and offers to download them if they're missing.
     func install() throws(PlaygroundError) {
         let disk = FileSystem()
         try disk.wrapDiskErrors { () throws(DiskError) in try disk.createDirectories(directory) }
@@ -50,7 +53,7 @@ struct ControlPlane {
         do { try runProgram(command) } catch { throw PlaygroundError("--kubernetes needs the Kubernetes binaries") }
     }
 
-    /// Returns when a pod could be scheduled.
+    /// Starts the control plane and waits until it's ready to schedule pods.
     func start() throws(PlaygroundError) {
         guard processID == nil else {
             throw PlaygroundError("another prompt is already running Kubernetes on this cluster")
@@ -65,6 +68,7 @@ struct ControlPlane {
         ]
         if cluster.hasTLS { command += ["--etcd-cafile", cluster.certificate] }
 
+        // Clear the log first, or we could find the ready marker from an earlier run.
         try disk.write([], to: logFile)
         let scriptProcessID = try disk.wrapDiskErrors { () throws(DiskError) in
             try ChildProcess.start(command, log: logFile, endsWithCaller: true)

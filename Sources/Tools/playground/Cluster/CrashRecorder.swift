@@ -1,8 +1,10 @@
-// CrashRecorder.swift: adds the end of a killed member to its trace.
+// CrashRecorder.swift: adds a crash event to a killed member's trace.
 //
-// A member that is killed cannot record its own crash. The program that killed it adds the event, because a diagram
-// would otherwise show the member as idle. The names of trace files contain the member's ID, the number of its run, and
-// the number of the file in this run. The event goes into a new file after the last one:
+// Each member records what it does in trace files, which `draw` turns into diagrams. A killed member can't record its
+// own crash, so it would look idle in a diagram. The playground therefore writes that event for it.
+//
+// A trace file's name consists of the member's ID, its epoch (which counts its starts) and a file number. The member's
+// last file may end in the middle of a line, and the event goes into a new file after it:
 //
 //     eb073fc7ed31edbd-000001-000001.ndjson     written by the member; its last complete line is event 316
 //     eb073fc7ed31edbd-000001-000002.ndjson     event 317: fault-injected, crash
@@ -66,7 +68,7 @@ enum CrashRecorder {
         return nil
     }
 
-    /// The last complete line.
+    /// Parses a trace file's last complete line. Returns nil if there's none, or it can't be read.
     private static func lastRecord(of path: String, on disk: FileSystem) -> TraceRecord? {
         guard let file = try? disk.open(path, .reading), let size = try? file.size() else { return nil }
         var tail = ByteBuffer()

@@ -1,10 +1,10 @@
-// LocalCluster.swift: a cluster, and the directory that describes it.
+// LocalCluster.swift: creates and finds playground clusters, each of which is a directory on disk.
 //
-// Because the prompt and commands in other terminals control the same cluster, its state is not in the memory of a
-// program but in files, which you can read too:
+// The prompt and commands in other terminals all control the same cluster, so its state can't live in any one process.
+// It's kept in plain files, which you can read too:
 //
-//     ~/.etcd-playground/class/      the cluster of `--tag class`
-//         port                       where its range of ports begins (Ports.swift)
+//     ~/.etcd-playground/class/      the cluster for `--tag class`
+//         port                       the start of its port range (Ports.swift)
 //         flags                      the flags that all members share, one argument per line
 //         temporary                  exists if the data is removed when the prompt ends
 //         certificate.pem, key.pem   only with --tls
@@ -16,9 +16,9 @@
 //         n1/log                     what it prints (LogCommands.swift); this is not the Raft log
 //         n1/data/                   its write-ahead log and its database, as in any etcd
 //
-// WHICH MEMBERS ARE RUNNING is not stored, because a stored list would be wrong after a crash. A member is running if
-// there is a process with its data directory in the command line, which means that you can also kill a member here, and
-// start it by hand in another terminal.
+// We don't store which members are running, because that list would be stale after a crash. Instead, a member counts as
+// running if some process has its data directory on the command line. So you can kill a member here and start it by
+// hand in another terminal.
 //
 // READ NEXT  TemporaryCluster.swift
 
@@ -30,14 +30,15 @@ import Files
 import Prompts
 import TLS
 
+/// A handle to a cluster's directory. Properties such as `members` read it afresh each time.
 struct LocalCluster: Sendable {
-    /// The tag.
+    /// The name that --tag refers to.
     let name: String
-    /// The first port of its range.
+    /// The start of the cluster's port range.
     let basePort: Int
     let hasTLS: Bool
 
-    /// The directory of all clusters.
+    /// The directory that holds all clusters.
     static let root = playgroundRoot(environment: ThisProcess.environment)
 
     static func directory(of name: String) -> String { joinPath(root, name) }
@@ -45,7 +46,7 @@ struct LocalCluster: Sendable {
     var certificate: String { joinPath(directory, "certificate.pem") }
     var traceDirectory: String { joinPath(directory, "trace") }
 
-    /// An existing cluster. Nil if no cluster has this name.
+    /// Opens an existing cluster. Returns nil if there's none with this name.
     init?(named name: String) {
         let disk = FileSystem()
         let directory = Self.directory(of: name)
@@ -72,14 +73,15 @@ struct LocalCluster: Sendable {
         "--heartbeat-interval", "500", "--election-timeout", "5000", "--experimental-early-election=false",
     ]
 
+    /// The choices that are made when a cluster is created.
     struct Options {
         var size = 3
         var isSlowMotion = false
         var hasTLS = false
     }
 
-    /// Runs `body` while no other process does the same. Two clusters that are created at the same time must not choose
-    /// the same name or the same ports.
+    /// Runs `body` while holding a file lock that excludes other playground processes. Without it, two clusters created
+    /// at the same time could choose the same name or ports.
     static func withCreationLock<Result>(_ body: () throws(PlaygroundError) -> Result) throws(PlaygroundError) -> Result
     {
         let disk = FileSystem()
@@ -87,6 +89,7 @@ struct LocalCluster: Sendable {
             try disk.createDirectories(root)
             return try disk.open(joinPath(root, ".lock"), .creatingIfMissing)
         }
+        // Closing the file releases the lock, so it has to stay open until `body` returns.
         defer { withExtendedLifetime(lock) {} }
         guard wait(upTo: creationLockTimeout, until: { (try? lock.tryLock(.exclusive)) == true }) else {
             throw PlaygroundError("another `playground` is still starting a cluster; try again when it has finished")
@@ -94,7 +97,7 @@ struct LocalCluster: Sendable {
         return try body()
     }
 
-    /// Writes all files of a new cluster, but does not start it. Call this in `withCreationLock`.
+    /// Writes a new cluster's files without starting it. Call this inside `withCreationLock`.
     static func create(_ name: String, _ options: Options) throws(PlaygroundError) -> LocalCluster {
         guard isValidTag(name) else {
             throw PlaygroundError("a tag consists of letters, digits, `-`, `_` and `.`, and `\(name)` does not")
@@ -125,11 +128,11 @@ struct LocalCluster: Sendable {
         let directory = Self.directory(of: name)
         var flags = ["--initial-cluster-token", name, "--trace-dir", joinPath(directory, "trace")]
 
-        // A forgotten `load` must not fill the disk with traces.
+        // Cap the traces at 200 MB, in 2 MB files, so that a forgotten `load` can't fill the disk.
         flags += ["--trace-total-bytes", "200000000", "--trace-file-bytes", "2000000"]
-        // Thirty idle playgrounds should fit on one server.
+        // Trace less while nothing is happening, so that thirty idle playgrounds fit on one server.
         flags += ["--trace-thin-idle"]
-        // A member reserves two files of its log in advance, which would take 128 MB.
+        // Use 1 MiB WAL segments. A member preallocates two, which would take 128 MB at the default size.
         flags += ["--wal-file-bytes", "1048576"]
 
         flags += ["--enable-fault-injection"]
@@ -138,7 +141,8 @@ struct LocalCluster: Sendable {
         return flags
     }
 
-    /// One certificate for all members, which clients use as the CA. Returns the flags for it.
+    /// Creates one self-signed certificate that all members share and clients trust. Returns the server flags to use
+    /// it.
     private static func createCertificate(in directory: String) throws(PlaygroundError) -> [String] {
         let certificate = joinPath(directory, "certificate.pem")
         let key = joinPath(directory, "key.pem")
@@ -161,7 +165,7 @@ struct LocalCluster: Sendable {
 
     // MARK: Members
 
-    /// Sorted by number.
+    /// The current members, running or not, sorted by number. A removed member has a directory but no command file.
     var members: [MemberProcess] {
         let disk = FileSystem()
         return usedMemberNumbers.sorted().map { MemberProcess($0, of: self) }.filter { disk.fileExists($0.commandFile) }
@@ -175,19 +179,19 @@ struct LocalCluster: Sendable {
 
     subscript(name: String) -> MemberProcess? { members.first { $0.name == name } }
 
-    /// The names of the members that have a process.
     var runningMemberNames: Set<String> { Set(members.filter { $0.processID != nil }.map(\.name)) }
 
     /// The number for the next member to be added. We don't reuse a removed member's number, because its log is still
     /// there.
     var nextMemberNumber: Int { (usedMemberNumbers.max() ?? 0) + 1 }
 
+    // MARK: Connecting
 
     /// How to connect to the members.
     var clientSettings: ClientSettings {
         var settings = ClientSettings(endpoints: members.map(\.clientURL))
         if hasTLS { settings.tls.trustedCA = certificate }
-        // `isolate` separates members from their leader, but not from their clients.
+        // An isolated member can still be reached by clients. This makes it reject them once it has no leader.
         settings.requiresLeader = true
         return settings
     }
@@ -201,7 +205,7 @@ struct LocalCluster: Sendable {
         return path
     }
 
-    /// The command line that runs an `etcdctlCommandLine` command on this cluster.
+    /// Returns a line that the user can paste into a shell to run an `etcdctl` command against this cluster.
     func etcdctlCommandLine(_ command: String) -> String {
         let endpoints = members.map { hasTLS ? $0.clientURL : "127.0.0.1:\($0.clientPort)" }.joined(separator: ",")
         var words = [Self.etcdctlPath, "--endpoints=\(endpoints)"]

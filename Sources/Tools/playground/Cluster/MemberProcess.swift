@@ -1,13 +1,14 @@
-// MemberProcess.swift: one member of a cluster: its ports, its command line and its process.
+// MemberProcess.swift: a member's ports, files and server process.
 //
-// A member is an ordinary etcd server. `playground` starts it with the flags that its user would otherwise have to
-// type, and then controls it as any other program could: with signals and through its ports.
+// A member is an ordinary etcd server. The playground starts it with the flags you'd otherwise have to type, and then
+// controls it the way any other program could: with signals and over the network.
 //
 // READ NEXT  Ports.swift
 
 import Disk
 import Files
 
+/// A handle to one member, which may or may not be running.
 struct MemberProcess: Sendable {
     /// The values of --initial-cluster-state: whether a member bootstraps a new cluster or joins an existing one.
     enum InitialClusterState: String { case new, existing }
@@ -16,6 +17,7 @@ struct MemberProcess: Sendable {
     static let shutdownTimeout: Nanoseconds = .seconds(5)
     private static let killTimeout: Nanoseconds = .seconds(30)
 
+    /// Counts from 1, and determines the member's name and ports.
     let number: Int
     private let cluster: LocalCluster
 
@@ -54,10 +56,10 @@ struct MemberProcess: Sendable {
         try disk.write(memberCommand + sharedFlags, to: commandFile)
     }
 
-    /// The command line that starts this member, beginning with the path of the server.
+    /// The saved command line, starting with the server binary's path.
     var command: [String] { FileSystem().lines(of: commandFile) ?? [] }
 
-    /// Removes everything except the log.
+    /// Deletes the member's data and command line, but keeps `logFile`.
     func remove() throws(PlaygroundError) {
         let disk = FileSystem()
         if disk.fileExists(dataDirectory) { try disk.removeAll(dataDirectory) }
@@ -66,10 +68,12 @@ struct MemberProcess: Sendable {
 
     // MARK: The process
 
-    /// Its process ID. Nil if it is not running.
+    /// The server's process ID, or nil if it isn't running. It's looked up each time, so it doesn't matter who started
+    /// it.
     var processID: Int32? { ChildProcess.find(["--data-dir", dataDirectory]) }
 
-    /// Does not wait until the member serves. With `endsWithCaller`, it is killed when this program ends.
+    /// Launches the server without waiting for it to be ready. With `endsWithCaller`, it's killed when the playground
+    /// exits.
     func start(endsWithCaller: Bool, adding flags: [String] = []) throws(PlaygroundError) {
         for (port, audience) in [(clientPort, "clients"), (peerPort, "other members")] where !Ports.isFree(port) {
             throw PlaygroundError(
@@ -98,6 +102,7 @@ struct MemberProcess: Sendable {
         if let processID { ChildProcess.send(.terminate, to: processID) }
     }
 
+    /// Sends a signal and returns whether the process is gone.
     @discardableResult
     private func signalAndWait(_ signal: ChildProcess.Signal, timeout: Nanoseconds, isInterruptible: Bool) -> Bool {
         guard let processID else { return true }

@@ -1,7 +1,10 @@
-// Polling.swift: waiting for members, until they reply or the user gives up.
+// Polling.swift: blocking waits that the user can interrupt.
 //
-// Without a majority, a cluster accepts no write, and requests wait. A command says why after a second, and Ctrl-C ends
-// it. The members continue, and a write that one of them has received can still be executed when the others return.
+// Commands often wait for a process to exit, a leader to be elected or a response to arrive. In a cluster that's been
+// broken on purpose, that may never happen: without a quorum, a write just hangs. So these waits wake up regularly to
+// check for Ctrl-C, and a slow request explains what it's waiting for.
+//
+// Ctrl-C only stops the waiting. A write that a member has already received may still commit once quorum is restored.
 //
 // READ NEXT  MemberCommands.swift
 
@@ -18,8 +21,7 @@ extension Nanoseconds {
     static func seconds(_ count: UInt64) -> Nanoseconds { count * 1_000_000_000 }
 }
 
-/// Checks a condition every 10 milliseconds, or at another interval. Returns false if it does not become true in time,
-/// or after Ctrl-C.
+/// Polls until `condition` is true. Returns false on a timeout or, if `isInterruptible` is set, on Ctrl-C.
 func wait<Failure: Error>(
     upTo timeout: Nanoseconds, every interval: Nanoseconds = .milliseconds(10), isInterruptible: Bool = true,
     until condition: () throws(Failure) -> Bool
@@ -39,7 +41,7 @@ func sleepUnlessInterrupted(for duration: Nanoseconds) {
     _ = wait(upTo: duration) { false }
 }
 
-/// Says once, after a second, why a command waits.
+/// A "Still waiting" message that's printed once if a command takes unusually long.
 struct WaitNotice {
     private static let delay: Nanoseconds = .seconds(1)
     private let dueTime = SystemClock.monotonicNanoseconds + Self.delay
@@ -56,11 +58,11 @@ struct WaitNotice {
 extension Session {
     private static let interruptCheckInterval: Nanoseconds = .milliseconds(20)
 
-    /// Starts an operation, which calls a function with its result, and waits for this result.
+    /// Starts a callback-based operation and runs the client's event loop until it delivers a result. Throws on Ctrl-C.
     func waitForResult<Value>(of operation: (@escaping (Value) -> Void) -> Void) throws(PlaygroundError) -> Value {
         let loop = client.loop
 
-        // The loop did not run since the last call. Let it notice first which connections were closed meanwhile.
+        // The loop doesn't run between commands, so first let it notice any connections that have closed since.
         loop.runTurn()
         var value: Value?
         operation {
@@ -81,7 +83,9 @@ extension Session {
         }
     }
 
+    /// Our best guess at why the cluster is stuck: no quorum, no leader, or else a disk or network fault.
     fileprivate var reasonForWaiting: String {
+        // Learners don't count toward a quorum. If a member doesn't reply, we assume that it's a voter.
         let voters = statuses().filter { $0.reply?.isLearner != true }
         let majority = voters.count / 2 + 1
         let replying = voters.filter { $0.reply != nil }

@@ -1,16 +1,15 @@
-// Ports.swift: which ports a cluster uses.
+// Ports.swift: assigns each cluster its own range of TCP ports.
 //
-// The addresses of a cluster should be the same tomorrow, but two clusters must not share a port. To get both, the
-// 22,000 ports from 10,000 to 31,999 are divided into ranges of 100. A hash of the path of the cluster's directory
-// selects a range. If another program uses one of its ports, or another cluster owns it, the cluster gets the next free
-// range. The choice is stored in the cluster's directory.
+// A cluster should get the same endpoints every time, but two clusters mustn't share a port. So we divide ports 10,000
+// to 31,999 into ranges of 100, and pick one by hashing the cluster's directory path. If that range is taken, we try
+// the next, like linear probing in a hash table. The choice is then saved in the cluster's directory.
 //
-//     23700        23701   23702   23703 ...       23751   23752   23753 ...
-//     the range    n1, n2, n3 for clients          n1, n2, n3 for each other
+//     23700             the base port, which identifies the range
+//     23701 to 23749    client ports for n1 to n49
+//     23750             the API server, with --kubernetes
+//     23751 to 23799    peer ports for n1 to n49
 //
-// With --kubernetes, the API server has the port 23750 of this range.
-//
-// Linux uses the ports from 32,768 on for outgoing connections, so a server cannot rely on them.
+// We stay below 32,768 because Linux assigns the ports from there up to outgoing connections.
 //
 // READ NEXT  PlaygroundError.swift
 
@@ -29,7 +28,7 @@ enum Ports {
     private static let rangeCount = 220
     private static let hashMultiplier = 31
 
-    /// The first port of a range for a cluster in this directory.
+    /// Returns the base port for a new cluster in `directory`. Only the initial members' ports have to be free.
     static func choose(for directory: String, members: Int) throws(PlaygroundError) -> Int {
         // A stopped cluster isn't listening on its ports, but will need them again.
         let reservedBasePorts = Set(LocalCluster.all.map(\.basePort))
@@ -48,7 +47,7 @@ enum Ports {
             "no port range is free; `playground clean --tag NAME` removes a cluster that you do not need")
     }
 
-    /// Whether a server could listen on this port now.
+    /// Checks whether a server could use this port right now, by briefly listening on it.
     static func isFree(_ port: Int) -> Bool {
         guard let address = try? Endpoint("127.0.0.1:\(port)")?.resolve().first else { return false }
         let loop = EventLoop()

@@ -1,9 +1,10 @@
-// TemporaryCluster.swift: the cluster of a prompt without a tag.
+// TemporaryCluster.swift: the throwaway cluster that a prompt uses when there's no --tag.
 //
-// Its data is removed when the prompt ends. A prompt that is killed cannot do that, so a later one does. To show that
-// it is running, each prompt holds a lock on a file of its cluster. The system releases the lock when the process ends,
-// for whatever reason. The next prompt without a tag, and the next `start`, remove all temporary clusters whose file
-// they can lock.
+// The prompt deletes this cluster when it exits. If the prompt is killed, a later playground has to clean up instead,
+// and needs to tell abandoned clusters from those still in use.
+//
+// So each temporary cluster has a marker file, which its prompt keeps locked. The OS releases that lock however the
+// process exits. If we can lock a marker file, its prompt is gone and the cluster is safe to delete.
 //
 // READ NEXT  MemberProcess.swift
 
@@ -17,7 +18,7 @@ struct TemporaryCluster {
     /// The marker file, which we keep open to hold the lock.
     private let lockedMarker: OpenFile
 
-    /// Removes the clusters of prompts that were killed. Call this in `LocalCluster.exclusively`.
+    /// Removes the clusters left behind by killed prompts. Call this inside `LocalCluster.withCreationLock`.
     static func removeAbandoned() throws(PlaygroundError) {
         let disk = FileSystem()
         for cluster in LocalCluster.all {
@@ -27,7 +28,8 @@ struct TemporaryCluster {
         }
     }
 
-    /// Call this in `LocalCluster.exclusively`.
+    /// Creates a cluster with the first unused name out of demo, demo-2 and so on. Call this inside
+    /// `LocalCluster.withCreationLock`.
     init(_ options: LocalCluster.Options) throws(PlaygroundError) {
         try Self.removeAbandoned()
 
@@ -48,5 +50,6 @@ struct TemporaryCluster {
         }
     }
 
+    /// Kills the members and deletes their data, ignoring errors.
     func remove() { try? cluster.remove() }
 }

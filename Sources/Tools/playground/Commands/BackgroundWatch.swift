@@ -1,7 +1,7 @@
-// BackgroundWatch.swift: `watch`, which prints the changes of keys while you type other commands.
+// BackgroundWatch.swift: the `watch` command, which prints changes to keys while you type other commands.
 //
-// Each watch has a thread and a client of its own. If its member fails, the client continues at another one after the
-// last revision that it has seen, so you can kill members and see that no change is missing.
+// Each watch has its own thread and client. If its member fails, the client fails over to another one and resumes after
+// the last revision it received. So you can kill members and see that no change goes missing.
 //
 // READ NEXT  DrawCommands.swift
 
@@ -14,6 +14,7 @@ import Identifiers
 import Prompts
 import Synchronization
 
+/// A watch that runs from its creation until `stop` is called.
 final class BackgroundWatch: Sendable {
     private static let stopCheckInterval: Nanoseconds = .milliseconds(50)
 
@@ -25,6 +26,7 @@ final class BackgroundWatch: Sendable {
         let isStopping = Atomic(false)
     }
 
+    /// Starts watching. `print` is called on the watch's thread.
     init(_ request: WatchCreateRequest, on settings: ClientSettings, print: @escaping @Sendable (String) -> Void) {
         let shared = SharedState()
         self.shared = shared
@@ -38,6 +40,7 @@ final class BackgroundWatch: Sendable {
                 }
             }
 
+            // The event loop belongs to this thread, so `stop` only sets a flag, which we poll here.
             let timer = Timer(on: client.loop) {
                 if shared.isStopping.load(ordering: .acquiring) { client.loop.stop() }
             }
@@ -58,7 +61,8 @@ extension Session {
     /// Limits the number of threads and connections that watches can take up.
     private static let maxWatches = 16
 
-    /// `watch color`, `watch /config/*` and `watch stop`. From the shell, it runs until Ctrl-C.
+    /// Runs `watch KEY` or `watch stop`. At a prompt the watch continues in the background. From a shell, it blocks
+    /// until Ctrl-C.
     func watch(_ command: PromptCommand) throws(PlaygroundError) {
         if command.words == ["stop"] {
             stopWatches()

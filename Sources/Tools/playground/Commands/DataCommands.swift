@@ -1,7 +1,8 @@
 // DataCommands.swift: sends `put`, `get`, `txn`, `lease` and the other requests. EtcdctlCalls.swift builds them.
 //
-// Any member accepts a request. But a paused or isolated member wouldn't reply, and during an election a follower may forward a
-// write to the leader that has just crashed. So unless `--endpoints` says otherwise, we send requests to the current leader.
+// Any member accepts a request. But a paused or isolated member wouldn't reply, and during an election a follower may
+// forward a write to the leader that has just crashed. So unless `--endpoints` says otherwise, we send requests to the
+// current leader.
 //
 // READ NEXT  ExternalCommands.swift
 
@@ -15,6 +16,7 @@ import Prompts
 import TraceModel
 
 extension Session {
+    /// Sends a command as a single etcd request, prints the response, and records the request for `draw`.
     func runRequest(_ command: PromptCommand, typedAs line: [String]) throws(PlaygroundError) {
         let lastLease = readLastLease()
         let call = try wrapParseErrors { () throws(PromptError) in try EtcdctlCall(command, lastLease: lastLease) }
@@ -36,7 +38,7 @@ extension Session {
         return LeaseID(rawValue: id)
     }
 
-    /// Sends a call, and prints and returns its response.
+    /// Sends a call and prints the result. Returns the encoded response.
     @discardableResult
     func perform(_ call: EtcdctlCall, for command: PromptCommand) throws(PlaygroundError) -> ByteSlice {
         let response = try send(call.request, as: call.path) { () throws(PlaygroundError) in
@@ -55,6 +57,7 @@ extension Session {
         printLine(table(of: text, titles: command.tableHeader), isTable: !command.tableHeader.isEmpty)
     }
 
+    /// Chooses the member to send a request to: the first running one in `--endpoints`, or by default the leader.
     func endpoint(for command: PromptCommand) throws(PlaygroundError) -> MemberProcess {
         if let names = command.endpoints {
             let running = names.compactMap { cluster[$0] }.first { $0.processID != nil }
@@ -77,7 +80,7 @@ extension Session {
         return try leader().member
     }
 
-    /// `endpoint status` and `endpoint health`.
+    /// Runs `endpoint status` or `endpoint health`. It queries each member once, and reports any failures at the end.
     func queryEndpoints(_ command: PromptCommand) throws(PlaygroundError) {
         var report = EndpointReport(command)
         for member in cluster.members {
@@ -107,6 +110,7 @@ extension Session {
         return traces.overview.storedKeys
     }
 
+    /// Runs `data NAME`, which writes a set of example keys.
     func loadExampleData(_ words: [String]) throws(PlaygroundError) {
         let (entries, summary) = ExampleData.named(words[0])
         for (key, value) in entries {

@@ -1,11 +1,11 @@
-// ExternalCommands.swift: `etcdctl` and `etcdutl` at the prompt.
+// ExternalCommands.swift: runs `etcdctl` and `etcdutl` from the prompt.
 //
-// They are the ordinary programs, so what you learn here works on any etcd. Only the long addresses and paths are
-// filled in:
+// These are the ordinary binaries, so what you learn here works on any etcd. The playground only saves you from typing
+// long URLs and paths:
 //
-//     etcdctl get x                     all members are its endpoints
-//     etcdctl get x --endpoints=n2      the name of a member stands for its address
-//     etcdutl wal dump n2               or for its data directory, also in n2/member/snap/db
+//     etcdctl get x                     uses all members as endpoints
+//     etcdctl get x --endpoints=n2      expands n2 to its client URL
+//     etcdutl wal dump n2               expands n2 to its data directory, also in a path like n2/member/snap/db
 //
 // READ NEXT  BackgroundWatch.swift
 
@@ -13,6 +13,7 @@ import Disk
 import Files
 
 extension Session {
+    /// Runs `etcdctl` against this cluster, expanding member names in `--endpoints` to URLs.
     func etcdctl(_ words: [String]) throws(PlaygroundError) {
         var environment = ["ETCDCTL_ENDPOINTS": cluster.members.map(\.clientURL).joined(separator: ",")]
         if cluster.hasTLS { environment["ETCDCTL_CACERT"] = cluster.certificate }
@@ -24,6 +25,7 @@ extension Session {
         try runProgram([siblingExecutable("etcdctl")] + words, adding: environment)
     }
 
+    /// Runs `etcdutl`, expanding member names to data directories, except in `--name`, which really takes a name.
     func etcdutl(_ words: [String]) throws(PlaygroundError) {
         let words = replacingValues(in: words) { flag, value in
             let name = String(value.prefix { $0 != "/" })
@@ -55,7 +57,7 @@ extension Session {
     }
 }
 
-/// The path of a program that is in the same directory as this one.
+/// Returns the path to a binary that's installed next to the playground.
 func siblingExecutable(_ name: String) -> String { joinPath(parentPath(of: ThisProcess.executable), name) }
 
 /// Runs a program to completion, with empty input and its output going to our terminal. Throws if it fails.

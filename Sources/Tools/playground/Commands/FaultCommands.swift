@@ -1,13 +1,15 @@
-// FaultCommands.swift: breaking the network and the disks.
+// FaultCommands.swift: the commands that break the network and the disks, and `heal`, which repairs them.
 //
-// Breaking a real network or disk needs root, so the members simulate the faults themselves. A server that was started
-// with `--enable-fault-injection` accepts HTTP requests for faults at /debug/faults. It then loses or delays messages, waits
-// before each fsync, or does nothing. A fault lives in the member's process, so it also ends with that process.
+// Breaking a real network or disk needs root, so we ask the members to simulate the faults (FaultRequests.swift). A
+// member then drops or delays messages, stalls its fsyncs, or pauses altogether. A fault lives in the member's process,
+// so it also ends when that process exits.
 //
-// A CUT is requested at both members. One of them could block both directions alone, but each member records only its
-// own faults in its trace. A diagram would then show the cut at one member only.
+// To cut a link, we inject a fault at both ends. One member could block both directions by itself, but each member only
+// traces its own faults, so a diagram would show the cut on just one side.
 //
-// READ NEXT  LoadGenerator.swift
+// Each command receives its arguments as `words`, which `Grammar` has already validated.
+//
+// READ NEXT  FaultRequests.swift
 
 import Files
 
@@ -19,12 +21,14 @@ extension Session {
     /// Decides what should happen to the link between two members, given their names.
     private typealias LinkRule = (_ member: String, _ peer: String) -> LinkChange
 
+    /// Runs `cut n1 n2`, which blocks traffic between two members.
     func cut(_ words: [String]) throws(PlaygroundError) {
-        // Otherwise the command would cut the link at one end, and then fail at the other.
+        // Check that both are running first, so that we don't cut just one end of the link.
         for name in words { _ = try runningMember(name) }
         try changeLink(between: words, .cut)
     }
 
+    /// Runs `isolate n1`, which cuts all of a member's links.
     func isolate(_ words: [String]) throws(PlaygroundError) {
         let isolated = try runningMember(words[0]).name
         let peers = cluster.members.map(\.name).filter { $0 != isolated }
@@ -33,7 +37,7 @@ extension Session {
         }
     }
 
-    /// Links within a group work afterwards, even if they were cut before.
+    /// Runs `partition n1 | n2 n3`, which cuts the links between groups and reconnects those within each group.
     func partition(_ words: [String]) throws(PlaygroundError) {
         let groups = words.split(separator: "|")
         let names = Array(groups.joined())
@@ -130,6 +134,7 @@ extension Session {
         try endFaults(Array(oldFaults.dropFirst()), at: member)
     }
 
+    // MARK: Healing
 
     /// Ends every fault, one member's faults, or the cut between two members. A member that is down stays down.
     func heal(_ words: [String]) throws(PlaygroundError) {
@@ -140,7 +145,7 @@ extension Session {
         }
     }
 
-    /// A cut is in force at both ends of a link, so the member's peers have to end their half of it too.
+    /// Ends one member's faults. A cut is in force at both ends of a link, so its peers have to end their half too.
     private func heal(member name: String) throws(PlaygroundError) {
         try changeFaults(of: cluster.members) { member throws(PlaygroundError) in
             if member.name == name {
@@ -151,7 +156,8 @@ extension Session {
         }
     }
 
-    /// A member that restarted during a cut only replies once the others have ended that cut, so each gets a second chance.
+    /// Calls `change` for each running member, then retries those that failed. A member that restarted during a cut
+    /// only replies once the others have ended that cut.
     private func changeFaults(of members: [MemberProcess], _ change: (MemberProcess) throws(PlaygroundError) -> Void)
         throws(PlaygroundError)
     {

@@ -1,17 +1,16 @@
-// LoadGenerator.swift: steady writes and reads, to see what a failure means for clients.
+// LoadGenerator.swift: the `load` command, whose steady traffic shows how a failure affects clients.
 //
-// Every 10 milliseconds, a write and a read are sent, whether or not the earlier ones have been answered. The time
-// between two confirmed writes then shows how long the cluster could not accept any: while it elects a new leader,
-// nothing is confirmed, and the first confirmation after that ends the pause.
+// Every 10 milliseconds we send a write and a read, without waiting for earlier responses. A gap between two
+// acknowledged writes then measures the cluster's downtime, for example while it elects a new leader:
 //
 //     write   1   2   3   4   5   6   7   8   9  10  11  12
 //     reply   ok  ok  ok  ok  -   -   -   -   -   ok  ok  ok
-//                         |<---- the pause ---->|
+//                         |<---- downtime ----->|
 //
-// TO DETECT LOST WRITES, each write creates a key of its own. At the end, all keys are read, and every confirmed write
-// must be among them. An unconfirmed write may be there or not: the client cannot know what became of it.
+// To detect lost writes, each write creates a different key. At the end we read all the keys back, and every
+// acknowledged write must be among them. An unacknowledged write may or may not be there, and either is correct.
 //
-// The load has a thread and a client of its own, so it continues while you type commands.
+// The generator has its own thread and client, so it keeps running while you type commands.
 //
 // READ NEXT  DataCommands.swift
 
@@ -24,6 +23,7 @@ import Identifiers
 import Prompts
 import Synchronization
 
+/// Sends requests in the background from its creation until `stop` is called.
 final class LoadGenerator: Sendable {
     private static let requestInterval: Nanoseconds = .milliseconds(10)
     private static let requestTimeout: Nanoseconds = .seconds(2)
@@ -45,7 +45,7 @@ final class LoadGenerator: Sendable {
 
     var report: LoadReport { shared.report.withLock { $0 } }
 
-    /// Ends the load and checks the keys. Call it once.
+    /// Waits for the requests in flight, checks for lost writes and returns the final report. Call it only once.
     func stop() -> LoadReport {
         shared.isStopping.store(true, ordering: .releasing)
         thread.join()
@@ -149,7 +149,7 @@ final class LoadGenerator: Sendable {
 extension Session {
     private static let firstWriteTimeout: Nanoseconds = .seconds(2)
 
-    /// `load` and `load stop`, or `load 10` for ten seconds.
+    /// Runs `load`, `load SECONDS` or `load stop`. Only a plain `load` at a prompt continues in the background.
     func load(_ words: [String]) throws(PlaygroundError) {
         if words.first == "stop" { return try stopLoad() }
 

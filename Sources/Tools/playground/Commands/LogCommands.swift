@@ -1,6 +1,7 @@
-// LogCommands.swift: what the members print.
+// LogCommands.swift: `logs` and `commands`, which show the servers' logs and the command lines that start them.
 //
-// A member logs one JSON object per line, as etcd does. Here the same line is shorter:
+// Each member's output goes to a log file, with one JSON object per line, as in etcd. `logs` merges the ends of those
+// files by time, and shortens each line to make it easier to read:
 //
 //     {"level":"info","ts":"2026-12-19T21:32:37.624518Z","caller":...,"msg":"leadership changed","term":2}
 //     21:32:37.624 n1 info  leadership changed  term=2
@@ -12,16 +13,18 @@ import Disk
 import Files
 import JSON
 
+/// A line from a server's log, shortened for display.
 struct FormattedLogLine {
     /// The fields that aren't printed as name=value pairs.
     private static let standardFields = ["level", "ts", "caller", "msg"]
     private static let timeLength = "21:32:37.624".count
     private static let levelWidth = "error".count
 
-    /// The time of day, which orders the lines of several members.
+    /// The time of day, for merging several members' logs. Empty if the line has no timestamp.
     let time: String
     let text: String
 
+    /// Formats a line. If it isn't a JSON object, it's only prefixed with the member's name.
     init(_ line: some StringProtocol, of member: MemberProcess) {
         guard let json = try? JSONValue(parsing: String(line)), let fields = json.members else {
             time = ""
@@ -95,7 +98,7 @@ extension Session {
     private static let recentLogLines = 20
     private static let logPollInterval: Nanoseconds = .milliseconds(100)
 
-    /// `logs`, `logs n2`, or `logs follow` until Ctrl-C.
+    /// Runs `logs [MEMBER] [follow]`. With `follow`, it keeps printing new lines until Ctrl-C.
     func logs(_ words: [String]) throws(PlaygroundError) {
         let isFollowing = words.last == "follow"
         if isFollowing, pageCommand != nil {
@@ -125,7 +128,7 @@ extension Session {
         for line in lines.sorted(by: { $0.time < $1.time }) { printLine(String(line.text.prefix(width))) }
     }
 
-    /// Prints the command lines of the members, as you would type them in a shell.
+    /// Runs `commands`, which prints each member's command line as you'd type it in a shell, with one flag per line.
     func printCommandLines(_ words: [String]) throws(PlaygroundError) {
         printLine("# `stop` shuts down the members. Then each of these commands starts one, in its own terminal:")
         for member in cluster.members {

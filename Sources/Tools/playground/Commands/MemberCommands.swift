@@ -1,10 +1,15 @@
-// MemberCommands.swift: starting, ending, adding and removing members.
+// MemberCommands.swift: the commands that start, stop, add and remove members.
 //
-// ADDING A MEMBER takes three steps, so that the cluster is never weaker in between. A new voter without data would
-// count for the majority, but could not confirm any write. The new member therefore joins as a learner, which receives
-// the log but does not vote, and is promoted when it has nearly all entries:
+// Starting and stopping only affect a member's process: a stopped member still belongs to the cluster. Adding and
+// removing are membership changes, which go through the leader and change how many votes make a quorum.
 //
-//     MemberAdd (learner)  -->  start the server  -->  MemberPromote, until the leader agrees
+// `add` takes three steps so that it never reduces fault tolerance. A new voter would count toward the quorum size
+// right away, but couldn't acknowledge writes until it had caught up. So it joins as a learner, which receives the Raft
+// log but doesn't vote, and is promoted once it has nearly all the entries:
+//
+//     MemberAdd (learner)  -->  start the server  -->  MemberPromote, retried until the leader accepts
+//
+// Each command receives its arguments as `words`, which `Grammar` has already validated.
 //
 // READ NEXT  CrashRecorder.swift
 
@@ -23,6 +28,7 @@ extension Session {
     private static let membershipRetryTimeout: Nanoseconds = .seconds(10)
     private static let membershipRetryInterval: Nanoseconds = .milliseconds(200)
 
+    /// Prints the status table, followed by the running load and any injected faults.
     func status(_ words: [String]) throws(PlaygroundError) {
         let rows = MemberStatus.table(client.health(of: cluster.members), isColored: isColored)
         printLine(rows.joined(separator: "\n"), isTable: true)
@@ -37,7 +43,7 @@ extension Session {
 
     // MARK: Starting
 
-    /// `start n2`, or `start` for all members that are not running.
+    /// Starts the named member, or all stopped members. Any words after the name are passed to the server as flags.
     func start(_ words: [String]) throws(PlaygroundError) {
         let members = words.isEmpty ? cluster.members : [try member(words[0])]
         let stopped = members.filter { $0.processID == nil }
@@ -51,7 +57,7 @@ extension Session {
         for member in stopped { try member.start(endsWithCaller: ownsMembers, adding: extraFlags) }
         let names = stopped.map(\.name).joined(separator: ", ")
 
-        // The page shows when they have a leader, and has no Ctrl-C to end the wait.
+        // Don't wait on the live page, which has no Ctrl-C and shows the election as it happens anyway.
         if pageCommand != nil { return printLine("Started \(names).") }
         try waitUntilServing(stopped)
         let elapsed = Waterfall.formatDuration(Int64(SystemClock.monotonicNanoseconds - startTime))
@@ -77,20 +83,22 @@ extension Session {
         throw PlaygroundError("\(subject) no leader yet: more than half of the members must be running and connected")
     }
 
-    // MARK: Ending
+    // MARK: Stopping
 
+    /// Crashes a member with SIGKILL.
     func kill(_ words: [String]) throws(PlaygroundError) {
         let member = try runningMember(words[0])
         CrashRecorder.record(crashOf: member.name, in: cluster) { member.kill() }
     }
 
+    /// Kills a member and deletes its data, as if its disk had been lost. It stays in the cluster's member list.
     func wipe(_ words: [String]) throws(PlaygroundError) {
         let member = try member(words[0])
         if member.processID != nil { try kill(words) }
         if FileSystem().fileExists(member.dataDirectory) { try FileSystem().removeAll(member.dataDirectory) }
     }
 
-    /// `stop n2`, or `stop` for the whole cluster.
+    /// Gracefully shuts down the named member, or the whole cluster.
     func stop(_ words: [String]) throws(PlaygroundError) {
         if let name = words.first { try member(name).stop() } else { cluster.stop() }
     }
@@ -103,6 +111,7 @@ extension Session {
 
     // MARK: Membership
 
+    /// Adds a member as a learner, starts it, and promotes it to a voter.
     func add(_ words: [String]) throws(PlaygroundError) {
         let member = MemberProcess(cluster.nextMemberNumber, of: cluster)
         guard member.number <= Ports.maxMemberNumber else {
@@ -126,6 +135,7 @@ extension Session {
         printLine("\(member.name) has caught up and is now a voter.")
     }
 
+    /// Removes a member from the cluster and deletes its data.
     func remove(_ words: [String]) throws(PlaygroundError) {
         let member = try member(words[0])
 
@@ -137,7 +147,7 @@ extension Session {
         printLine("\(member.name) was removed from the cluster, and its data was deleted.")
     }
 
-    /// `member add`, `promote`, `remove` and `list`: the steps of `add` and `remove`, one at a time.
+    /// Runs etcdctl's `member add`, `promote`, `remove` or `list`, which let you change the membership step by step.
     func changeMembers(_ command: PromptCommand) throws(PlaygroundError) {
         let subcommand = command.words[0]
         let target = command.words.last ?? ""
@@ -188,6 +198,7 @@ extension Session {
         return list.members.first { $0.peerURLs.contains(member.peerURL) }
     }
 
+    /// Transfers leadership to the named member, or by default to any follower.
     func transfer(_ words: [String]) throws(PlaygroundError) {
         let leader = try leader()
         let target = try member(words.first ?? "follower")
@@ -221,7 +232,7 @@ extension Session {
 }
 
 extension LocalCluster {
-    /// Stops all members at the same time.
+    /// Shuts down all members in parallel, and kills any that take too long.
     func stop() {
         let processes = members.compactMap(\.processID)
         for member in members { member.terminate() }

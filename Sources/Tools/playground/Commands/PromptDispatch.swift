@@ -1,6 +1,10 @@
-// PromptDispatch.swift: the method that runs each command.
+// PromptDispatch.swift: parses a command and calls the `Session` method that implements it.
 //
-// The commands and their arguments are listed in CommandTable.swift, because the prompt in the browser has them too.
+//     "kill leader"  --InputLine-->  ["kill", "leader"]  --Grammar-->  kill n2  -->  Session.kill
+//
+// The commands' syntax is defined in CommandTable.swift, which is shared with the simulated cluster in the browser.
+// `Grammar` validates the arguments and resolves roles to member names, so the methods can rely on getting the right
+// number of words.
 //
 // READ NEXT  LocalCluster.swift
 
@@ -13,6 +17,7 @@ func parseDrawCommand(_ words: [String]) throws(PlaygroundError) -> DrawGrammar.
 }
 
 extension Session {
+    /// Runs a line as it was typed at a prompt.
     func run(line: String) throws(PlaygroundError) {
         try run(wrapParseErrors { () throws(PromptError) in try InputLine(line).completeWords() })
     }
@@ -67,6 +72,7 @@ extension Session {
         case "remove": try remove(words)
         case "member": try changeMembers(command)
 
+        // The terminal's prompt handles `exit` itself, before it gets here.
         case "exit": throw PlaygroundError("`exit` leaves a prompt; `stop` shuts down the members")
 
         // Everything else, such as `put` and `get`, is a single etcd request.
@@ -74,6 +80,7 @@ extension Session {
         }
     }
 
+    /// The parser and tab completer for this session, set up with the cluster's current members.
     var grammar: Grammar {
         var grammar = Grammar(of: pageCommand == nil ? .playground : .page, members: cluster.members.map(\.name))
         grammar.closestMatch = closest

@@ -1,16 +1,12 @@
-// StatusTable.swift: what each member says about itself, as a table.
+// StatusTable.swift: asks each member for its status, and formats the resultsByNumber as an 80-column table.
 //
 //     MEMBER  ROLE      TERM  REVISION  DATABASE  HEALTH     CLIENTS CONNECT TO
 //     n1      leader       2        14     33 kB  ok         http://127.0.0.1:23701
 //     n2      follower     2        14     33 kB  ok         http://127.0.0.1:23702
 //     n3      -            -         -         -  stopped    http://127.0.0.1:23703
 //
-// The table fits into a terminal with 80 columns.
-//
-// Each member reports only what it knows itself, so the members can disagree. For a moment after an election, two of
-// them may call themselves leader, in different terms.
-//
-// A member is `unsynced` if it still lacks a revision that another member had a moment earlier.
+// Each member reports its own view, so the rows can disagree. For a moment after an election, two members may both
+// claim to be the leader, in different terms.
 //
 // READ NEXT  Session.swift
 
@@ -20,12 +16,14 @@ import Files
 import GRPC
 import Identifiers
 
+/// The outcome of a status request to one member.
 struct MemberStatus {
     let member: MemberProcess
     /// Nil if the member did not reply.
     let reply: StatusResponse?
-    /// If the member did not reply: whether it accepted the connection.
+    /// Whether the request got a reply or timed out, as opposed to failing outright, as when the connection is refused.
     let isConnected: Bool
+    /// Whether the member still lacks a revision that another member had a moment earlier.
     fileprivate(set) var isLagging = false
 
     var id: MemberID { reply?.header?.memberID ?? .none }
@@ -77,6 +75,7 @@ struct MemberStatus {
         Column(title: "CLIENTS CONNECT TO"),
     ]
 
+    /// Returns the header line, followed by a line for each member.
     static func table(_ statuses: [MemberStatus], isColored: Bool) -> [String] {
         let header = formatRow(columns.map(\.title))
         var lines = [isColored ? EscapeCodes.styled(header, .bold) : header]
@@ -117,7 +116,7 @@ extension EtcdCaller {
     /// How long a member gets to catch up before it counts as lagging.
     private static let catchUpDelay: Nanoseconds = .milliseconds(100)
 
-    /// The rows of the table. While clients write, some member is always a few milliseconds behind, so it is asked again.
+    /// Returns the members' statuses with `isLagging` filled in.
     func health(of members: [MemberProcess]) -> [MemberStatus] {
         let initialStatuses = statuses(of: members)
         let newestRevision = initialStatuses.map(\.revision).max() ?? .zero
@@ -134,7 +133,7 @@ extension EtcdCaller {
         }
     }
 
-    /// Asks all members at the same time. A member that does not reply within 300 milliseconds counts as silent.
+    /// Queries the members in parallel. Returns a status for each, in order, whether or not it replied.
     func statuses(of members: [MemberProcess]) -> [MemberStatus] {
         guard !members.isEmpty else { return [] }
         var resultsByNumber: [Int: Result<StatusResponse, GRPCStatus>] = [:]

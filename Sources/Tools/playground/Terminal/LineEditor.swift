@@ -1,27 +1,32 @@
-// LineEditor.swift: a line of text that the user edits.
+// LineEditor.swift: a small readline, with cursor movement, history and tab completion.
 //
-// The editor knows nothing about the terminal. It receives what the keyboard sends, and returns what to print:
+// The editor does no I/O. Prompt.swift feeds it the bytes from the keyboard and prints what it returns. It supports:
 //
-//     Enter                      the line is complete
-//     Tab                        completes the word, or lists the possibilities
-//     arrow up, arrow down       earlier lines
-//     arrow left, arrow right    also Home, End, Ctrl-A, Ctrl-E
+//     Enter                      submits the line
+//     Tab                        completes the word, or lists the choices
+//     arrow up, arrow down       browse the history
+//     arrow left, arrow right    move the cursor, as do Home, End, Ctrl-A and Ctrl-E
 //     Backspace, Delete          also Ctrl-U for everything before the cursor, Ctrl-K for everything after it
 //     Ctrl-C                     discards the line
 //     Ctrl-D                     ends the input if the line is empty
 //
-// Keys without a character send several bytes: an arrow key sends ESC, `[` and a letter.
+// Keys like the arrows arrive as escape sequences, such as ESC [ A. We translate each to the control character that has
+// the same effect, so that the rest of the editor only deals with single characters.
 //
-// READ NEXT  LivePage.swift
+// READ NEXT  EscapeCodes.swift
 
 import Diagrams
 
 struct LineEditor {
+    /// Why the editor stopped processing input.
     enum Outcome: Equatable {
+        /// It needs more input.
         case editing
+        /// The user submitted this line.
         case line(String)
+        /// Tab couldn't extend the word, so the caller should list these completions.
         case choices([String])
-        /// Ctrl-C in an empty line.
+        /// Ctrl-C on an empty line.
         case interrupted
         /// Ctrl-D on an empty line.
         case endOfInput
@@ -63,6 +68,7 @@ struct LineEditor {
     private static let minVisibleCharacters = 10
 
     private var text: [Character] = []
+    /// The index in `text` where the next character will be inserted.
     private var cursor = 0
     /// The submitted lines, oldest first, followed by a slot for the new one.
     private var history: [String] = [""]
@@ -71,7 +77,8 @@ struct LineEditor {
     /// Input that we haven't processed yet, such as the rest of a multiline paste.
     private var pendingInput: [Character] = []
 
-    /// Processes what the keyboard sent. `completions` returns what the last word of a line could become.
+    /// Processes keyboard input until it runs out or the caller has to act. Anything left is kept for the next call.
+    /// `completions` returns the candidates for a partial line's last word.
     mutating func handleInput(_ bytes: [UInt8], completions: (String) -> [String]) -> Outcome {
         pendingInput += Array(String(decoding: bytes, as: UTF8.self))
         while !pendingInput.isEmpty {
@@ -81,6 +88,7 @@ struct LineEditor {
         return .editing
     }
 
+    /// Consumes one character, or one whole escape sequence.
     private mutating func nextKey() -> Character {
         let first = pendingInput.removeFirst()
         guard first == Key.escape, pendingInput.first == "[" || pendingInput.first == "O" else { return first }
@@ -170,8 +178,8 @@ struct LineEditor {
         return .editing
     }
 
-    /// What to print to show the line after a prompt, on a terminal with this many columns. Of a line that is too long,
-    /// only a part next to the cursor is shown.
+    /// Returns the output that redraws the prompt and the line. A long line scrolls sideways to keep the cursor in
+    /// view.
     func display(after prompt: String, columns: Int) -> String {
         // Leave the last column free for the cursor.
         let capacity = max(Self.minVisibleCharacters, columns - prompt.count - 1)

@@ -1,10 +1,10 @@
-// Prompt.swift: reads commands and runs them, until the user leaves.
+// Prompt.swift: the loop that reads and runs commands until the user exits.
 //
-// On a terminal, the user edits a line with LineEditor. Otherwise, the input is a script: each of its lines is printed
-// and then executed. The exit code is 1 if a command of a script has failed.
+// In a terminal, the user edits each line with `LineEditor`. Otherwise we treat the input as a script, and echo each
+// line before running it. A script continues after a failed command, but the playground then exits with code 1.
 //
-// Ctrl-C ends the command that is running, and at the prompt it discards the line. It never ends the program, because
-// the members would end with it.
+// In a terminal, Ctrl-C cancels the running command or discards the line being typed. It doesn't exit the playground,
+// because that would take the members down with it.
 //
 // READ NEXT  StatusPanel.swift
 
@@ -23,14 +23,15 @@ struct Prompt {
     private let isTerminal = Keyboard.isTerminal && StandardStream.output.isTerminal
     private var editor = LineEditor()
     private var panel: StatusPanel?
-    /// The part of a script that was read but not executed yet.
+    /// Script input that we've read but haven't run yet.
     private var script: [UInt8] = []
     private var hasFailed = false
 
     /// The output that redraws the line being typed. Empty while a command runs.
     private static let displayedInput = Mutex("")
 
-    /// Prints a line from another thread, above the one that is being typed.
+    /// Prints a line without disturbing the user's typing, by erasing the input and redrawing it below. Safe to call
+    /// from any thread.
     static func printAboveInput(_ line: String) {
         displayedInput.withLock { input in
             let erase = input.isEmpty ? "" : EscapeCodes.clearLine
@@ -40,7 +41,7 @@ struct Prompt {
 
     init(_ session: Session) { self.session = session }
 
-    /// Returns false if a command of a script has failed.
+    /// Runs commands until `exit` or the end of the input. Returns false if a command in a script failed.
     mutating func run() -> Bool {
         if isTerminal { panel = StatusPanel(of: session.cluster) }
         defer {
@@ -56,6 +57,7 @@ struct Prompt {
             }
             panel?.show(session.load)
 
+            // Carry on after Ctrl-C in a terminal. Other signals, and Ctrl-C during a script, end the loop.
             if Keyboard.isInterrupted {
                 guard isTerminal, Keyboard.isCommandInterrupted else { break }
                 Keyboard.forgetInterrupt()
@@ -70,6 +72,7 @@ struct Prompt {
         let grammar = session.grammar
         defer { Self.displayedInput.withLock { $0 = "" } }
 
+        // In raw mode, the terminal passes on each keystroke immediately and leaves the echoing to us.
         return Keyboard.raw {
             // Start without reading, to show the prompt and let the editor process anything left over from a paste.
             var input: [UInt8] = []

@@ -1,21 +1,20 @@
-// StatusPanel.swift: the table of members at the bottom of the terminal, always up to date.
+// StatusPanel.swift: keeps a live status table at the bottom of the terminal.
 //
-// A program can tell the terminal to scroll only some of its lines. The prompt uses the upper ones, and the table stays
-// below:
+// A terminal can restrict scrolling to some of its rows, called the scroll region. We give the upper rows to the prompt
+// and draw the table below them:
 //
 //     playground> put color blue    }
-//     OK                            }  these lines scroll
+//     OK                            }  the scroll region
 //     playground> kill leader       }
-//     ------------------------
-//     MEMBER  ROLE     TERM      these are painted again when something has changed
-//     n1      leader      2
 //
-// A thread of its own asks the members four times a second, because the main thread waits for the keyboard. To paint,
-// it stores the position of the cursor, moves it, and restores it. All of that is a single write, so it never mixes
-// with the output of the main thread.
+//     MEMBER  ROLE     TERM         }  the panel, redrawn whenever it changes
+//     n1      leader      2         }
 //
-// If the terminal has too few lines, or `TERM` is `dumb`, as in many screen readers' terminals, there is no table, and
-// `status` prints it. If it is too narrow, the table is cut off at the right.
+// The main thread blocks on the keyboard, so a separate thread polls the members. Each redraw saves the cursor, draws
+// and restores the cursor in a single write, so it can't interleave with the main thread's output.
+//
+// There's no panel if the terminal is too short or `TERM` is `dumb`, as it is with many screen readers. `status` still
+// prints the table. In a narrow terminal, the panel is cut off on the right.
 //
 // READ NEXT  LineEditor.swift
 
@@ -36,11 +35,11 @@ final class StatusPanel: Sendable {
     private final class SharedState: Sendable {
         let wakeup = BinarySemaphore()
         let isStopping = Atomic(false)
-        /// The load in the background, whose numbers are a line of the panel.
+        /// The running load generator, if any. Its counters get an extra line in the panel.
         let load = Mutex<LoadGenerator?>(nil)
     }
 
-    /// Nil if the terminal is not suitable.
+    /// Starts showing the panel. Returns nil if the terminal can't display it.
     init?(of cluster: LocalCluster) {
         let isDumb = ThisProcess.environment.contains { $0.name == "TERM" && $0.value == "dumb" }
         guard !isDumb, let rows = StandardStream.output.rows else { return nil }
@@ -52,6 +51,7 @@ final class StatusPanel: Sendable {
 
     func show(_ load: LoadGenerator?) { shared.load.withLock { $0 = load } }
 
+    /// Erases the panel and restores normal scrolling.
     func close() {
         shared.isStopping.store(true, ordering: .releasing)
         shared.wakeup.signal()

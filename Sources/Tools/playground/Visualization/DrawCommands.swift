@@ -1,7 +1,12 @@
-// DrawCommands.swift: draws what has just happened, from the traces of the members.
+// DrawCommands.swift: `draw` and `replay`, which show what has happened in the cluster.
 //
-// DrawGrammar.swift parses the command. If the traces are long, we choose the episode in their outline, and then read
-// only the events around it (RunReader.swift).
+// Each member records its events in trace files. `draw` turns them into a timeline of numbered episodes, such as an
+// election or a write, and `draw 3` shows one episode in detail. `replay` writes a web page that steps through the run.
+//
+//     parse (DrawGrammar.swift)  -->  read the traces (RunReader.swift)  -->  draw  -->  print or save
+//
+// Long traces are too slow to decode in full. For those we first read an outline, which has only the main events. We
+// choose the episode from that, and then read the full detail around it.
 //
 // READ NEXT  RequestHistory.swift
 
@@ -17,7 +22,8 @@ import TraceModel
 extension LocalCluster {
     func traceFiles() throws(DiskError) -> [String] { try HistoryLoader.files(at: traceDirectory, on: FileSystem()) }
 
-    /// The keys of `load` are hidden, because they would crowd out all the others.
+    /// Builds the data for a replay or the live page. `isRingOnly` limits it to the view that shows the members in a
+    /// ring. The keys written by `load` are hidden, because they would crowd out all the others.
     func replay(of history: CausalHistory, outline: CausalHistory, isRingOnly: Bool, as command: DrawCommand? = nil)
         -> Replay
     {
@@ -54,6 +60,7 @@ extension Session {
         }
     }
 
+    /// Runs a parsed `draw` or `replay` command.
     func execute(_ command: DrawCommand) throws(PlaygroundError) {
         // We check the parsed command rather than its words, so no way of spelling a file name gets past this.
         if pageCommand != nil, command.output != nil {
@@ -71,7 +78,7 @@ extension Session {
     }
 
     private func drawTraces(_ command: DrawCommand) throws(PlaygroundError) {
-        // The page shows its Lecture button on every diagram, although the timeline has no such form.
+        // The page offers its Lecture button on every diagram, but the overall timeline has no lecture version.
         var command = command
         let isOverallTimeline = command.diagram == .timeline && command.episode == nil
         if pageCommand?.kind == .diagram, isOverallTimeline, command.level == .lecture { command.level = .plain }
@@ -82,6 +89,7 @@ extension Session {
             if command.format == .mermaid { return try deliver(diagram.mermaidSource(), for: command) }
             try deliver(diagram.canvas, diagram.text, for: command)
         } catch let error as DiagramError {
+            // A file name with an unknown extension is parsed as the subject to draw, so hint at that possibility.
             let mayBeFile = command.output == nil && command.subject?.contains(".") == true
             throw PlaygroundError(
                 error.reason + (mayBeFile ? ". A file must end in \(OutputFormat.diagramExtensions)" : ""))
@@ -113,6 +121,8 @@ extension Session {
                 "the traces are too long to filter here; use `visualizer` with `--tag \(cluster.name)`")
         }
 
+        // The overview will do unless it's only an outline and the diagram needs individual messages. In that case, we
+        // load the full detail for the period being drawn.
         request.history = overview
         let needsMessages = kind == .timeline ? request.level == .details : kind != .mvcc
         guard reader.isOutlined, needsMessages else { return (kind, request) }
@@ -139,7 +149,7 @@ extension Session {
         }
     }
 
-    /// `replay`, or `replay FILE.html`. Long traces keep their outline, and their newest 100,000 events or so.
+    /// Runs `replay [FILE.html]`. For long traces, the replay has the outline plus the newest events in full.
     private func replay(_ command: DrawCommand) throws(PlaygroundError) {
         sleepUnlessInterrupted(for: Self.replayFlushDelay)
         let (outline, history) = try FileSystem().wrapDiskErrors { () throws(DiskError) in
@@ -160,6 +170,7 @@ extension Session {
 
     // MARK: Output
 
+    /// Returns a text diagram's width in columns: the requested one, or the terminal's if that's where it's going.
     func textWidth(for command: DrawCommand, orElse fallback: Int) -> Int {
         if let width = command.width { return width }
         if command.output == nil, let columns = StandardStream.output.columns { return columns }
@@ -184,6 +195,7 @@ extension Session {
         }
     }
 
+    /// Saves text to the command's output file, or shows it if there's none.
     func deliver(_ text: String, for command: DrawCommand) throws(PlaygroundError) {
         guard let path = command.output else { return show(text.withoutTrailingNewline) }
         let bytes = ByteSlice(utf8: text)
@@ -191,6 +203,7 @@ extension Session {
         printLine(command.format == .html ? "The replay is \(path). Open it in a browser." : "The diagram is \(path).")
     }
 
+    /// Renders an image and sends it to the output file, the live page or standard output.
     private func deliver(_ canvas: Canvas, as format: DiagramFormat, for command: DrawCommand) throws(PlaygroundError) {
         let image = try Self.rendered(canvas, as: format)
         if let path = command.output {
@@ -205,12 +218,14 @@ extension Session {
         }
     }
 
-    /// The page would take a reply to `/diagram` for an image, so there the text only goes to the transcript.
+    /// Prints text. The page treats any response to `/diagram` as an image, so there the text only goes to its
+    /// transcript.
     private func show(_ text: String) {
         guard let pageCommand, pageCommand.kind == .diagram else { return printLine(text) }
         pageCommand.prompt.print(text)
     }
 
+    /// Renders a diagram as an image, using Graphviz.
     static func rendered(_ canvas: Canvas, as format: DiagramFormat) throws(PlaygroundError) -> ByteBuffer {
         var output = ByteBuffer()
         do { try Graphviz.render(canvas.dot, as: format, into: &output) } catch { throw PlaygroundError("\(error)") }

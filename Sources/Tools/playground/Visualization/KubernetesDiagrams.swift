@@ -1,6 +1,9 @@
-// KubernetesDiagrams.swift: `draw kubernetes`, and the view "Kubernetes" of a replay.
+// KubernetesDiagrams.swift: `draw kubernetes`, and a replay's Kubernetes view.
 //
-// The objects come from the history of a member, and the conflicts from the traces (KubernetesStory.swift).
+// Both show how the Kubernetes components cooperate through etcd, for example to turn a new deployment into pods. That
+// sequence of changes is a `Story` (KubernetesStory.swift), and this file gathers its two inputs. Successful writes
+// come from a member's revision history. Writes that lost a conflict never got a revision, so they come from the
+// traces.
 //
 // READ NEXT  LogCommands.swift
 
@@ -19,7 +22,7 @@ extension Session {
     private static let controllerDelay: Nanoseconds = .milliseconds(500)
     private static let defaultStoryColumns = 100
 
-    /// Unless the command chooses what to show, draws the last `kubectl` command and what followed it.
+    /// Runs `draw kubernetes`. By default, it shows the last `kubectl` command and its effects.
     func drawKubernetes(_ command: DrawCommand) throws(PlaygroundError) {
         var options = StoryOptions(command)
         let hasSelection = [.revisions, .name, .namespace, .keys, .all].contains(where: command.has)
@@ -36,7 +39,8 @@ extension Session {
         }
     }
 
-    /// Empty if no member answers, or if Kubernetes has done nothing.
+    /// Returns the HTML for a replay's Kubernetes view. It's empty if no member responds or Kubernetes hasn't written
+    /// anything.
     func kubernetesView() -> String {
         guard !cluster.runningMemberNames.isEmpty else { return "" }
         guard let story = try? loadStory(StoryOptions()), let svg = try? Self.svg(of: story) else { return "" }
@@ -44,7 +48,7 @@ extension Session {
     }
 
     private func loadStory(_ options: StoryOptions) throws(PlaygroundError) -> Story {
-        // A member that is cut off has an old history.
+        // Read from the member with the highest revision, since a partitioned member's history is stale.
         var settings = cluster.clientSettings
         let responding = statuses().filter { $0.reply != nil }
         if let newest = responding.max(by: { $0.revision < $1.revision }) {

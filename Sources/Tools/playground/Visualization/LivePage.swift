@@ -1,4 +1,4 @@
-// LivePage.swift: the web server behind `playground --page`. Live.js is the other end.
+// LivePage.swift: the web server behind `playground --page`. Its client is Live.js.
 //
 //     GET  /?token=T                the page
 //     GET  /data?token=T            the timeline and the newest events, twice a second      RunReader.swift
@@ -7,7 +7,7 @@
 //     POST /command?token=T         a line from the prompt, such as `kill n1`               PagePrompt.swift
 //     POST /diagram, /complete      `draw` as SVG, and the choices for Tab
 //
-// The page can kill processes, so it is protected from three sides:
+// The page can kill processes, so we guard against three kinds of attacker:
 //
 //     other machines      The server listens on the loopback address only, unless you pass --page-host.
 //     other users         Each request needs the token, 128 random bits that only the printed address contains.
@@ -18,7 +18,7 @@
 //
 // We check the name in `Host` but not its port, because Docker and `ssh -L` may forward from a different one.
 //
-// The server has a thread of its own, because the main thread waits for the keyboard.
+// The server has its own thread, because the main thread blocks on the keyboard.
 //
 // SHOWN BY  test_playground_page.py
 // READ NEXT  PagePrompt.swift
@@ -35,6 +35,7 @@ import Synchronization
 import TLS
 import TraceModel
 
+/// Serves a page that shows the cluster as it runs and accepts commands.
 final class LivePage: HTTPService {
     // How many bytes of each member's trace a response covers in full detail. The present gets less, because it must be
     // cheap enough to poll in a debug build.
@@ -61,16 +62,17 @@ final class LivePage: HTTPService {
         and put load on this machine. Only use --page-host on a network you trust.
         """
 
-    /// The name from --page-host, which we accept in addition to the loopback names.
+    /// The name from --page-host, which we accept in addition to the loopback names. Nil if the page is local only.
     private let publicHost: String?
     private let token = LivePage.makeToken()
     private let cluster: LocalCluster
     private let prompt: PagePrompt
     private var reader: RunReader<FileSystem>
-    /// What the last response's timeline was made from.
+    /// The history behind the most recently served timeline. Commands use it to resolve episode numbers.
     private var outline: CausalHistory?
     /// The requests whose commands are still running, by ID.
     private var pending: [Int: HTTPExchange] = [:]
+    /// Receives finished commands from the worker threads. Nil until the server is listening.
     private var replies: Mailbox<PageCommand>?
 
     // MARK: Starting
@@ -107,8 +109,6 @@ final class LivePage: HTTPService {
     /// Starts listening, passes the page's URL to `onListening`, and runs the event loop forever.
     private func run(on port: UInt16, onListening: (String) -> Void) throws(PlaygroundError) {
         let loop = EventLoop()
-        // Connecting takes no token. With limits sized for etcd, a stranger could use up a laptop's memory, or the file
-        // descriptors that the prompt needs.
         var limits = HTTPLimits()
         limits.connections = Self.maxConnections
         limits.concurrentStreams = Self.maxStreamsPerConnection
@@ -125,7 +125,7 @@ final class LivePage: HTTPService {
             for command in commands { respond(toFinished: command) }
         }
 
-        // Keep reading while no browser asks, or members might delete files that we haven't seen.
+        // Keep reading even while no browser is polling, or members might delete trace files that we haven't seen.
         let timer = Timer(on: loop) { [unowned self] in try? reader.update(cluster.traceFiles()) }
         timer.start(after: 0, repeating: Self.traceReadInterval)
         onListening("http://\(publicHost ?? "127.0.0.1"):\(boundAddress.port)/?token=\(token)")
@@ -222,6 +222,7 @@ final class LivePage: HTTPService {
         let requestedMilliseconds = Int64(parameter("at", of: exchange).prefix(Self.maxTimeDigits))
         let isRingOnly = parameter("details", of: exchange).isEmpty
 
+        // Bring the outline, which has the whole run's main events, up to date.
         let now = SystemClock.wallNanoseconds
         reader.running = cluster.runningMemberNames
         reader.runningCheckedAt = now
@@ -268,6 +269,7 @@ final class LivePage: HTTPService {
         return text.view.lossyText
     }
 
+    /// Hands a command to the worker threads. There's one ID per worker, so if none is free, they're all busy.
     private func submit(_ line: String, as kind: PageCommand.Kind, for exchange: HTTPExchange) {
         guard let id = (0..<PagePrompt.threadCount).first(where: { pending[$0] == nil }), let replies else {
             return respond(exchange, 503, "Too many commands are still running. Try again in a few seconds.")

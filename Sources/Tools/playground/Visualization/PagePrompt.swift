@@ -1,11 +1,13 @@
 // PagePrompt.swift: runs the commands that the live page sends, and keeps their output.
 //
-// They go through the same `Session` methods as those typed in the terminal, except that the grammar only knows the commands in
-// `CommandSyntax.allowedOnPage`.
+// They go through the same `Session` methods as those typed in the terminal, except that the grammar only knows the
+// commands in `CommandSyntax.allowedOnPage`.
 //
-// A write can wait for seconds, and that's exactly when a lecturer wants to type `heal`. So commands run side by side, on a small
-// pool of threads. These threads last as long as the program, because Linux kills a member that belongs to the prompt as soon as
-// the thread that started it exits.
+// A write can hang for seconds, and that's exactly when you'd want to type `heal`. So commands run concurrently on a
+// small thread pool: LivePage.swift queues a command, and a worker runs it and posts the result back.
+//
+// The workers never exit. A member that the prompt owns is set up to die with its parent, and on Linux that means the
+// thread that started it.
 //
 // This is the last file of the module.
 
@@ -27,15 +29,17 @@ struct PageCommand: Sendable {
         case completion = "/complete"
     }
 
+    /// Identifies the HTTP request that's waiting for the result.
     let id: Int
     let kind: Kind
     let line: String
-    /// The history behind the page's timeline.
+    /// The history behind the page's timeline, or nil if the page hasn't fetched one yet.
     let outline: CausalHistory?
     let prompt: PagePrompt
     var output: [String] = []
     var hasFailed = false
 
+    /// Adds text to both this command's response and the shared transcript.
     mutating func printLine(_ text: String, isTable: Bool = false) {
         output.append(text)
         let style: PagePrompt.Style = isTable ? .table : .output
@@ -43,7 +47,9 @@ struct PageCommand: Sendable {
     }
 }
 
+/// The thread pool that runs the page's commands, and the transcript of their output.
 final class PagePrompt: Sendable {
+    /// How many commands can run at once.
     static let threadCount = 12
     private static let closeTimeout: Nanoseconds = .seconds(30)
 
@@ -79,6 +85,7 @@ final class PagePrompt: Sendable {
     private let ownsMembers: Bool
     private let background: Session.BackgroundTasks
 
+    /// Starts the workers, which share the terminal session's cluster, watches and load generator.
     init(sharing terminal: Session) {
         cluster = terminal.cluster
         ownsMembers = terminal.ownsMembers
@@ -88,12 +95,14 @@ final class PagePrompt: Sendable {
         }
     }
 
+    /// Queues a command. Once it has run, it's posted to `replies` with its output filled in.
     func submit(_ command: PageCommand, replyingTo replies: Mailbox<PageCommand>) {
         if command.kind != .completion { print("› " + command.line, as: .typed) }
         queue.withLock { $0.append(Job(command: command, replies: replies)) }
         jobAvailable.signal()
     }
 
+    /// Appends text to the transcript, truncating it and dropping the oldest rows as needed to stay within the limits.
     func print(_ text: String, as style: Style = .output) {
         var shownText = String(decoding: text.utf8.prefix(Self.maxRowBytes), as: UTF8.self)
         if shownText != text { shownText += "\n... (cut short; use the terminal to see everything)" }

@@ -1,7 +1,11 @@
-// RequestHistory.swift: records the user's last reads and writes with their replies, for `draw`.
+// RequestHistory.swift: records the user's recent requests, so that `draw` can show them as they were typed.
 //
-// They are in the file `requests` of the cluster, because each command from a shell is a process of its own. A line has the
-// two times, the reply and the words, with tabs between them.
+// Each shell command is a separate process, so the history is kept in the cluster's `requests` file. There's one line
+// per request, with tab-separated fields that `PromptRequest` parses:
+//
+//     start time    end time    outcome    put    color    blue
+//
+// The times are wall-clock nanoseconds. The outcome is "ok", an error message, or empty if the error is unknown.
 //
 // READ NEXT  KubernetesDiagrams.swift
 
@@ -21,6 +25,7 @@ extension LocalCluster {
     private static let requestsLock = Mutex(())
     private var requestsFile: String { joinPath(directory, "requests") }
 
+    /// The recorded requests, in the order they finished.
     var typedRequests: [PromptRequest] {
         let lines = Self.requestsLock.withLock { _ in FileSystem().lines(of: requestsFile) ?? [] }
         return lines.compactMap { PromptRequest(line: $0) }
@@ -41,7 +46,7 @@ extension LocalCluster {
 }
 
 extension Session {
-    /// Runs a command, and records it if it reads or changes keys or leases.
+    /// Calls `run` to execute the command in `line`, and records it if it reads or changes keys or leases.
     func recordRequest(_ line: [String], _ run: () throws(PlaygroundError) -> Void) throws(PlaygroundError) {
         // Parse the line to find out whether it's such a request. The end time and reply are only placeholders.
         let startTime = SystemClock.wallNanoseconds
