@@ -3,7 +3,7 @@
 // A stream is just bytes, so each message is wrapped in a frame that shows where it ends. There are two streams in each
 // direction, with different formats. Sizes below are in bytes, and integers are big-endian.
 //
-// The message stream can carry any message. Its keepalive is a Raft heartbeat with no sender or receiver.
+// The message stream carries any message but a snapshot. Its keepalive is a Raft heartbeat with no sender or receiver.
 //
 //     length (8) | Message
 //

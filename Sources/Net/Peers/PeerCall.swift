@@ -4,10 +4,10 @@
 // leader can answer. `fetch` sends these requests. On the receiving side, `serveCall` parses each one into a `PeerCall`
 // and leaves the response to the transport's delegate.
 //
-//     GET  /members                 A starting member asks for the member list.
+//     GET  /members                 Asks for the member list, for example to join the cluster.
 //     GET  /version                 The leader asks every 4 s, to find a version that the whole cluster supports.
 //     GET  /raft/probing            Every member measures the round-trip time every 4 s. Any method is accepted.
-//     GET  /downgrade/enabled       A joining member asks whether a downgrade is in progress.
+//     GET  /downgrade/enabled       A joining etcd member asks whether a downgrade is in progress.
 //     GET  /members/hashkv          A corruption check asks for the keyspace hash at a revision.
 //     POST /members/promote/<ID>    Promotes a learner. Only the leader knows whether it has caught up.
 //     POST /leases                  Renews a lease. Only the leader tracks lease expiry.

@@ -115,7 +115,7 @@ package final class Peers {
         /// The source address for outgoing connections. Nil lets the operating system choose.
         package var localAddress: SocketAddress?
 
-        /// Creates the default options, which follow etcd's.
+        /// Creates the default options. The stream timings and pipeline limits follow etcd's.
         package init() {}
     }
 
@@ -126,7 +126,7 @@ package final class Peers {
     private static let removalGracePeriod: UInt64 = 1_000_000_000
     private static let nanosecondsPerMillisecond: UInt64 = 1_000_000
 
-    /// How this member identifies itself to its peers. The owner keeps it up to date.
+    /// How this member identifies itself to its peers. The owner sets the IDs and version once it knows them.
     package var identity: PeerIdentity
     package let options: Options
     package let loop: EventLoop
@@ -196,7 +196,7 @@ package final class Peers {
     }
 
     /// Adds a remote, which is etcd's term for a peer that we only reach by POST. Does nothing if the member is already
-    /// known.
+    /// known or removed, or if we've reached `peerLimit`.
     ///
     /// Members reject each other's streams until they've applied the membership change that introduces them. Remotes
     /// let a joining member and the rest of the cluster exchange messages in the meantime.

@@ -81,8 +81,7 @@ final class Pipeline {
         return MessageName(connectionID, lastPosition)
     }
 
-    /// Posts the first queued message, unless too many are in flight. Each request starts the next one when it
-    /// finishes.
+    /// Posts the first queued message, unless too many are in flight. Runs again whenever a request finishes.
     private func postNext() {
         guard !isStopped, !queue.isEmpty else { return }
         guard postsInFlight < peer.transport.options.maxConcurrentPosts, let address = peer.address else { return }

@@ -31,8 +31,9 @@ package struct SalvageFindings {
     /// A key and its value as of one revision.
     package struct Key {
         package let name: ByteSlice
-        /// Nil if the key is deleted or missing. Points into the mapped source files, which must outlive the findings.
-        /// Every key could be flagged, so copying the values could take as much memory as the whole database.
+        /// Nil if the key is deleted or missing. Points into the source files or into storage that the
+        /// `SalvageResult` keeps alive, so both must outlive the findings. Every key could be flagged, so copying the
+        /// values could take as much memory as the whole database.
         package var value: ByteView?
         package var revision = Revision.zero
 

@@ -39,7 +39,7 @@ extension Salvage {
     private static let maxWritesToCompare = 1000
 
     /// How strongly an entry's puts are expected to show up in a database, and the totals at which finding none of them
-    /// is a conflict. That takes one plain put for a backup, and two for a database that may be corrupt.
+    /// is a conflict. That takes one plain put for a verified backup, and two for any other database.
     private enum PutEvidence {
         static let plainPut = 4
         /// A put with a condition or a lease, which may have failed.
@@ -83,7 +83,7 @@ extension Salvage {
         for image in databases.compactMap(\.images.first) { try verified.checkSameHistory(as: image) }
     }
 
-    /// Returns why the image can't belong with the log, or nil if it can. `match` is nil unless the image is a backup.
+    /// Returns why the image can't belong with the log, or nil if it can. Only a verified backup has a `match`.
     private func conflictWithLog(_ image: StoreImage, match: BackupMatch?) -> String? {
         // Both must agree on the term of the image's last entry.
         let index = image.position.index

@@ -177,7 +177,8 @@ private struct Replayer: ~Copyable {
         // outcome.
         if !image.isVerified, effects.index > salvage.lastDatabaseIndex { return true }
 
-        // Older etcd versions let a transaction write even if its user may not read, or use a lease (AuthRules.swift).
+        // Older etcd versions let a transaction write even if its user lacks permission for its reads or leases
+        // (AuthRules.swift). So the rejection is only certain if one of the writes themselves is forbidden.
         defer { withExtendedLifetime(entry) {} }
         let caller = try Command(entry).caller
         guard effects.kind == .txn, effects.mayWrite else { return false }
@@ -375,7 +376,8 @@ private struct Replayer: ~Copyable {
 }
 
 extension Command.Kind {
-    /// Whether the command needs replaying. Membership changes don't, because the recovered cluster gets new members.
+    /// Whether the state machine has to apply the command. Membership changes only go to `trackMembership`, because
+    /// the recovered cluster gets new members.
     fileprivate var changesData: Bool {
         [.put, .deleteRange, .txn, .compaction, .leaseGrant, .leaseRevoke, .leaseCheckpoint, .alarm].contains(self)
             || changesAuth

@@ -28,8 +28,9 @@ struct PageIndex {
     let raw: RawPages
     /// Whether the file is a backup with a valid checksum.
     let isVerified: Bool
-    /// The pages that hold a leaf other than a root.
+    /// The pages that hold a leaf, except for misplaced nodes and those in `roots`.
     private(set) var leaves: [Int] = []
+    /// The pages that look like a current or former root of the whole database.
     private var roots: [UInt64] = []
     /// Maps a page number to the other pages whose nodes claim that number.
     private var misplaced: [UInt64: [Int]] = [:]

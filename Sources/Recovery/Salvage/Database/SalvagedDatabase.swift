@@ -8,8 +8,9 @@
 //                 root 9       an older root, left on a free page
 //                 leaf 12      an orphan leaf: the newest tree doesn't reach it, as it's free or its parent is lost
 //
-// Each usable root yields a `StoreImage`. A tree records the last log entry applied to it, so even if both meta pages
-// are lost, we can tell which root is the newest. The orphan leaves are used later to fill gaps (GapFilling.swift).
+// We read the newest few trees into a `StoreImage` each. A tree records the last log entry applied to it, so even if
+// both meta pages are lost, we can tell which root is the newest. The orphan leaves are used later to fill gaps
+// (GapFilling.swift).
 //
 // READ NEXT  PageIndex.swift
 
@@ -25,7 +26,7 @@ struct SalvagedDatabase {
     let source: String
     /// Whether the file is a backup with a valid checksum.
     let isVerified: Bool
-    /// One image per usable root, newest first.
+    /// One image per tree that we read and could use, newest first.
     private(set) var images: [StoreImage] = []
     /// The rows in each orphan leaf. A leaf with invalid rows is split into the runs of valid rows between them.
     private(set) var orphanLeaves: [[Row]] = []

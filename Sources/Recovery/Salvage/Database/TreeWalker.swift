@@ -11,7 +11,7 @@
 //     page 7   2_0 ... 39_0       page 12   zeros, or an older node       page 9   75_0 ...
 //                                           the gap 40_0 ..< 75_0
 //
-// This check has two blind spots, which StalePages.swift deals with. An older version of the same leaf passes it,
+// This check has two blind spots, which StalePages.swift partly covers. An older version of the same leaf passes it,
 // though it may lack the last rows or still have compacted ones. And a bucket's root has no parent to check it against.
 //
 // READ NEXT  StalePages.swift

@@ -28,7 +28,7 @@ struct LogSummary {
     private(set) var authOrAlarmChanges: [LogIndex] = []
     /// The first entry that shows auth to be enabled and after which it's never disabled. Nil if there's none.
     private(set) var authEnabledSince: LogIndex?
-    /// Whether any entry came from an authenticated user.
+    /// Whether any intact entry came from an authenticated user.
     private(set) var hasUsers = false
     /// Whether the entries so far have explicitly disabled auth and not enabled it again.
     private var wasAuthDisabled = false

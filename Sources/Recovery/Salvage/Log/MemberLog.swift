@@ -182,6 +182,7 @@ struct MemberLog {
             guard snapshot.index.rawValue < Row.maxPlausibleNumber else { return false }
             addSnapshot(LogPosition(snapshot))
         } else if let entry = try? Entry(decoding: data), entry.type == .normal || !entry.data.isEmpty {
+            // A hard state can decode as an entry too, but with its term as the entry's type and with no data.
             guard Self.isPlausible(entry) else { return false }
             addEntry(entry, record: data)
         } else {

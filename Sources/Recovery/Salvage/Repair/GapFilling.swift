@@ -178,7 +178,7 @@ private struct LeafCoverage {
     private struct Span {
         /// The leaf's first revision.
         let start: KeyRevision
-        /// The last revision in this leaf or any that starts before it, which lets one binary search answer a query.
+        /// The highest revision in this leaf or any that starts before it, so that a query takes one binary search.
         let maxEnd: KeyRevision
     }
 

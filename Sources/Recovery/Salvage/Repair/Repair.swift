@@ -52,8 +52,8 @@ extension Salvage {
                 return replayed.flaggingVersions(thatDifferIn: image, from: anchor.revision)
             }
 
-            // A replay that merely stopped early proves nothing. Different rows or too few revisions are a
-            // contradiction.
+            // A replay that merely stopped early proves nothing. It only contradicts the image if its rows differ, or
+            // if it applied all of the image's entries and still ended at a lower revision.
             if !agrees || reachedLastEntry { contradictedAnchor = anchor }
         }
 
@@ -62,6 +62,7 @@ extension Salvage {
         var result = image.truncated(to: limit)
         audit(&result, alignment, ending: isTruncated ? .truncated : .unconfirmed)
         if let contradictedAnchor {
+            // We can't tell which of the two is right, so report every revision from the anchor on as possibly lost.
             result.warnings.recordHole(nil, at: result.revision)
             result.warnings.losses.append(LostRevisions(after: contradictedAnchor.revision - 1))
         }

@@ -5,7 +5,7 @@
 // to their entries. Any other row must come from an entry between the anchors on either side of it.
 //
 // If one of those entries puts the row's value, the row is verified. If none does and the log has no hole there, the
-// row is corrupt, and we try to recover its value from the log.
+// row is probably corrupt, and we try to recover its value from the log.
 //
 // READ NEXT  LogAudit.swift
 

@@ -56,7 +56,7 @@ private struct UserAudit {
     /// The subjects on which the image disagrees with the latest request so far.
     var mismatches: Set<Subject> = []
 
-    /// Two password hashes that differ in this many bytes are considered unrelated. A new salt changes most of a bcrypt
+    /// Two password hashes that differ in at least this many bytes are unrelated. A new salt changes most of a bcrypt
     /// hash's 60 bytes, whereas flipped bits change only a few.
     private static let minUnrelatedHashDifference = 16
 
@@ -79,7 +79,7 @@ private struct UserAudit {
             reset(user: deletion.name, matches: image.user(deletion.name) == nil)
 
         case .authUserGrantRole(let grant):
-            // We only expect to see the grant if the user and role exist. The root role can be granted regardless.
+            // We only expect to see the grant if the user and role exist. The root role doesn't have to exist.
             let isExpected = image.user(grant.user) != nil && (grant.role == "root" || hasRole(grant.role))
             let matches = !isExpected || image.user(grant.user, hasRole: grant.role)
             record(Subject(user: grant.user, role: grant.role), matches: matches)
