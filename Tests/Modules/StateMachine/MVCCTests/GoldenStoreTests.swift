@@ -89,10 +89,10 @@ struct GoldenStoreTests {
         }
         let fixture = try Fixture(file)
         #expect(fixture.store.revision == 11)
-        for keyValue in try #require(expect["hashkv"]?.elements) {
-            let at: Int64 = try #require(keyValue.elements?[0].integer())
+        for revisionAndHash in try #require(expect["hashkv"]?.elements) {
+            let at: Int64 = try #require(revisionAndHash.elements?[0].integer())
             let mine = try fixture.hash(at)
-            #expect(mine.hash == keyValue.elements?[1].integer() && mine.compacted == -1, "at \(at)")
+            #expect(mine.hash == revisionAndHash.elements?[1].integer() && mine.compacted == -1, "at \(at)")
         }
     }
 

@@ -65,8 +65,8 @@ struct JoiningTests {
 
     @Test("if the others have no quorum, they cannot remove a member that has lost its data")
     func withoutQuorum() throws {
-        let keyValue = try running(cluster(started: [0, 1]).members.filter { $0.name != "m3" }, 7)
-        let text = try #require(try keyValue.objection(toStarting: bootstrap(1), as: Self.initialMembers[1]))
+        let twoMembers = try running(cluster(started: [0, 1]).members.filter { $0.name != "m3" }, 7)
+        let text = try #require(try twoMembers.objection(toStarting: bootstrap(1), as: Self.initialMembers[1]))
         #expect(!text.contains("member remove") && text.contains("once with --force-new-cluster"))
         #expect(text.contains("then etcdctl member add m2 --peer-urls=http://10.0.0.2:2380"))
     }

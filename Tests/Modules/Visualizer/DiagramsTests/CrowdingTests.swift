@@ -8,7 +8,7 @@ import Testing
 import Trace
 import TraceModel
 
-@Suite("Crowding", .serialized)
+@Suite("Text overlaps", .serialized)
 struct CrowdingTests {
     @Test(
         "labels in detailed pictures cover nothing", .needsOptimizer,

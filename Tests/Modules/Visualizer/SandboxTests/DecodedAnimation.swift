@@ -34,11 +34,11 @@ struct DecodedAnimation {
 
     init(_ sandbox: Sandbox) throws {
         let json = try JSONSerialization.jsonObject(with: Data(sandbox.animation.utf8))
-        let film = try #require(json as? [String: Any])
-        let printed = try #require(film["lines"] as? [[String: Any]]).map { $0["outputs"] as? [[String: Any]] ?? [] }
+        let animation = try #require(json as? [String: Any])
+        let printed = try #require(animation["lines"] as? [[String: Any]]).map { $0["outputs"] as? [[String: Any]] ?? [] }
         outputs = printed.map { $0.compactMap { $0["text"] as? String }.joined(separator: "\n") }
         failures = printed.map { $0.contains { $0["isError"] as? Int == 1 } }
-        let replay = try #require(film["replay"] as? [[String: Any]])
+        let replay = try #require(animation["replay"] as? [[String: Any]])
         names = try #require((replay[0]["recordings"] as? [[String: Any]])?.first?["members"] as? [String])
         let texts = try #require(replay[1]["texts"] as? [String])
         let all = try #require(replay[1]["tables"] as? [String: [String: Any]])

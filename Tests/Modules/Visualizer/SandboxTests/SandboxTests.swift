@@ -15,8 +15,8 @@ struct SandboxTests {
         let rows = try DecodedAnimation(["help"]).outputs[1].split(separator: "\n").filter { $0.hasPrefix("  ") }
         #expect(rows.count > 30)
         for row in rows {
-            let film = try DecodedAnimation([String(row.split(separator: "  ")[0])], rest: 500)
-            #expect(!film.failures[1], "\(row): \(film.outputs[1])")
+            let animation = try DecodedAnimation([String(row.split(separator: "  ")[0])], rest: 500)
+            #expect(!animation.failures[1], "\(row): \(animation.outputs[1])")
         }
     }
 
@@ -31,8 +31,8 @@ struct SandboxTests {
             kubectl get pods, disk n9, fill a 0, power-cut n1 db, flip n1 x 1, flip n1 db 99999999, zero n1 log 999, \
             heal n1 leader, heal n1 n2 n3
             """.split(separator: ", ").map(String.init)
-        let film = try DecodedAnimation(lines, gap: 10)
-        #expect(zip(lines, film.failures.dropFirst()).filter { !$1 }.map(\.0) == [])
+        let animation = try DecodedAnimation(lines, gap: 10)
+        #expect(zip(lines, animation.failures.dropFirst()).filter { !$1 }.map(\.0) == [])
     }
 
     @Test("flags, prefixes and ranges select the keys")
@@ -41,9 +41,9 @@ struct SandboxTests {
             "get a*", "get a --prefix --limit 1", "get ab c --keys-only", "etcdctl get a --rev=2 --endpoints=follower",
             "get *", "txn value(a) = 3 then del a --prefix else put c 1",
         ]
-        let film = try DecodedAnimation(["put a 1", "put ab 2", "put a 3", "put b two words"] + reads)
+        let animation = try DecodedAnimation(["put a 1", "put ab 2", "put a 3", "put b two words"] + reads)
         #expect(
-            film.outputs[5...] == [
+            animation.outputs[5...] == [
                 "a\n3\nab\n2", "a\n3", "ab\n\nb\n", "a\n1", "a\n3\nab\n2\nb\ntwo words", "SUCCESS\n\n2",
             ])
     }
@@ -54,9 +54,9 @@ struct SandboxTests {
             "put a 1 -x", "put a 1 —lease=1", "put a 1 -w json", "put a 1 --prev-kv=1", "put a 1 --lease",
             "txn then put a 1 --x",
         ]
-        let film = try DecodedAnimation(wrong + ["put b -1", "put c -- --prev-kv", "--endpoints n2 put d 1", "get *"])
-        #expect(!film.failures[1...wrong.count].contains(false))
-        #expect(film.outputs.last == "b\n-1\nc\n--prev-kv\nd\n1")
+        let animation = try DecodedAnimation(wrong + ["put b -1", "put c -- --prev-kv", "--endpoints n2 put d 1", "get *"])
+        #expect(!animation.failures[1...wrong.count].contains(false))
+        #expect(animation.outputs.last == "b\n-1\nc\n--prev-kv\nd\n1")
     }
 
     @Test("Tab completes stored keys, flags and their values")
@@ -86,21 +86,21 @@ struct SandboxTests {
 
     @Test("`logs` shows the last events of a member that does nothing", arguments: ["kill", "stop", "pause"])
     func quietMember(command: String) throws {
-        let film = try DecodedAnimation(["\(command) n1", "logs n1"], gap: 3000)
-        #expect(["n1 crashes", "n1 stops", "n1 is paused"].contains { film.outputs[2].contains($0) })
+        let animation = try DecodedAnimation(["\(command) n1", "logs n1"], gap: 3000)
+        #expect(["n1 crashes", "n1 stops", "n1 is paused"].contains { animation.outputs[2].contains($0) })
     }
 
     @Test("`draw` answers first, also with --details")
     func diagrams() throws {
         let kinds = ["election", "election --details", "replication", "write", "read", "key x"]
-        let film = try DecodedAnimation(
+        let animation = try DecodedAnimation(
             ["put x 1", "kill leader", "timeout n2", "put x 2", "get x", "start"] + kinds.map { "draw \($0)" })
         let answers = [
             "crashed. n", "crashed. n", "n1 was down. It missed 2 log entries", "`put x 2` succeeded",
             "`get x` ",
             "is `2` now",
         ]
-        for (diagram, answer) in zip(film.outputs.suffix(kinds.count), answers) {
+        for (diagram, answer) in zip(animation.outputs.suffix(kinds.count), answers) {
             #expect(diagram.prefix { $0 != "\n" }.contains(answer) && !diagram.contains("incomplete"), "\(diagram)")
         }
         #expect(
@@ -110,9 +110,9 @@ struct SandboxTests {
 
     @Test("a removal that would cost the majority is rejected", arguments: ["kill n2", "pause n2", "isolate n2"])
     func dangerousRemoval(fault: String) throws {
-        let film = try DecodedAnimation([fault, "remove n3", "put x 1", "remove n2"])
-        #expect(film.outputs[2...3] == ["Error: etcdserver: unhealthy cluster", "OK"])
-        #expect(film.outputs[4].hasPrefix("n2 was removed"))
+        let animation = try DecodedAnimation([fault, "remove n3", "put x 1", "remove n2"])
+        #expect(animation.outputs[2...3] == ["Error: etcdserver: unhealthy cluster", "OK"])
+        #expect(animation.outputs[4].hasPrefix("n2 was removed"))
     }
 
     @Test("the leader rejects what a server rejects")
@@ -128,12 +128,12 @@ struct SandboxTests {
 
     @Test("each change of the members gets a reply, and no sentence has an old configuration")
     func replies() throws {
-        let film = try DecodedAnimation(["add", "transfer n4", "remove n1"], gap: 3000, rest: 3000)
-        #expect(film.outputs[1].hasSuffix("n4 has caught up and is now a voter."))
-        #expect(film.outputs[2] == "n1 has made n4 the leader.")
-        #expect(film.outputs[3].hasPrefix("n1 was removed"))
-        #expect(film.roles(at: film.lastStep) == ["n1": "down", "n2": "follower", "n3": "follower", "n4": "leader"])
-        let told = film.sentences.compactMap { $0.split(separator: "configuration: ").dropFirst().first }
+        let animation = try DecodedAnimation(["add", "transfer n4", "remove n1"], gap: 3000, rest: 3000)
+        #expect(animation.outputs[1].hasSuffix("n4 has caught up and is now a voter."))
+        #expect(animation.outputs[2] == "n1 has made n4 the leader.")
+        #expect(animation.outputs[3].hasPrefix("n1 was removed"))
+        #expect(animation.roles(at: animation.lastStep) == ["n1": "down", "n2": "follower", "n3": "follower", "n4": "leader"])
+        let told = animation.sentences.compactMap { $0.split(separator: "configuration: ").dropFirst().first }
         let changes = told.indices.filter { $0 == 0 || told[$0] != told[$0 - 1] }.map { told[$0] }
         #expect(changes == ["voters n1 n2 n3, learners n4", "voters n1 n2 n3 n4", "voters n2 n3 n4"])
     }
@@ -141,16 +141,16 @@ struct SandboxTests {
     @Test("`add` continues with a learner that was committed after its request had timed out")
     func lateAddition() throws {
         let lines = ["hang-disk n2", "hang-disk n3", "add", "status", "heal", "add"]
-        let film = try DecodedAnimation(lines, gap: 3000, rest: 3000)
-        #expect(film.outputs[3] == "Error: context deadline exceeded")
-        #expect(film.outputs[6].hasSuffix("n4 has caught up and is now a voter."))
-        #expect(film.roles(at: film.lastStep).keys.sorted() == ["n1", "n2", "n3", "n4"])
+        let animation = try DecodedAnimation(lines, gap: 3000, rest: 3000)
+        #expect(animation.outputs[3] == "Error: context deadline exceeded")
+        #expect(animation.outputs[6].hasSuffix("n4 has caught up and is now a voter."))
+        #expect(animation.roles(at: animation.lastStep).keys.sorted() == ["n1", "n2", "n3", "n4"])
     }
 
     @Test("the empty entry that replaces a second change has no crown")
     func crowns() throws {
-        let film = try DecodedAnimation(["add", "add", "remove n2"], gap: 10)
-        #expect(film.crowns(of: "n1") == [2])
+        let animation = try DecodedAnimation(["add", "add", "remove n2"], gap: 10)
+        #expect(animation.crowns(of: "n1") == [2])
     }
 
     @Test(
@@ -162,9 +162,9 @@ struct SandboxTests {
             (["isolate n3", "heal"], "All links are restored"),
         ])
     func sentence(lines: [String], words: String) throws {
-        let film = try DecodedAnimation(lines, members: 5, gap: 0, rest: 0)
-        #expect(film.sentences.last?.contains(words) == true, "\(film.sentences.suffix(1))")
-        #expect(film.contradictions == [])
+        let animation = try DecodedAnimation(lines, members: 5, gap: 0, rest: 0)
+        #expect(animation.sentences.last?.contains(words) == true, "\(animation.sentences.suffix(1))")
+        #expect(animation.contradictions == [])
     }
 
     @Test("the links of a member that cannot report them are shown", arguments: ["kill", "stop", "pause"])
@@ -190,9 +190,9 @@ struct SandboxTests {
 
     @Test("the former names of `heal` work, but the help doesn't list them")
     func healAliases() throws {
-        let film = try DecodedAnimation(["mend n1 n2", "mend-disk n3", "help"], gap: 10, rest: 0)
-        #expect(film.outputs[1...2] == ["The link between n1 and n2 works.", "All faults on n3 have ended."])
-        #expect(!film.outputs[3].contains("mend"))
+        let animation = try DecodedAnimation(["mend n1 n2", "mend-disk n3", "help"], gap: 10, rest: 0)
+        #expect(animation.outputs[1...2] == ["The link between n1 and n2 works.", "All faults on n3 have ended."])
+        #expect(!animation.outputs[3].contains("mend"))
     }
 
     // MARK: Random sessions
@@ -234,10 +234,10 @@ struct SandboxTests {
             time += random.pick([0, 0, 10, 100, 300, 700, 700, 2500])
         }
         sandbox.run(until: time)
-        let film = try DecodedAnimation(sandbox)
-        #expect(film.contradictions == [], "\(script)")
-        for name in film.roles(at: film.lastStep).keys {
-            #expect(Set(film.crowns(of: name)).count == film.crowns(of: name).count, "\(script)")
+        let animation = try DecodedAnimation(sandbox)
+        #expect(animation.contradictions == [], "\(script)")
+        for name in animation.roles(at: animation.lastStep).keys {
+            #expect(Set(animation.crowns(of: name)).count == animation.crowns(of: name).count, "\(script)")
         }
     }
 }
