@@ -195,12 +195,25 @@ struct ProofTests {
         for file in try FileManager.default.subpathsOfDirectory(atPath: directory.path) where file.hasSuffix(".swift") {
             let source = withoutComments(
                 try String(contentsOf: directory.appendingPathComponent(file), encoding: .utf8))
-            var readers = [".payload(", "EventKinds", ".shown()"]
+            var readers = [".payload(", "EventKinds", ".displayOrder("]
             // A sentence needs the fields of the event that it is about.
-            if !file.hasPrefix("Words/") { readers += [".record(at:", ".cause(", "switch step.record"] }
-            if file.hasPrefix("Steps/") { readers += ["history.content(", "Chronicle"] }
+            if !file.hasPrefix("Formatters/") { readers += [".record(at:", ".cause(", "switch step.record"] }
+            if file.hasPrefix("Steps/") { readers += ["history.content(", "HistoryCursor"] }
             #expect(readers.filter { source.contains($0) } == [], "\(file)")
         }
+    }
+
+    @Test(
+        "the APIs that diagrams must not use haven't been renamed",
+        arguments: [
+            ("Order/CausalHistory", "func payload<"), ("Order/CausalHistory", "struct EventKinds"),
+            ("Order/CausalHistory", "func record(at "), ("Order/DisplayOrder", "func displayOrder("),
+            ("Analysis/Causes", "func cause("), ("Analysis/MessageDelivery", "func content("),
+            ("Milestones/HistoryCursor", "struct HistoryCursor"),
+        ])
+    func forbiddenAPIsExist(file: String, declaration: String) throws {
+        let url = Self.visualizer.appendingPathComponent("History/TraceModel/\(file).swift")
+        #expect(try String(contentsOf: url, encoding: .utf8).contains(declaration))
     }
 
     /// Finds kinds of events in source code, written as `case .writeIssued(`, `WriteIssued.kind` or `WriteIssued.self`.

@@ -1,4 +1,4 @@
-// DecodedAnimation.swift: a film of the sandbox, read as the page reads it (ChapterFacts.js, ClusterAnimation.js).
+// DecodedAnimation.swift: decodes the sandbox's animation as the page does (ChapterFacts.js, ClusterAnimation.js).
 
 import Foundation
 import Sandbox
@@ -35,7 +35,9 @@ struct DecodedAnimation {
     init(_ sandbox: Sandbox) throws {
         let json = try JSONSerialization.jsonObject(with: Data(sandbox.animation.utf8))
         let animation = try #require(json as? [String: Any])
-        let printed = try #require(animation["lines"] as? [[String: Any]]).map { $0["outputs"] as? [[String: Any]] ?? [] }
+        let printed = try #require(animation["lines"] as? [[String: Any]]).map {
+            $0["outputs"] as? [[String: Any]] ?? []
+        }
         outputs = printed.map { $0.compactMap { $0["text"] as? String }.joined(separator: "\n") }
         failures = printed.map { $0.contains { $0["isError"] as? Int == 1 } }
         let replay = try #require(animation["replay"] as? [[String: Any]])
@@ -88,14 +90,17 @@ struct DecodedAnimation {
         return headlines.indices.flatMap { number -> [String] in
             let step = headlines[number]["from"]
             let words = headlines[number].texts["words"] ?? ""
+            let event = steps[step].texts["event"]
             let next = number + 1 < headlines.count ? steps[headlines[number + 1]["from"]]["time"] : Int.max
             let first = steps[step...].prefix { $0["time"] == steps[step]["time"] }.endIndex - 1
             let last = steps[step...].prefix { $0["time"] < next }.endIndex - 1
-            return [first, last].filter { !agrees(words, at: $0) }.map { "\(words), but \(roles(at: $0))" }
+            return [first, last].filter { !agrees(words, about: event, at: $0) }.map {
+                "\(words), but \(roles(at: $0))"
+            }
         }
     }
 
-    private func agrees(_ sentence: String, at step: Int) -> Bool {
+    private func agrees(_ sentence: String, about event: String?, at step: Int) -> Bool {
         if sentence == "All links are restored" { return facts("cuts", at: step).isEmpty }
         let words = sentence.split(separator: " ").map(String.init)
         let subjects = words.prefix { names.contains($0) }
@@ -108,6 +113,17 @@ struct DecodedAnimation {
         }
         let said = ["crashes": "down", "stops": "down", "is paused": "paused", "becomes leader": "leader"]
         if let expected = said.first(where: { verb.hasPrefix($0.key) }) { return role == expected.value }
+
+        // Any other caption only implies that its member is running. If its event can change a role or a link, we must
+        // recognize the verb, or rewording a caption would silently disable the checks above.
+        let canChangeState = [nil, "fault-injected", "member-stopped", "role-changed"].contains(event)
+        let otherVerbs = [
+            "becomes candidate", "becomes pre-candidate", "becomes follower", "follows", "resumes", "gets a",
+            "has a working disk", "is delayed", "no longer has", "has been waiting", "runs again",
+        ]
+        if canChangeState, !otherVerbs.contains(where: verb.hasPrefix) {
+            Issue.record("unknown verb in the caption: \(sentence)")
+        }
         return role != nil && role != "down" && role != "paused"
     }
 }
