@@ -61,7 +61,8 @@ struct ArchitectureTests {
     func valuesAreBytes() throws {
         let table = ModuleTable(try Self.targets.get())
         func reached(from name: String) -> Set<String> {
-            var (seen, waiting): (Set<String>, [String]) = ([], [name])
+            var seen: Set<String> = []
+            var waiting: [String] = [name]
             while let next = waiting.popLast() {
                 if seen.insert(next).inserted { waiting += table.modules[next]?.imports ?? [] }
             }

@@ -34,7 +34,7 @@ enum Rules {
     /// Checks all rules that concern a single file.
     static func check(_ file: SourceText, in table: ModuleTable) -> [Violation] {
         imports(file, in: table) + purity(file, in: table) + memory(file) + head(file) + length(file) + words(file)
-            + names(file) + owners(file) + identities(file) + processes(file)
+            + names(file) + owners(file) + identities(file) + processes(file) + assignments(file)
     }
 
     private static func found(_ rule: String, _ file: SourceText, _ index: Int, _ what: String) -> Violation {
@@ -358,6 +358,21 @@ enum Rules {
         return file.code.enumerated().compactMap { index, line in
             guard line.has("Process"), SourceText.words(of: line).contains("Process") else { return nil }
             return found("A12", file, index, "use `runCommand`, `Subprocess` or `ServerProcess` instead of `Process`")
+        }
+    }
+
+    // MARK: A13
+
+    /// Finds tuples that are built only to be taken apart again. Destructuring a function's result is fine.
+    static func assignments(_ file: SourceText) -> [Violation] {
+        let packed = #/(^|[{;]|\b(case .*:|default:|let|var|in)) *\([^=]*,[^=]*\) = +(try )?(await )?\(/#
+        return file.code.enumerated().compactMap { index, line in
+            guard line.has(") =") else { return nil }
+
+            // The formatter may have moved the right-hand side to the next line.
+            let statement = line.hasSuffix("=") ? file.code[index...].prefix(2).joined(separator: " ") : line
+            guard statement.contains(packed) else { return nil }
+            return found("A13", file, index, "give each assignment its own line, or use `swap`")
         }
     }
 }

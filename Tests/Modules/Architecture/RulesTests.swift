@@ -288,6 +288,24 @@ struct RulesTests {
         #expect(Self.check("Tests/Modules/TestSupport/A.swift", "let a = Process()").isEmpty)
     }
 
+    @Test(
+        "A13: packed assignments",
+        arguments: [
+            "(a, b) = (x, y)", "var (a, b): (Int, [Int]) = (0, [])", "if c { (a.b, d[0]) = (x, y) }",
+            "case .c: (a, b) = (x, y)", "let (a, b) = try (f(), g())", "(a, b) =\n    (x, y)",
+            "let (a, b) = (\n    x, y\n)",
+        ] as [Snippet])
+    func packedAssignments(snippet: Snippet) {
+        #expect(Self.check("Sources/Net/HTTP/A.swift", snippet.text).map(\.rule) == ["A13"])
+    }
+
+    @Test(
+        "A13: other uses of tuples",
+        arguments: ["let (a, b) = f(x, y)", "var a: (b: Int, c: Int) = (0, 0)", "(a, b) == (x, y)"])
+    func tuples(line: String) {
+        #expect(Self.check("Sources/Net/HTTP/A.swift", line).isEmpty)
+    }
+
     @Test("the package: order, settings, wrappers, and the page")
     func package() {
         let page = Self.table.modules.keys.map { "| | `\($0)` | a purpose |\n" }.joined()

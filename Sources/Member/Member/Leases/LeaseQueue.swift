@@ -234,7 +234,10 @@ struct LeaseQueue {
         // connections, which would raise the latency even further.
         if others < ConnectionPool.minimum {
             fastest.latency = min(fastest.latency, now - sentAt)
-            if now >= fastest.until { (roundTrip, fastest) = (fastest.latency, (now - sentAt, now + 250)) }
+            if now >= fastest.until {
+                roundTrip = fastest.latency
+                fastest = (now - sentAt, now + 250)
+            }
         }
 
         // Work out how many connections would drain the backlog in half a second: 1,000 calls at 200 ms each need 400.

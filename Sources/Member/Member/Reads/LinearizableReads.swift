@@ -157,7 +157,8 @@ struct LinearizableReads {
         // already closed when we asked. The response will be valid for all of those, so one attempt doubles as a retry
         // for every batch in flight.
         let number = shared.numbers.next()
-        (lastContext, retryAt) = (number, shared.now + Self.retryMilliseconds)
+        lastContext = number
+        retryAt = shared.now + Self.retryMilliseconds
         if isBatchDue { closeBatch(shared) }
 
         // Hand the request to Raft (`requestReadIndex` in Raft/Reads.swift), with the number as its 8-byte big-endian

@@ -56,7 +56,8 @@ struct ShortBytesTests {
     @Test("inserted bytes are in front of the existing ones")
     func insertion() {
         var buffer = ByteBuffer(capacity: 16)
-        let (long, short): (ByteSlice, ByteSlice) = ("a long text that does not fit into the free space", "xy")
+        let long: ByteSlice = "a long text that does not fit into the free space"
+        let short: ByteSlice = "xy"
         buffer.append(literal: "__12345")
         buffer.consume(2)
         buffer.insert(short.view, at: 2)

@@ -14,7 +14,8 @@ struct GradualDictionaryTests {
 
     @Test("random changes have the same result as those of an ordinary dictionary")
     func model() {
-        var (model, gradual) = ([Wide: Int](), GradualDictionary<Wide, Int>())
+        var model: [Wide: Int] = [:]
+        var gradual = GradualDictionary<Wide, Int>()
         var random = RandomGenerator(seed: 7)
         for step in 0..<200_000 {
             let key = Wide(number: UInt64(random.roll(50_000)) &* 0xF000_0000_0000_0001)

@@ -83,11 +83,21 @@ struct AllFieldTypes: FieldGroup {
             visitor.field("members", &members)
         }
     }
-    var (unsigned, integer, flag): (UInt64, Int, Bool) = (0, 0, false)
-    var (term, index, revision, lease): (Term, LogIndex, Revision, LeaseID) = (0, 0, 0, 0)
-    var (member, cluster, hash): (MemberID, ClusterID, UInt64) = (0, 0, 0)
-    var (text, key, word): (String, TraceBytes, Word) = ("", TraceBytes(), .red)
-    var (inner, inners): (Inner, [Inner]) = (Inner(), [])
+    var unsigned: UInt64 = 0
+    var integer: Int = 0
+    var flag: Bool = false
+    var term: Term = 0
+    var index: LogIndex = 0
+    var revision: Revision = 0
+    var lease: LeaseID = 0
+    var member: MemberID = 0
+    var cluster: ClusterID = 0
+    var hash: UInt64 = 0
+    var text: String = ""
+    var key: TraceBytes = TraceBytes()
+    var word: Word = .red
+    var inner: Inner = Inner()
+    var inners: [Inner] = []
     var members: [MemberID] = []
 
     static func == (left: AllFieldTypes, right: AllFieldTypes) -> Bool { left.line == right.line }

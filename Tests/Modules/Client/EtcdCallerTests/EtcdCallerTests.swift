@@ -78,7 +78,9 @@ extension RealProcesses {
                 watching.close()
                 writing.close()
             }
-            var (values, created, failure): ([String], Int, GRPCStatus?) = ([], 0, nil)
+            var values: [String] = []
+            var created: Int = 0
+            var failure: GRPCStatus? = nil
             watching.watch(WatchCreateRequest(key: "key")) { result in
                 switch result {
                 case .success(let response):

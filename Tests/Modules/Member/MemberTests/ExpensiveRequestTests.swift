@@ -232,7 +232,9 @@ private struct Request {
             var compare = Compare(result: .greater, target: .mod, key: range.key, rangeEnd: range.end)
             compare.targetUnion = .modRevision(.zero)
             if choices.once(in: 2) {
-                (compare.result, compare.target, compare.targetUnion) = (.notEqual, .value, .value("no key has this"))
+                compare.result = .notEqual
+                compare.target = .value
+                compare.targetUnion = .value("no key has this")
             }
             txn.compare.append(compare)
         }

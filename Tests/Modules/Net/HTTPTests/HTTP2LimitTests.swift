@@ -324,7 +324,8 @@ struct ReceivedFrame: CustomStringConvertible {
     @Test("a read with thousands of tiny requests is processed in several turns")
     func tinyRequests() throws {
         let test = try TestServer()
-        var (before, most): (UInt64, UInt64) = (0, 0)
+        var before: UInt64 = 0
+        var most: UInt64 = 0
         test.loop.reportTurns(every: 0) { _ in
             most = max(most, test.server.counters.requests - exchange(&before, with: test.server.counters.requests))
         }

@@ -174,7 +174,9 @@ struct FrameTests {
     @Test("random appends arrive unchanged", arguments: 0..<50)
     func random(seed: UInt64) throws {
         var random = RandomGenerator(seed: seed)
-        var (term, logTerm, index): (Term, Term, LogIndex) = (1, 1, 1)
+        var term: Term = 1
+        var logTerm: Term = 1
+        var index: LogIndex = 1
         let messages = (0..<200).map { _ in
             if random.roll(10) == 0 { index = LogIndex(rawValue: UInt64(random.roll(1...50))) }
             if random.roll(10) == 0 { term = term.next } else { logTerm = term }

@@ -24,7 +24,8 @@ struct Outcome {
     /// The views in `findings` are not valid afterwards.
     init(of members: [MemberFiles], backup: [UInt8]? = nil, until revision: Int64? = nil) throws {
         let disk = SimulatedDisk(random: RandomGenerator(seed: 1))
-        var (owners, count): ([ByteSlice], Int) = ([], 0)
+        var owners: [ByteSlice] = []
+        var count: Int = 0
         func makeDatabase() throws -> DatabaseFile<SimulatedDisk> {
             count += 1
             return try DatabaseFile.open("/db\(count)", on: disk, reserving: 8 << 20).get()

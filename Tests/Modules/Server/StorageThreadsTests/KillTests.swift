@@ -86,7 +86,8 @@ extension OnRealFiles {
                 .get()
             let version = try FrozenVersion(mapping: database.mapping.reserved, fileLength: database.mapping.count)
             #expect(version.check().isEmpty, note)
-            let (name, counter): (ByteSlice, ByteSlice) = ("key", "applied")
+            let name: ByteSlice = "key"
+            let counter: ByteSlice = "applied"
             let tree = try #require(try version.root.bucket(name.view), note)
             let applied = try #require(try tree.get(counter.view).flatMap { UInt64($0.lossyText) }, note)
             #expect(applied >= promised.effect && applied <= contents.last.index.rawValue, note)

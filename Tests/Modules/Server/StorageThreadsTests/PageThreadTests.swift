@@ -196,7 +196,8 @@ extension OnRealFiles {
             #expect(!database.mapping.wasTruncated)
 
             // Prepare this commit before truncating the file, because the tree rejects changes afterwards.
-            let (last, value): (ByteSlice, ByteSlice) = ("another", "value")
+            let last: ByteSlice = "another"
+            let value: ByteSlice = "value"
             try file.put(last.view, value.view, in: bucket)
             let next = try #require(try file.freeze())
 

@@ -195,7 +195,8 @@ struct StubMember: ~Copyable {
 
     private mutating func commit() throws {
         guard effects.count < 2 else { return }
-        let (key, value): (ByteSlice, ByteSlice) = ("applied", ByteSlice(utf8: "\(applied)"))
+        let key: ByteSlice = "applied"
+        let value: ByteSlice = ByteSlice(utf8: "\(applied)")
         try tree.put(key.view, value.view, in: bucket)
         if let batch = try tree.freeze() {
             effects[batch.transaction] = applied

@@ -285,7 +285,8 @@ struct SavingTests {
         var membership = family()
         try membership.save(to: &backend)
         // As left by 3.5.1: the promoted learner is still a learner, and the removed member still exists.
-        let (id, text): (ByteSlice, ByteSlice) = ("1e", #"{"id":30,"peerURLs":["http://x:1"],"isLearner":true}"#)
+        let id: ByteSlice = "1e"
+        let text: ByteSlice = #"{"id":30,"peerURLs":["http://x:1"],"isLearner":true}"#
         try backend.put(id.view, text.view, in: .members)
         // A member of another cluster, from which the database was copied.
         let foreign: ByteSlice = "63"

@@ -78,7 +78,8 @@ struct RealSoftwareTests {
         try work(&backend, file, seed: seed, from: 2)
         // Add a bucket inside another one, which etcd never does.
         var plain = try BoltFile(mapping: file.image.view, fileLength: file.length)
-        let (outer, inner): (ByteSlice, ByteSlice) = ("nested", "inner")
+        let outer: ByteSlice = "nested"
+        let inner: ByteSlice = "inner"
         let parent = try plain.createBucket(outer.view)
         let child = try plain.createBucket(inner.view, in: parent)
         for number in 0..<500 {

@@ -70,7 +70,8 @@ internal import Testing
     func longTurn() {
         let begin = EventLoop.preciseNow
         let loop = EventLoop()
-        var (turns, busy): ([Range<UInt64>], Range<UInt64>) = ([], 0..<0)
+        var turns: [Range<UInt64>] = []
+        var busy: Range<UInt64> = 0..<0
         loop.reportTurns(every: 10_000_000) { turns.append($0) }
         let timer = Timer(on: loop) {
             let from = EventLoop.preciseNow

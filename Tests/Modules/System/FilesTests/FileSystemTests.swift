@@ -76,7 +76,8 @@ struct FileSystemTests {
 
     @Test("a process is found while it replaces its program, as the scripts of the archive do")
     func findingDuringExec() throws {
-        let (script, name) = (#"exec sh -c "$0" "$0" "$1""#, UUID().uuidString)
+        let script = #"exec sh -c "$0" "$0" "$1""#
+        let name = UUID().uuidString
         let process = try ChildProcess.start(["sh", "-c", script, script, name], adding: [:])
         let misses = (0..<200).count { _ in ChildProcess.find([name]) != process }
         ChildProcess.send(.kill, to: process)

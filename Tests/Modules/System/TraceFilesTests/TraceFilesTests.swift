@@ -140,7 +140,8 @@ struct TraceFilesTests {
         files.close()
         let paths = try TraceFileNames(member: Self.member, directory: directory.path).traceFiles(on: disk)
         #expect(paths.count == 6, "the two files with other events, one for each idle stretch, and the two newest")
-        var (numbers, next): (Set<Int>, UInt64) = ([1], 2)
+        var numbers: Set<Int> = [1]
+        var next: UInt64 = 2
         for record in try records(directory.path) where record.sequence.rawValue > 1 {
             let removed = IdleRemoved.payload(of: record.event)
             #expect((removed?.first ?? record.sequence).rawValue == next, "every removed event is accounted for")

@@ -32,7 +32,8 @@ struct TutorialTests {
     private func writeTrace(_ directory: String) throws {
         var files = try TraceFiles(TraceSettings(directory: directory), member: 0x8e9e_05c5_2164_694d)
         var tracer = Tracer(to: TraceRecorder(files.origin, sink: files))
-        let (first, second): (MemberID, MemberID) = (0xfd42_2379_fda5_0e48, 0x91bc_3c39_8fb3_c146)
+        let first: MemberID = 0xfd42_2379_fda5_0e48
+        let second: MemberID = 0x91bc_3c39_8fb3_c146
         tracer.emit(MemberStarted(name: "a", cluster: 0xef37_ad9d_c622_a7c4, version: "3.5.0"))
         tracer.emit(
             VoteDecided(candidate: second, term: 4, vote: .none, granted: false),

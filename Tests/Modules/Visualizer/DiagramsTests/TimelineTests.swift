@@ -15,7 +15,8 @@ import TraceModel
 struct TimelineTests {
     private func timeline(_ records: [TraceRecord], time: String? = nil) throws -> Diagram {
         var request = DiagramRequest(ScenarioCache.history(records))
-        (request.level, request.filter.time) = (.plain, time.flatMap(Filter.timeRange))
+        request.level = .plain
+        request.filter.time = time.flatMap(Filter.timeRange)
         return try DiagramKind.timeline.draw(request, width: 80)
     }
 

@@ -54,7 +54,8 @@ struct SandboxTests {
             "put a 1 -x", "put a 1 —lease=1", "put a 1 -w json", "put a 1 --prev-kv=1", "put a 1 --lease",
             "txn then put a 1 --x",
         ]
-        let animation = try DecodedAnimation(wrong + ["put b -1", "put c -- --prev-kv", "--endpoints n2 put d 1", "get *"])
+        let animation = try DecodedAnimation(
+            wrong + ["put b -1", "put c -- --prev-kv", "--endpoints n2 put d 1", "get *"])
         #expect(!animation.failures[1...wrong.count].contains(false))
         #expect(animation.outputs.last == "b\n-1\nc\n--prev-kv\nd\n1")
     }
@@ -132,7 +133,10 @@ struct SandboxTests {
         #expect(animation.outputs[1].hasSuffix("n4 has caught up and is now a voter."))
         #expect(animation.outputs[2] == "n1 has made n4 the leader.")
         #expect(animation.outputs[3].hasPrefix("n1 was removed"))
-        #expect(animation.roles(at: animation.lastStep) == ["n1": "down", "n2": "follower", "n3": "follower", "n4": "leader"])
+        #expect(
+            animation.roles(at: animation.lastStep) == [
+                "n1": "down", "n2": "follower", "n3": "follower", "n4": "leader",
+            ])
         let told = animation.sentences.compactMap { $0.split(separator: "configuration: ").dropFirst().first }
         let changes = told.indices.filter { $0 == 0 || told[$0] != told[$0 - 1] }.map { told[$0] }
         #expect(changes == ["voters n1 n2 n3, learners n4", "voters n1 n2 n3 n4", "voters n2 n3 n4"])

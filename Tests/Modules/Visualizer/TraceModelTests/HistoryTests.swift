@@ -216,7 +216,8 @@ private func order(_ history: CausalHistory) -> [String] {
             #expect(pairs > 100)
             #expect((0..<merged.count).contains(where: merged.isDuplicateReceive))
             // The simulation knows the true order of events. Replaying the merged order must end in the same states.
-            var (merge, truth): ([MemberID: Replica], [MemberID: Replica]) = ([:], [:])
+            var merge: [MemberID: Replica] = [:]
+            var truth: [MemberID: Replica] = [:]
             for event in merged.order {
                 let record = merged.record(at: Int(event))
                 merge[record.member, default: Replica(record.member)].apply(record.event)

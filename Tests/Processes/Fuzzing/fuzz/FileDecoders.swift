@@ -122,7 +122,8 @@ extension Decoder {
             walk(version.root, within: file.count, depth: 0)
         }
         guard var writer = try? BoltFile(mapping: file.view, fileLength: file.count) else { return }
-        let (key, value): (ByteSlice, ByteSlice) = ("key", "value")
+        let key: ByteSlice = "key"
+        let value: ByteSlice = "value"
         do {
             let bucket = try writer.createBucket(key.view, in: .root)
             try writer.put(key.view, value.view, in: bucket)

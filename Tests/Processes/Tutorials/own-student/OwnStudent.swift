@@ -15,7 +15,8 @@ import RaftMessages
 struct OwnStudent {
     var raft: Raft
     var effects: [JSONValue] = []
-    var (puts, watches): ([JSONValue], [(request: JSONValue, next: Int)]) = ([], [])
+    var puts: [JSONValue] = []
+    var watches: [(request: JSONValue, next: Int)] = []
     var waiting: [Int: JSONValue] = [:]
     var reads: [(index: LogIndex, request: JSONValue)] = []
 

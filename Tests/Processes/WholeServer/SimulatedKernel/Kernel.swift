@@ -176,7 +176,9 @@ package final class Kernel {
 
     private func chooseThread() -> Thread {
         while true {
-            var (chosen, count, earliest): (Thread?, Int, Int) = (nil, 0, .max)
+            var chosen: Thread? = nil
+            var count: Int = 0
+            var earliest: Int = .max
             for thread in threads {
                 if thread.canRun(at: now) {
                     count += 1

@@ -226,7 +226,11 @@ package final class Connection: Descriptor {
     private func open(_ address: Address) {
         guard let listener = network.listeners[address] else { return receive(.reset) }
         let other = Connection(of: listener.owner)
-        (other.local, other.remote, other.peer, other.isConnected, peer) = (address, local, self, true, other)
+        other.local = address
+        other.remote = local
+        other.peer = self
+        other.isConnected = true
+        peer = other
         other.send(.accepted)
         listener.backlog.append(other)
         listener.owner.changes += 1
@@ -239,7 +243,9 @@ package final class Connection: Descriptor {
         case .open: break
         case .accepted: isConnected = true
         case .end: receivedEnd = true
-        case .reset: (isBroken, error) = (true, isConnected ? ECONNRESET : ECONNREFUSED)
+        case .reset:
+            isBroken = true
+            error = isConnected ? ECONNRESET : ECONNREFUSED
         case .data(let bytes):
             guard isClosed else { return input.append(bytes) }
             isBroken = true

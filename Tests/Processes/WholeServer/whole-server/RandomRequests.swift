@@ -41,7 +41,9 @@ extension Run {
         for filter in [\RangeRequest.minModRevision, \.maxModRevision, \.minCreateRevision, \.maxCreateRevision] {
             if chance(50) { range[keyPath: filter] = someRevision() }
         }
-        (range.serializable, range.countOnly, range.keysOnly) = (chance(200), chance(50), chance(150))
+        range.serializable = chance(200)
+        range.countOnly = chance(50)
+        range.keysOnly = chance(150)
         return range
     }
 

@@ -16,7 +16,8 @@ final class Player {
 
     func perform(_ command: String) throws -> [String] {
         let words = Words(command)
-        let (start, end) = try (words.number(1), words.number(2))
+        let start = try words.number(1)
+        let end = try words.number(2)
         guard 0 <= start, start <= end else { throw Broken("FROM must be between 0 and TO") }
         let positions = start..<end
         switch words[0] {

@@ -63,7 +63,8 @@ struct RaftProbe {
         let voters = words.numbers(after: "voters")
         let learners = words.numbers(after: "learners")
         var raft = member(words, log: log, term: log.last ?? 1, voters: voters.count, learners: learners.count)
-        (raft.role, raft.leader) = (.leader, raft.id)
+        raft.role = .leader
+        raft.leader = raft.id
 
         // Append again what the leader hasn't synced yet, so that its log agrees with its match index.
         let unsynced = raft.log.entries.filter { $0.index.rawValue > voters.first ?? 0 }

@@ -107,9 +107,12 @@ struct Raft {
 
     init(_ start: Start) {
         let snapshot = start.snapshot ?? Snapshot(index: 0, term: 0, members: start.members, data: [])
-        (id, term, vote) = (start.id, start.term, start.vote)
+        id = start.id
+        term = start.term
+        vote = start.vote
         log = Log(snapshot: snapshot, entries: start.entries)
-        (commit, store) = (snapshot.index, Store(puts: snapshot.data))
+        commit = snapshot.index
+        store = Store(puts: snapshot.data)
     }
 
     mutating func step(_ input: Input) {
@@ -163,7 +166,8 @@ struct Raft {
     mutating func send(_ message: Message, to member: Int) { effects.append(.send(message, to: member, term: term)) }
 
     mutating func save(term: Int, vote: Int) {
-        (self.term, self.vote) = (term, vote)
+        self.term = term
+        self.vote = vote
         effects.append(.save(term: term, vote: vote))
     }
 
@@ -184,7 +188,8 @@ struct Raft {
         guard members.contains(id) else { return }
         // The election timeout has expired, so start a new term as a candidate. The candidate votes for itself and asks
         // the others for their votes.
-        (role, votes) = (.candidate, [id])
+        role = .candidate
+        votes = [id]
         save(term: term + 1, vote: id)
         for member in others { send(.vote(lastIndex: log.last, lastTerm: log.lastTerm), to: member) }
     }
@@ -205,7 +210,8 @@ struct Raft {
         guard role == .candidate else { return }
         votes.insert(member)
         guard votes.intersection(members).count > members.count / 2 else { return }
-        (role, followers) = (.leader, [:])
+        role = .leader
+        followers = [:]
         // The leader can't commit entries from earlier terms directly, so it appends an empty entry in its own term.
         // Committing that one also commits everything before it.
         append(nil)
@@ -340,7 +346,8 @@ struct Raft {
         // Only install a snapshot that's ahead of the follower. An older one would roll back its state machine.
         guard snapshot.index > commit else { return }
         keep(snapshot)
-        (commit, store.puts) = (snapshot.index, snapshot.data)
+        commit = snapshot.index
+        store.puts = snapshot.data
         effects += store.events()
     }
 

@@ -80,7 +80,8 @@ func leasesWithoutScope(_ etcd: EtcdClient) async throws {
     let lease = try await etcd.grantLease(ttl: .seconds(600))
     try await etcd.put("l", "kept")
     try await etcd.transaction(if: [.lease(of: .key("l"), is: nil)], then: [.setLease(of: "l", to: lease)])
-    let (entry, state) = try await (etcd.get("l"), etcd.state(of: lease))
+    let entry = try await etcd.get("l")
+    let state = try await etcd.state(of: lease)
     expect(entry?.lease == lease && entry?.value == "kept" && state?.keys == [Array("l".utf8)])
     expect(try await etcd.renew(lease) == state?.ttl)
     let keeper = Task { try await etcd.keepAlive(lease) }

@@ -50,7 +50,8 @@ struct Storage {
     private(set) var records: [[UInt8]] = []
 
     init(directory: String, name: String) throws {
-        (self.directory, path) = (directory, "\(directory)/\(name)")
+        self.directory = directory
+        path = "\(directory)/\(name)"
         guard FileManager.default.fileExists(atPath: path) else { return }
         records = try JSONDecoder().decode([[UInt8]].self, from: Data(contentsOf: URL(filePath: path)))
     }

@@ -107,9 +107,8 @@ enum Lines {
     private static func encode(_ value: some Encodable, adding more: String = "") throws -> String {
         let parts = try JSONEncoder().encode(value).dropFirst().dropLast(2).split(
             separator: UInt8(ascii: ":"), maxSplits: 1)
-        let (type, fields) = (
-            String(decoding: parts[0], as: UTF8.self), String(decoding: parts[1].dropFirst(), as: UTF8.self)
-        )
+        let type = String(decoding: parts[0], as: UTF8.self)
+        let fields = String(decoding: parts[1].dropFirst(), as: UTF8.self)
         return "{\"type\":\(type)\(more)\(fields.isEmpty ? "" : ",")\(fields)}"
     }
 }

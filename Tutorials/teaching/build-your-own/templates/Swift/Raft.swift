@@ -8,7 +8,10 @@ struct Raft {
     let id: Int
     let members: [Int]
 
-    init(_ start: Start) { (id, members) = (start.id, start.members) }
+    init(_ start: Start) {
+        id = start.id
+        members = start.members
+    }
 
     mutating func step(_ input: Input) {
         if case .timeout = input {
