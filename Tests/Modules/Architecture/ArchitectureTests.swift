@@ -1,7 +1,7 @@
 // ArchitectureTests.swift: checks all files of the project against its rules. START HERE.
 //
-// The rules are the dependencies in Package.swift, and those in Rules.swift. A failed test lists all violations with file
-// and line, so that you can fix them all at once.
+// The rules are the dependencies in Package.swift, and those in Rules.swift. A failed test lists all violations with
+// file and line, so that you can fix them all at once.
 //
 // READ NEXT  Rules.swift: the rules for source files.
 

@@ -15,6 +15,7 @@
 //     A10 comments     the files, types and functions that a comment names exist (CommentNames.swift)
 //     A11 identities   names and URLs are compared as bytes, in the modules that decide who is who (ExactText.swift)
 //     A12 processes    module tests start processes through Subprocess.swift, which handles timeouts and cleanup
+//     A13 assignments  one assignment per statement, instead of `(a, b) = (x, y)`
 //
 // These rules do not detect loops over dictionaries, although the order of the elements differs from run to run. The
 // simulator detects them, because two runs with the same seed must have the same result.

@@ -1,7 +1,7 @@
-// InstalledEtcd.swift: where the programs of etcd are that tests compare ours with.
+// InstalledEtcd.swift: locates the Go etcd binaries that the tests compare ours with.
 //
-// `Tests/run.sh all` installs them, and a test fails if its programs are missing. To compare with another version, change the
-// first of the two here, and the directory in Tests/Processes/harness/servers.py.
+// `Tests/run.sh all` installs them, and a test fails if its programs are missing. To compare with another version,
+// change the first of the two here, and the directory in Tests/Processes/harness/servers.py.
 
 internal import Foundation
 

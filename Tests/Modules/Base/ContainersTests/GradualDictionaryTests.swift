@@ -1,4 +1,4 @@
-// GradualDictionaryTests.swift: a dictionary in parts holds the same elements as an ordinary one.
+// GradualDictionaryTests.swift: compares `GradualDictionary` with a standard dictionary.
 
 import Bytes
 import Containers

@@ -1,4 +1,4 @@
-// RepeatedCallTests.swift: which failed calls are sent again, with a server that fails as the test wants.
+// RepeatedCallTests.swift: which failed calls the client retries, tested against a server with scripted failures.
 
 import Bytes
 import EtcdAPI

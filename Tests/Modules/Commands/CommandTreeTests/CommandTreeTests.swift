@@ -1,4 +1,4 @@
-// CommandTreeTests.swift: a small tool, and what it makes of command lines.
+// CommandTreeTests.swift: command-line parsing, tested with a small example tool.
 
 import Bytes
 import CommandTree

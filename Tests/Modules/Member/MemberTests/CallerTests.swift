@@ -1,4 +1,4 @@
-// CallerTests.swift: every call of the table, made by several users; and the vulnerabilities that etcd had.
+// CallerTests.swift: authorization of every call for several users, and etcd's past vulnerabilities.
 
 import Bytes
 import EtcdAPI

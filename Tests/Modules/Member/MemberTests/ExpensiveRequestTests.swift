@@ -11,8 +11,8 @@
 //
 // A request is built from a list of random numbers, so every request can be changed in the same way.
 //
-// By default, the test sends 20 random requests to a small store, and judges the counted work, which is the same on every
-// machine. To search for ten minutes with a million keys, and to judge the CPU time:
+// By default, the test sends 20 random requests to a small store, and judges the counted work, which is the same on
+// every machine. To search for ten minutes with a million keys, and to judge the CPU time:
 //
 //     ETCD_SEARCH_SECONDS=600 ETCD_SEARCH_KEYS=1000000 .build/release/etcdPackageTests.xctest \
 //         --testing-library swift-testing --filter ExpensiveRequestTests

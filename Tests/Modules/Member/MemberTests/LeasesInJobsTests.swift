@@ -1,4 +1,4 @@
-// LeasesInJobsTests.swift: the expensive requests of one client cost no other client its lease.
+// LeasesInJobsTests.swift: one client's expensive requests must not make another client's lease expire.
 
 import Bytes
 import EtcdAPI

@@ -1,4 +1,4 @@
-// LongReadTests.swift: long responses leave at their clients' pace, and hold little meanwhile.
+// LongReadTests.swift: large responses are sent as fast as the client reads them, using little memory.
 
 import Bytes
 import EtcdAPI

@@ -1,4 +1,4 @@
-// SharedQueueTests.swift: a client that fills a queue of the member does not lock out a client that holds little.
+// SharedQueueTests.swift: a client that fills one of the member's queues doesn't starve lighter clients.
 
 import Bytes
 import EtcdAPI

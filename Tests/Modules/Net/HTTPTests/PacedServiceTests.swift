@@ -1,4 +1,4 @@
-// PacedServiceTests.swift: how many requests begin in one turn, and that those which wait lose nothing.
+// PacedServiceTests.swift: only so many requests start per turn, and the deferred ones lose no data.
 
 internal import Bytes
 internal import EventLoop

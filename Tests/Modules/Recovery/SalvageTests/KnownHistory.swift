@@ -1,8 +1,8 @@
 // KnownHistory.swift: the files of a simulated cluster, and what was really in its store at each revision.
 //
-// The truth comes from a watcher, which has nothing to do with the code under test. The clients write as Kubernetes does,
-// and also use ranges, leases and nested transactions. Members crash, and leaders are cut off with entries that the next
-// leader replaces.
+// The expected contents come from a watcher, which is independent of the code under test. The clients write as
+// Kubernetes does, and also use ranges, leases and nested transactions. Members crash, and leaders are partitioned with
+// entries that the next leader overwrites.
 //
 // READ NEXT  Corruption.swift
 

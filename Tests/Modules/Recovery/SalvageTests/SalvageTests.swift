@@ -1,4 +1,4 @@
-// SalvageTests.swift: a campaign with known truth: no key is wrong or missing unless the findings say so. START HERE.
+// SalvageTests.swift: after random corruption, salvage must report every wrong or missing key. START HERE.
 //
 // Each seed is one history of a simulated cluster. From its files we make many directories, each with one to three
 // random corruptions. Half of them have lost their oldest log files, as in any cluster that has run for a while.

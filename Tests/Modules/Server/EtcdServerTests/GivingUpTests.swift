@@ -1,5 +1,5 @@
-// GivingUpTests.swift: a client that goes away in the middle of a call leaves nothing behind in the server, and one that
-// stays does not delay the end of the server.
+// GivingUpTests.swift: a client that disconnects mid-call leaks nothing in the server, and one that stays connected
+// doesn't delay shutdown.
 
 import Bytes
 import EtcdAPI

@@ -1,4 +1,4 @@
-// CorruptLogTests.swift: random runs in which disks also lose bytes of the log that they had synced.
+// CorruptLogTests.swift: random runs in which disks also lose WAL data that was already fsynced.
 
 import Simulation
 import Testing

@@ -1,4 +1,4 @@
-// LongResponseTests.swift: a response that is measured first and sent in pieces is the one that would be built whole.
+// LongResponseTests.swift: a response that's sized first and sent in chunks equals one that's built all at once.
 
 import Bytes
 import EtcdAPI

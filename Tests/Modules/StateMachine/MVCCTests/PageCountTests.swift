@@ -1,4 +1,4 @@
-// PageCountTests.swift: a list in pages has exact counts, and its work grows linearly.
+// PageCountTests.swift: a paginated list returns exact counts, and its total cost is linear.
 
 import Bytes
 import EtcdAPI

@@ -8,8 +8,8 @@
 //     synced             4                      never               1 2 3, nor 5 without 4
 //     crash                    7
 //
-// Then there is a second crash immediately after the recovery, and another one after the next entry was written. Neither
-// may lose a record that the new member has read or synced.
+// Then there is a second crash immediately after the recovery, and another one after the next entry was written.
+// Neither may lose a record that the new member has read or synced.
 //
 // PLANTED BUGS. The last test adds bugs on purpose, and checks that the first test would detect them. The bugs are in
 // the simulated disk, where they have the same effect as in the log.

@@ -1,4 +1,4 @@
-// SyncMarkTests.swift: a hole is damage if later records show that it had been synced, and a torn write otherwise.
+// SyncMarkTests.swift: a hole in the WAL is corruption if later records show it was fsynced, or else a torn write.
 
 import Bytes
 import Disk

@@ -1,4 +1,4 @@
-// LongTurnTests.swift: how much a turn reads from fifty busy sockets, and what it knows about the time.
+// LongTurnTests.swift: how much one turn reads from fifty busy sockets, and how it keeps track of time.
 
 internal import Bytes
 internal import EventLoop

@@ -1,4 +1,4 @@
-// DirectWriteTests.swift: the last pages of a log leave the same bytes as ordinary writes, whichever way they take.
+// DirectWriteTests.swift: direct writes to the end of the WAL produce the same bytes as ordinary writes.
 
 import Bytes
 import Disk

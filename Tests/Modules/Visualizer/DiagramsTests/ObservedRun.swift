@@ -1,11 +1,11 @@
 // ObservedRun.swift: a random run of a simulated cluster, and what the simulator knows about it.
 //
-// Clients write and read all the time, while members crash, pause, join and lose each other. After every simulated millisecond,
-// the state of all members is stored. These are the members themselves and not their traces, so the diagrams can be
-// compared with them (ClaimTests.swift).
+// Clients write and read all the time, while members crash, pause, join and lose each other. After every simulated
+// millisecond, the state of all members is stored. These are the members themselves and not their traces, so the
+// diagrams can be compared with them (ClaimTests.swift).
 //
-// `cutTraces` makes the traces as incomplete as those of a busy server: the newest events are not written yet, the oldest
-// were deleted, and a member that was killed took its last ones with it.
+// `cutTraces` makes the traces as incomplete as those of a busy server: the newest events are not written yet, the
+// oldest were deleted, and a member that was killed took its last ones with it.
 
 import Foundation
 import Identifiers

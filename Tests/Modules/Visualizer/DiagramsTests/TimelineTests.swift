@@ -1,4 +1,5 @@
-// TimelineTests.swift: the timeline agrees with what the simulator knows, fits its space, and numbers episodes reliably.
+// TimelineTests.swift: the timeline agrees with what the simulator knows, fits its space, and numbers episodes
+// reliably.
 //
 // test_timeline.py checks real playgrounds, leases, locks and server logs.
 

@@ -1,4 +1,4 @@
-// SandboxTests.swift: the prompt of the page in the browser, compiled for this machine.
+// SandboxTests.swift: tests the browser page's command prompt in a native build.
 //
 // ETCD_TEST_SEEDS and ETCD_TEST_FIRST_SEED choose the random sessions.
 

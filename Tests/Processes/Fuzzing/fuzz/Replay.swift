@@ -1,7 +1,7 @@
 // Replay.swift: runs every decoder with golden bytes and damaged copies of them, without a fuzzer.
 //
-// test_decoders.py uses the ordinary build, because libFuzzer needs an instrumented build of the whole project, which takes
-// longer than most tests. It runs the same decoders with the same seeds, and with damaged copies of each seed:
+// test_decoders.py uses the ordinary build, because libFuzzer needs an instrumented build of the whole project, which
+// takes longer than most tests. It runs the same decoders with the same seeds, and with damaged copies of each seed:
 //
 //     seed --> unchanged
 //          --> bits flipped, bytes replaced, truncated, parts repeated, lengths too large     (the same in every run)

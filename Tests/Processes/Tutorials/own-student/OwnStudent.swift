@@ -1,4 +1,4 @@
-// OwnStudent.swift: this project's Raft as a student's program, for test_correct_students.py.
+// OwnStudent.swift: wraps this project's Raft as a student submission, for test_correct_students.py.
 //
 // Each message carries Raft's own message in the field `raw`, and shows the examiner what the protocol asks for.
 // Heartbeats are of the type `other`. A write is durable at once, but a leader still sends its entries before it.

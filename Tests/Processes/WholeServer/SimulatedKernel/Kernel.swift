@@ -1,4 +1,4 @@
-// Kernel.swift: an operating system in which everything follows from one seed. START HERE.
+// Kernel.swift: a simulated operating system that's deterministic for a given seed. START HERE.
 //
 // The server has threads, sockets, files and timers, and the order in which they act differs in each real run. Here,
 // all machines of a cluster are in one real process. Their threads are real, but only one has the processor. When it

@@ -1,4 +1,4 @@
-// FailpointTriggers.swift: leads a member to a point, where a trap stops or delays it.
+// FailpointTriggers.swift: drives a member to a failpoint, where it's stopped or delayed.
 //
 // The ordinary clients rarely cause a long compaction or an unsynced watcher, so another client does that on purpose.
 //

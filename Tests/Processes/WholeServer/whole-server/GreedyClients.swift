@@ -1,7 +1,7 @@
 // GreedyClients.swift: a client that requests far more than the budget of a server, and reads it slowly.
 //
-// Its responses are in progress for seconds, while others write, compact and defragment, and while snapshots replace the
-// database. Each call must end once, and each response must be right for its revision (History.swift).
+// Its responses are in progress for seconds, while others write, compact and defragment, and while snapshots replace
+// the database. Each call must end once, and each response must be right for its revision (History.swift).
 //
 // READ NEXT  V2Calls.swift
 

@@ -1,4 +1,4 @@
-// History.swift: knows what has really happened, and compares members and responses with it.
+// History.swift: records the committed log, and checks members and responses against it.
 //
 // The simulator sees each entry as soon as any member has committed it, and applies it to a model (Model.swift). A
 // client notes how long this log was when it sent its request, so no search is needed to judge the response:

@@ -1,4 +1,4 @@
-// KeyCalls.swift: the kinds of traffic on keys. `call` checks each response (History.swift).
+// KeyCalls.swift: the key-value workloads. `call` checks each response (History.swift).
 //
 // READ NEXT  Model.swift
 

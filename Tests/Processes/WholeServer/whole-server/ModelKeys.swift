@@ -1,4 +1,4 @@
-// ModelKeys.swift: the keys of the model, with a whole copy of them for each revision.
+// ModelKeys.swift: the model's key-value store, which keeps a full copy for each revision.
 //
 // READ NEXT  ModelUsers.swift
 

@@ -1,4 +1,4 @@
-// ModelMembers.swift: the members of the model.
+// ModelMembers.swift: the model's cluster membership.
 //
 // READ NEXT  RandomRequests.swift
 

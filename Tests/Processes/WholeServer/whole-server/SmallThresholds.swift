@@ -1,7 +1,7 @@
-// SmallThresholds.swift: lets the seed choose the numbers above which the server takes another path.
+// SmallThresholds.swift: randomly lowers the size thresholds at which the server switches code paths.
 //
-// The linker sends each call of `threshold` here (Work/Thresholds.swift, Package.swift). A run keeps all of them as they
-// are, or makes some or all of them small. Ten keys then take the paths that were written for a million.
+// The linker sends each call of `threshold` here (Work/Thresholds.swift, Package.swift). A run keeps all of them as
+// they are, or makes some or all of them small. Ten keys then take the paths that were written for a million.
 //
 // READ NEXT  Servers.swift
 

@@ -1,7 +1,7 @@
 // StatusChecks.swift: checks what a member says about itself: its status, its hash, the members, and its backups.
 //
-// Operators act on these reports. A wrong hash makes them replace a healthy member, and they open a backup only when the
-// cluster is lost. Each backup is therefore restored at once, and compared with the model like a running member.
+// Operators act on these reports. A wrong hash makes them replace a healthy member, and they open a backup only when
+// the cluster is lost. Each backup is therefore restored at once, and compared with the model like a running member.
 //
 // READ NEXT  Watchers.swift
 

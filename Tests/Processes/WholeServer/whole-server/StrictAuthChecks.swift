@@ -1,4 +1,4 @@
-// StrictAuthChecks.swift: the inspection of logins, and of the permissions that a member checks without an entry.
+// StrictAuthChecks.swift: strict checks of logins, and of permissions that are checked without a log entry.
 //
 // This is the last file of the program.
 

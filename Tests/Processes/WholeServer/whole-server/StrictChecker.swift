@@ -1,8 +1,7 @@
 // StrictChecker.swift: one client alone in a healthy cluster, where each call has exactly one right answer.
 //
-// During faults, almost any call may time out or be refused, and the checks have to allow that. A server that refused
-// too much would pass them all. The inspection allows nothing: each call must have the expected result at the first
-// attempt, and most of them within a second.
+// During faults, almost any call may time out or be rejected, so a server that rejected too much would pass the other
+// checks. Here, each call must return the expected result on the first attempt, and most of them within a second.
 //
 // Unlike a unit test, it meets members that have been through the faults of this run, with its flags and thresholds.
 // The seed chooses some of the subjects, and for each one a member, which may lead or follow.

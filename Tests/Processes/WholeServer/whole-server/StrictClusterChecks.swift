@@ -1,4 +1,4 @@
-// StrictClusterChecks.swift: the inspection of members, the leadership, and what a member reports.
+// StrictClusterChecks.swift: strict checks of membership, leadership and status reports.
 //
 // READ NEXT  StrictAuthChecks.swift
 

@@ -1,4 +1,4 @@
-// StrictDataChecks.swift: the inspection of keys, leases, watches, and the space that they take.
+// StrictDataChecks.swift: strict checks of keys, leases, watches and the space they use.
 //
 // READ NEXT  StrictClusterChecks.swift
 

@@ -1,4 +1,4 @@
-// SyncedLogs.swift: reads what a member has really synced, for the simulator's rules of durability.
+// SyncedLogs.swift: reads what a member has really fsynced, for the simulator's durability checks.
 //
 // The log thread reports to the member what is durable, and could be wrong. The rules therefore take their facts from
 // the disk: after each sync of the write-ahead log, this file reads the records that were added to it.

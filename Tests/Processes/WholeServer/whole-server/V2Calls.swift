@@ -1,4 +1,4 @@
-// V2Calls.swift: a client of the old API, which is HTTP with forms and JSON.
+// V2Calls.swift: a client for the v2 API, which uses HTTP forms and JSON.
 //
 // Each call goes to a random member, on a connection of its own, and may fail. Those that succeed must agree:
 //

@@ -1,4 +1,5 @@
-// NodeTrials.swift: clusters of RaftNode with lost and repeated messages, snapshots, a new node, and crashes at any time.
+// NodeTrials.swift: clusters of RaftNode with lost and repeated messages, snapshots, a new node, and crashes at any
+// time.
 
 import Raft
 
