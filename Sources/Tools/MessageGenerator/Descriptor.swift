@@ -23,6 +23,9 @@ typealias Path = [UInt64]
 
 /// The fields of a message, by their numbers.
 struct RawMessage {
+    private static let varintWireType: UInt8 = 0
+    private static let lengthDelimitedWireType: UInt8 = 2
+
     private var numbers: [UInt32: UInt64] = [:]
     private var views: [UInt32: [ByteView]] = [:]
 
@@ -32,8 +35,8 @@ struct RawMessage {
         var reader = WireReader(bytes)
         while let field = try reader.next() {
             switch field.wireType {
-            case 0: numbers[field.number] = try reader.bits(field)
-            case 2: views[field.number, default: []].append(try reader.view(field))
+            case Self.varintWireType: numbers[field.number] = try reader.bits(field)
+            case Self.lengthDelimitedWireType: views[field.number, default: []].append(try reader.view(field))
             default: try reader.skip(field)
             }
         }
@@ -96,6 +99,7 @@ struct FileDescriptor {
         messages = try raw.messages(4, MessageDescriptor.init)
         enums = try raw.messages(5, EnumDescriptor.init)
         services = try raw.messages(6, ServiceDescriptor.init)
+
         for location in try raw.options(9).messages(1, { $0 }) {
             if let comment = location.texts(3).last { comments[try location.packed(1)] = comment }
         }

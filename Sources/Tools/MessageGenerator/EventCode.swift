@@ -11,7 +11,7 @@ extension Field {
     private var hasDefault: Bool { isList || descriptor.isProto3Optional }
 
     /// The Swift type of one value, and its default value. A frequent event is generic over the type of its keys.
-    private func swift(in event: Message) -> (type: String, blank: String) {
+    private func swiftType(in event: Message) -> (type: String, defaultValue: String) {
         switch type {
         case "Int64": ("Int", "0")
         case "UInt64", "Hex": ("UInt64", "0")
@@ -25,12 +25,12 @@ extension Field {
     }
 
     fileprivate func declaration(in event: Message) -> String {
-        let (type, blank) = swift(in: event)
-        return isList ? "\(escaped(name)): [\(type)] = []" : "\(escaped(name)): \(type) = \(blank)"
+        let (type, defaultValue) = swiftType(in: event)
+        return isList ? "\(escaped(name)): [\(type)] = []" : "\(escaped(name)): \(type) = \(defaultValue)"
     }
 
     fileprivate func parameter(in event: Message) -> String {
-        hasDefault ? declaration(in: event) : "\(escaped(name)): \(swift(in: event).type)"
+        hasDefault ? declaration(in: event) : "\(escaped(name)): \(swiftType(in: event).type)"
     }
 
     fileprivate var visit: String {
@@ -39,10 +39,10 @@ extension Field {
 
     /// The field's row on the reference page.
     fileprivate var row: String {
-        "| `\(descriptor.name)` | \(isList ? "list of " : "")\(typeWord) | \(comment.paragraph) |"
+        "| `\(descriptor.name)` | \(isList ? "list of " : "")\(documentedType) | \(comment.paragraph) |"
     }
 
-    private var typeWord: String {
+    private var documentedType: String {
         switch kind {
         case .int64, .uint64: "number"
         case .bool: "`true` or `false`"
@@ -60,6 +60,11 @@ extension Message {
     private var eventName: String { words(of: swiftName).joined(separator: "-") }
     private var eventCase: String { lowerCamel(swiftName) }
 
+    private var protocolName: String {
+        if descriptor.isFrequent { return "FrequentEvent" }
+        return isEvent ? "EventPayload" : "FieldGroup"
+    }
+
     fileprivate func writeEvent(to text: inout SourceWriter) {
         let access = descriptor.isFrequent ? "public" : "package"
         let inlinable = descriptor.isFrequent ? "@inlinable " : ""
@@ -72,8 +77,7 @@ extension Message {
         text.document(comment.paragraph)
         if descriptor.isFrequent { text.line("@frozen") }
         let name = isGeneric ? "\(swiftName)Of<Key: TraceKey>" : swiftName
-        let role = descriptor.isFrequent ? "FrequentEvent" : isEvent ? "EventPayload" : "FieldGroup"
-        text.block("\(access) struct \(name): \(role) {") { text in
+        text.block("\(access) struct \(name): \(protocolName) {") { text in
             if let number = descriptor.event {
                 text.line("\(inlinable)\(access) static var kind: EventKind { EventKind(\(number), \"\(eventName)\") }")
             }
@@ -105,7 +109,7 @@ extension Message {
     }
 
     /// Writes the enum `Event`, which has a case for each event.
-    fileprivate static func writeList(_ messages: [Message], to text: inout SourceWriter) {
+    fileprivate static func writeEventEnum(_ messages: [Message], to text: inout SourceWriter) {
         let events = messages.filter(\.isEvent).sorted { $0.descriptor.event ?? 0 < $1.descriptor.event ?? 0 }
         text.line("/// Everything that a member can report.")
         text.block("package enum Event: Hashable, Sendable {") { text in
@@ -147,7 +151,7 @@ extension Message {
 
 extension Enumeration {
     /// Writes an enum. It is public if a frequent event uses it.
-    fileprivate func writeWord(isPublic: Bool, to text: inout SourceWriter) {
+    fileprivate func writeTraceEnum(isPublic: Bool, to text: inout SourceWriter) {
         let access = isPublic ? "public" : "package"
         text.line()
         text.document(comment.paragraph)
@@ -198,13 +202,15 @@ func generateEvents(_ model: Model) throws -> [GeneratedFile] {
             file.swiftName + "Events", "the events of \(file.name) as Swift.",
             change: "; change Protos/\(file.name) instead, which also explains the events.")
         text.line("\(messages.contains(where: \.descriptor.isFrequent) ? "public" : "package") import Identifiers")
-        for word in enums { word.writeWord(isPublic: publicTypes.contains(word.swiftName), to: &text) }
+        for enumeration in enums {
+            enumeration.writeTraceEnum(isPublic: publicTypes.contains(enumeration.swiftName), to: &text)
+        }
         for message in messages where !message.isNamedType { message.writeEvent(to: &text) }
         generated.append(GeneratedFile(name: "\(file.swiftName)Events.swift", text: text.text))
     }
     var text = SourceWriter(
         "Event", "every kind of event, as one enum.", change: " from the files in Protos; change those instead.")
-    Message.writeList(all, to: &text)
+    Message.writeEventEnum(all, to: &text)
     let lines = page + values
     return generated + [
         GeneratedFile(name: "Event.swift", text: text.text),

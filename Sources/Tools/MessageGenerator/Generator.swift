@@ -18,33 +18,37 @@ func generate(module: String, from descriptors: ByteSlice) throws -> [GeneratedF
     let files = try FileDescriptor.all(in: descriptors.view).sorted { $0.name < $1.name }
     let model = try Model(files)
     if files.contains(where: { $0.messages.contains { $0.event != nil } }) { return try generateEvents(model) }
+
     var generated: [GeneratedFile] = []
-    var schema: (messages: [Message], enums: [Enumeration]) = ([], [])
+    var allMessages: [Message] = []
+    var allEnums: [Enumeration] = []
     for file in files {
         let messages = try model.messages(of: file)
         let enums = try model.enumerations(of: file)
-        schema.messages += messages
-        schema.enums += enums
+        allMessages += messages
+        allEnums += enums
         guard !messages.isEmpty || !enums.isEmpty else { continue }
         generated.append(write(file, messages, enums))
     }
+
     var text = SourceWriter(
         "\(module)Schema", "the messages of \(module) as tables.",
         change: " from the files in Protos; change those instead.")
     text.line("package import Protobuf")
     text.line()
     let tables = SchemaGenerator(
-        module: module, messages: schema.messages, enums: schema.enums,
+        module: module, messages: allMessages, enums: allEnums,
         services: files.flatMap { file in file.services.map { (file.package, $0) } })
     tables.write(to: &text)
     generated.append(GeneratedFile(name: "\(module)Schema.swift", text: text.text))
+
     guard !tables.services.isEmpty else { return generated }
     text = SourceWriter(
         "\(module)Calls", "the path and the response type of each unary call.",
         change: " from the files in Protos; change those instead.")
     text.line("internal import Protobuf")
     tables.writeUnaryRequests(to: &text)
-    generated.append(GeneratedFile(name: "\(module)PendingCalls.swift", text: text.text))
+    generated.append(GeneratedFile(name: "\(module)Calls.swift", text: text.text))
     return generated
 }
 

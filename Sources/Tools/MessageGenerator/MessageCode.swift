@@ -27,14 +27,16 @@ extension Field {
         case .message, .bytes: return "\(type)()"
         case .string: return "\"\""
         case .bool: return "false"
-        default: return type.hasSuffix("ID") && type != "UInt64" ? ".none" : isNamedNumber ? ".zero" : "0"
+        default:
+            if type.hasSuffix("ID") { return ".none" }
+            return isNamedNumber ? ".zero" : "0"
         }
     }
 
     private var isNamedNumber: Bool { descriptor.swiftType != nil }
 
     /// The name of the function that measures or writes the field.
-    var verb: String {
+    var encodingFunction: String {
         switch presence {
         case .implicit: "field"
         case .required, .emptyWhenAbsent, .member: "required"
@@ -46,7 +48,7 @@ extension Field {
 
     func statement(_ target: String) -> String {
         let value = presence == .emptyWhenAbsent ? "\(name) ?? \(type)()" : escaped(name)
-        return "\(target).\(verb)(\(number), \(value))"
+        return "\(target).\(encodingFunction)(\(number), \(value))"
     }
 
     /// The statements that read the field into a message or its view. A message stores its bytes as slices that keep
@@ -76,7 +78,7 @@ extension Message {
     func enumName(_ oneof: String) -> String { upperCamel(oneof) }
 
     /// The properties of the struct, in the order of field numbers. A oneof appears at the position of its first field.
-    private var properties: [(name: String, type: String, start: String, comment: String)] {
+    private var properties: [(name: String, type: String, defaultValue: String, comment: String)] {
         var seen: Set<String> = []
         return fields.compactMap { field in
             guard let oneof = field.oneof else {
@@ -104,8 +106,8 @@ extension Message {
             for (name, comment) in oneofs { writeEnum(of: name, comment, isView: false, to: &text) }
             for property in properties {
                 text.document(property.comment)
-                let start = property.start == "nil" ? "" : " = \(property.start)"
-                text.line("package var \(escaped(property.name)): \(property.type)\(start)")
+                let initializer = property.defaultValue == "nil" ? "" : " = \(property.defaultValue)"
+                text.line("package var \(escaped(property.name)): \(property.type)\(initializer)")
             }
             if !fields.isEmpty { text.line() }
             text.line("package init() {}")
@@ -132,7 +134,7 @@ extension Message {
         text.block("package init(", end: ") {") { text in
             for (index, property) in properties.enumerated() {
                 let comma = index + 1 < properties.count ? "," : ""
-                text.line("\(escaped(property.name)): \(property.type) = \(property.start)\(comma)")
+                text.line("\(escaped(property.name)): \(property.type) = \(property.defaultValue)\(comma)")
             }
         }
         text.indented { text in

@@ -94,21 +94,36 @@ private struct Declaration<Descriptor: TypeDescriptor> {
     }
 }
 
+/// The descriptor field numbers that make up a `Path`, which we need to look up an element's comment.
+private enum PathField {
+    static let fileMessages: UInt64 = 4
+    static let fileEnums: UInt64 = 5
+    static let messageFields: UInt64 = 2
+    static let nestedMessages: UInt64 = 3
+    static let nestedEnums: UInt64 = 4
+    static let oneofs: UInt64 = 8
+    static let enumValues: UInt64 = 2
+}
+
 extension FileDescriptor {
     /// All messages and enums of the file. Each message is followed by those nested in it.
-    fileprivate var declarations: ([Declaration<MessageDescriptor>], [Declaration<EnumDescriptor>]) {
+    fileprivate var declarations: (messages: [Declaration<MessageDescriptor>], enums: [Declaration<EnumDescriptor>]) {
         var found: [Declaration<MessageDescriptor>] = []
-        var enums = self.enums.enumerated().map { Declaration($1, in: self, nil, [5, UInt64($0)]) }
+        var enums = self.enums.enumerated().map { Declaration($1, in: self, nil, [PathField.fileEnums, UInt64($0)]) }
         func add(_ message: Declaration<MessageDescriptor>) {
             found.append(message)
             let inner = message.descriptor.messages
             let innerEnums = message.descriptor.enums
-            enums += innerEnums.enumerated().map { Declaration($1, in: self, message, [4, UInt64($0)]) }
+            enums += innerEnums.enumerated().map {
+                Declaration($1, in: self, message, [PathField.nestedEnums, UInt64($0)])
+            }
             for (index, nested) in inner.enumerated() {
-                add(Declaration(nested, in: self, message, [3, UInt64(index)]))
+                add(Declaration(nested, in: self, message, [PathField.nestedMessages, UInt64(index)]))
             }
         }
-        for (index, message) in messages.enumerated() { add(Declaration(message, in: self, nil, [4, UInt64(index)])) }
+        for (index, message) in messages.enumerated() {
+            add(Declaration(message, in: self, nil, [PathField.fileMessages, UInt64(index)]))
+        }
         return (found, enums)
     }
 }
@@ -134,6 +149,7 @@ struct Model {
                     hasView: false)
             }
         }
+
         var seen: [String: String] = [:]
         for (fullName, type) in types.sorted(by: { $0.key < $1.key }) {
             if let other = seen.updateValue(fullName, forKey: type.swiftName) {
@@ -147,17 +163,17 @@ struct Model {
     /// The messages of a file. Each is followed by those nested in it.
     func messages(of file: FileDescriptor) throws(GeneratorError) -> [Message] {
         var found: [Message] = []
-        for declaration in file.declarations.0 {
+        for declaration in file.declarations.messages {
             let descriptor = declaration.descriptor
             let fullName = declaration.fullName
             var fields: [Field] = []
             for (index, field) in descriptor.fields.enumerated() {
-                let location = declaration.path + [2, UInt64(index)]
+                let location = declaration.path + [PathField.messageFields, UInt64(index)]
                 fields.append(try resolve(field, of: descriptor, named: fullName, file, location))
             }
             var oneofs: [(name: String, comment: String)] = []
             for (index, name) in descriptor.oneofs.enumerated() where fields.contains(where: { $0.oneof == name }) {
-                let location = declaration.path + [8, UInt64(index)]
+                let location = declaration.path + [PathField.oneofs, UInt64(index)]
                 oneofs.append((name, try comment(at: location, of: "\(fullName).\(name)", in: file)))
             }
             found.append(
@@ -172,12 +188,12 @@ struct Model {
     /// The enums of a file, including those nested in messages.
     func enumerations(of file: FileDescriptor) throws(GeneratorError) -> [Enumeration] {
         var found: [Enumeration] = []
-        for declaration in file.declarations.1 {
+        for declaration in file.declarations.enums {
             let descriptor = declaration.descriptor
             let fullName = declaration.fullName
             var cases: [(name: String, number: Int32, comment: String)] = []
             for (index, value) in descriptor.values.enumerated() {
-                let location = declaration.path + [2, UInt64(index)]
+                let location = declaration.path + [PathField.enumValues, UInt64(index)]
                 let text = try comment(at: location, of: "\(fullName).\(value.name)", in: file)
                 cases.append((caseName(value, prefix: descriptor.prefix), value.number, text))
             }
@@ -250,7 +266,10 @@ struct Model {
         }
         switch field.label {
         case .required: return field.isAbsentAsEmpty ? .emptyWhenAbsent : .required
-        case .repeated: return kind.isNumber && field.isPacked ?? file.isProto3 ? .packed : .repeated
+        case .repeated:
+            // Repeated numbers are packed by default in proto3, but not in proto2.
+            let isPacked = field.isPacked ?? file.isProto3
+            return kind.isNumber && isPacked ? .packed : .repeated
         case .optional:
             if field.oneof != nil { return .member }
             if kind == .message || field.isProto3Optional { return .optional }

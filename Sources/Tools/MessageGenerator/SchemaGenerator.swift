@@ -5,6 +5,9 @@
 // READ NEXT  EventCode.swift
 
 struct SchemaGenerator {
+    /// The argument length at which a field's row is wrapped, to keep the generated code within 120 columns.
+    private static let fieldWrapThreshold = 96
+
     let module: String
     let messages: [Message]
     let enums: [Enumeration]
@@ -13,18 +16,22 @@ struct SchemaGenerator {
     func write(to text: inout SourceWriter) {
         text.line("/// Every message, enum and call of \(module), as tables.")
         text.block("package enum \(module)Schema {") { text in
-            list("messages", "MessageSchema", "All messages.", messages.map { constant($0.swiftName) }, to: &text)
-            list("enums", "EnumSchema", "All enums.", enums.map { constant($0.swiftName) }, to: &text)
+            writeArray(
+                "messages", "MessageSchema", "All messages.", messages.map { constantName($0.swiftName) }, to: &text)
+            text.line()
+            writeArray("enums", "EnumSchema", "All enums.", enums.map { constantName($0.swiftName) }, to: &text)
+            text.line()
             writeCodecs(to: &text)
+            text.line()
             writeCalls(to: &text)
             for message in messages { write(message, to: &text) }
             for enumeration in enums { write(enumeration, to: &text) }
         }
     }
 
-    private func list(_ name: String, _ type: String, _ comment: String, _ rows: [String], to text: inout SourceWriter)
-    {
-        if name != "messages" { text.line() }
+    private func writeArray(
+        _ name: String, _ type: String, _ comment: String, _ rows: [String], to text: inout SourceWriter
+    ) {
         text.line("/// \(comment)")
         guard !rows.isEmpty else {
             text.line("package static let \(name): [\(type)] = []")
@@ -36,7 +43,8 @@ struct SchemaGenerator {
         text.line("]")
     }
 
-    private func constant(_ swiftName: String) -> String {
+    /// The name of the generated constant that holds a type's schema.
+    private func constantName(_ swiftName: String) -> String {
         let joined = swiftName.split(separator: ".").joined()
         return joined.prefix(1).lowercased() + joined.dropFirst() + "Row"
     }
@@ -46,7 +54,7 @@ struct SchemaGenerator {
             let label = message.descriptor.hasView ? "viewed: " : ""
             return "MessageCodec(\(label)\"\(message.fullName)\", \(message.swiftName).self)"
         }
-        list("codecs", "MessageCodec", "Decoding and encoding of every message.", rows, to: &text)
+        writeArray("codecs", "MessageCodec", "Decoding and encoding of every message.", rows, to: &text)
     }
 
     private func writeCalls(to text: inout SourceWriter) {
@@ -66,14 +74,14 @@ struct SchemaGenerator {
                     """)
             }
         }
-        list("calls", "CallSchema", "Every call of every service.", rows, to: &text)
+        writeArray("calls", "CallSchema", "Every call of every service.", rows, to: &text)
     }
 
     /// Makes each request of a unary call a `UnaryRequest`, so that a client needs only the request to make the call.
     func writeUnaryRequests(to text: inout SourceWriter) {
         let names = Dictionary(uniqueKeysWithValues: messages.map { ("." + $0.fullName, $0.swiftName) })
         for (package, service) in services {
-            for call in service.calls where kind(call) == "unary" {
+            for call in service.calls where !call.clientStreams && !call.serverStreams {
                 text.line()
                 text.block("extension \(names[call.request] ?? call.request): UnaryRequest {") { text in
                     text.line("package typealias Response = \(names[call.response] ?? call.response)")
@@ -95,10 +103,11 @@ struct SchemaGenerator {
     private func write(_ message: Message, to text: inout SourceWriter) {
         text.line()
         guard !message.fields.isEmpty else {
-            text.line("private static let \(constant(message.swiftName)) = MessageSchema(\"\(message.fullName)\", [])")
+            text.line(
+                "private static let \(constantName(message.swiftName)) = MessageSchema(\"\(message.fullName)\", [])")
             return
         }
-        text.line("private static let \(constant(message.swiftName)) = MessageSchema(")
+        text.line("private static let \(constantName(message.swiftName)) = MessageSchema(")
         text.line("    \"\(message.fullName)\",")
         text.line("    [")
         let comma = message.fields.count > 1 ? "," : ""
@@ -109,7 +118,7 @@ struct SchemaGenerator {
             let presence = field.presence == .member ? "optional" : "\(field.presence)"
             let head = "\(field.number), \"\(name)\",\(json)"
             let tail = "\(kind(field)), .\(presence)\(oneof))\(comma)"
-            if head.count + tail.count < 96 {
+            if head.count + tail.count < Self.fieldWrapThreshold {
                 text.line("        FieldSchema(\(head) \(tail)")
             } else {
                 text.line("        FieldSchema(")
@@ -130,7 +139,7 @@ struct SchemaGenerator {
 
     private func write(_ enumeration: Enumeration, to text: inout SourceWriter) {
         text.line()
-        text.line("private static let \(constant(enumeration.swiftName)) = EnumSchema(")
+        text.line("private static let \(constantName(enumeration.swiftName)) = EnumSchema(")
         text.line("    \"\(enumeration.fullName)\",")
         text.line("    [")
         let comma = enumeration.descriptor.values.count > 1 ? "," : ""

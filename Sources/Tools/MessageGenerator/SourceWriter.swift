@@ -7,6 +7,7 @@ struct SourceWriter {
     private var depth = 0
     /// The maximum length of a line that `swift format` accepts.
     private let width = 120
+    private let indentation = "    "
 
     var text: String { lines.joined(separator: "\n") + "\n" }
 
@@ -19,7 +20,7 @@ struct SourceWriter {
     }
 
     mutating func line(_ text: String = "") {
-        lines.append(text.isEmpty ? "" : String(repeating: "    ", count: depth) + text)
+        lines.append(text.isEmpty ? "" : String(repeating: indentation, count: depth) + text)
     }
 
     /// Writes `head`, an indented body, and `end`.
@@ -54,10 +55,10 @@ struct SourceWriter {
         while rows.last == "" { rows.removeLast() }
         for row in rows {
             var rest = Substring(row)
-            let limit = width - depth * 4 - 4
-            while rest.count > limit, let blank = rest.prefix(limit).lastIndex(of: " "), blank > rest.startIndex {
-                line("/// " + rest[..<blank])
-                rest = rest[rest.index(after: blank)...]
+            let limit = width - depth * indentation.count - "/// ".count
+            while rest.count > limit, let space = rest.prefix(limit).lastIndex(of: " "), space > rest.startIndex {
+                line("/// " + rest[..<space])
+                rest = rest[rest.index(after: space)...]
             }
             line(rest.isEmpty ? "///" : "/// " + rest)
         }

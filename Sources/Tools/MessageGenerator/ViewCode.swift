@@ -55,9 +55,9 @@ extension Message {
                 for (name, comment) in oneofs { writeEnum(of: name, comment, isView: true, to: &text) }
                 for field in fields where field.oneof == nil {
                     text.line("/// See `\(shortName).\(field.name)`.")
-                    let start = field.viewDefault == "nil" ? "" : " = \(field.viewDefault)"
+                    let initializer = field.viewDefault == "nil" ? "" : " = \(field.viewDefault)"
                     let name = escaped(field.name)
-                    text.line("package private(set) var \(name): \(field.viewPropertyType)\(start)")
+                    text.line("package private(set) var \(name): \(field.viewPropertyType)\(initializer)")
                 }
                 for (name, _) in oneofs {
                     let property = lowerCamel(name)

@@ -33,6 +33,9 @@ let checkCommands = Command(
             example: "etcdctl check datascale --load=s", run: checkMemory),
     ])
 
+private let nanosecondsPerSecond = 1e9
+private let cleanupTimeoutNanoseconds: UInt64 = 60_000_000_000
+
 private func flags(_ prefix: String) -> [Flag] {
     [
         Flag("load", .text, initial: "s", "the workload: s(small), m(medium), l(large), xl(xLarge)"),
@@ -53,14 +56,22 @@ private func load<Load>(_ loads: [String: Load], _ invocation: Invocation) throw
 
 /// Writes with many requests at the same time, and measures how long each takes.
 private final class WriteLoad {
+    /// How long to wait before checking whether more writes are due.
+    private static let pollNanoseconds: UInt64 = 5_000_000
+    /// 2^64 divided by the golden ratio. Multiplying by it scatters consecutive numbers (Fibonacci hashing).
+    private static let hashMultiplier: UInt64 = 0x9E37_79B9_7F4A_7C15
+    private static let keySuffixBytes = 256
+    private static let writesPerProgressUpdate = 100
+
     private let client: EtcdCaller
     private let prefix: ByteSlice
     private let valueBytes: Int
     /// The highest number of requests in progress.
     private let clients: Int
     private var started = 0
-    private var running = 0
-    private(set) var seconds: [Double] = []
+    private var inFlight = 0
+    /// The latency of each successful write, in seconds.
+    private(set) var latencies: [Double] = []
     private(set) var errors: [String: Int] = [:]
 
     init(_ connection: Connection, valueBytes: Int, clients: Int) {
@@ -72,18 +83,18 @@ private final class WriteLoad {
 
     /// Writes `total` keys, on average at most `rate` per second. Without a rate, as fast as possible.
     func run(total: Int, rate: Int?) {
-        let begun = client.loop.now
+        let startTime = client.loop.now
         let timer = Deadline()
         _ = client.wait { (done: @escaping (Bool) -> Void) in
             func startDue() {
-                let elapsed = Double(client.loop.now - begun) / 1e9
+                let elapsed = Double(client.loop.now - startTime) / nanosecondsPerSecond
                 let due = min(total, rate.map { Int(elapsed * Double($0)) + 1 } ?? total)
-                while started < due, running < clients {
+                while started < due, inFlight < clients {
                     write { [self] in
-                        if started == total, running == 0 { done(true) } else { startDue() }
+                        if started == total, inFlight == 0 { done(true) } else { startDue() }
                     }
                 }
-                if started < total, started >= due { client.loop.deadlines.arm(timer, after: 5_000_000) }
+                if started < total, started >= due { client.loop.deadlines.arm(timer, after: Self.pollNanoseconds) }
             }
             timer.action = startDue
             startDue()
@@ -94,24 +105,24 @@ private final class WriteLoad {
 
     private func write(_ ended: @escaping () -> Void) {
         started += 1
-        running += 1
+        inFlight += 1
         // The keys are spread over the whole range, as those of real clients are.
-        let number = UInt64(started) &* 0x9E37_79B9_7F4A_7C15
+        let number = UInt64(started) &* Self.hashMultiplier
         let text = ByteSlice(utf8: String(number, radix: 16))
         var key = ByteBuffer()
         key.append(prefix)
         key.append(text)
-        key.append(zeros: max(0, 256 - text.count))
-        let begun = EventLoop.preciseNow
+        key.append(zeros: max(0, Self.keySuffixBytes - text.count))
+        let startTime = EventLoop.preciseNow
         client.call(PutRequest(key: key.slice(), value: ByteSlice([UInt8](repeating: 0, count: valueBytes)))) {
             [self] result in
-            running -= 1
+            inFlight -= 1
             switch result {
-            case .success: seconds.append(Double(EventLoop.preciseNow - begun) / 1e9)
+            case .success: latencies.append(Double(EventLoop.preciseNow - startTime) / nanosecondsPerSecond)
             case .failure(let status): errors[status.text, default: 0] += 1
             }
-            if StandardStream.error.isTerminal, seconds.count % 100 == 0 {
-                StandardStream.error.write("\r\(seconds.count) writes ")
+            if StandardStream.error.isTerminal, latencies.count % Self.writesPerProgressUpdate == 0 {
+                StandardStream.error.write("\r\(latencies.count) writes ")
             }
             ended()
         }
@@ -120,23 +131,34 @@ private final class WriteLoad {
 
 // MARK: - perf
 
+/// The limits on throughput, worst latency and its standard deviation that a cluster must meet to pass.
+private enum PassCriteria {
+    static let minRateFraction = 0.9
+    static let maxLatencySeconds = 0.5
+    static let maxDeviationSeconds = 0.1
+}
+
 private func checkSpeed(_ invocation: Invocation) throws(CommandFailure) {
     let (rate, clients) = try load(
         ["s": (150, 50), "m": (1000, 200), "l": (8000, 500), "xl": (15000, 1000)], invocation)
     let connection = try Connection(invocation)
     try requireNoKeys(connection)
-    let duration = Double(invocation.duration("duration")) / 1e9
+    let duration = Double(invocation.duration("duration")) / nanosecondsPerSecond
     let writes = WriteLoad(connection, valueBytes: 1024, clients: clients)
-    let begun = EventLoop.preciseNow
+    let startTime = EventLoop.preciseNow
     writes.run(total: max(1, Int(duration * Double(rate))), rate: rate)
-    let elapsed = Double(EventLoop.preciseNow - begun) / 1e9
-    let count = Double(max(1, writes.seconds.count))
-    let mean = writes.seconds.reduce(0, +) / count
-    let deviation = (writes.seconds.reduce(0) { $0 + ($1 - mean) * ($1 - mean) } / count).squareRoot()
+    let elapsed = Double(EventLoop.preciseNow - startTime) / nanosecondsPerSecond
+
+    // Summarize the successful writes and compare them with the limits.
+    let count = Double(max(1, writes.latencies.count))
+    let mean = writes.latencies.reduce(0, +) / count
+    let deviation = (writes.latencies.reduce(0) { $0 + ($1 - mean) * ($1 - mean) } / count).squareRoot()
     let throughput = Int(count / elapsed + 0.5)
-    let slowest = writes.seconds.max() ?? 0
-    let isFast = Double(throughput) > 0.9 * Double(rate)
-    let passed = writes.errors.isEmpty && isFast && slowest <= 0.5 && deviation <= 0.1
+    let slowest = writes.latencies.max() ?? 0
+    let isFast = Double(throughput) > PassCriteria.minRateFraction * Double(rate)
+    let isResponsive = slowest <= PassCriteria.maxLatencySeconds
+    let isSteady = deviation <= PassCriteria.maxDeviationSeconds
+    let passed = writes.errors.isEmpty && isFast && isResponsive && isSteady
     try cleanUp(connection) { output in
         if !writes.errors.isEmpty { output.line("FAIL: too many errors") }
         for (error, count) in writes.errors.sorted(by: { $0.key < $1.key }) {
@@ -145,15 +167,16 @@ private func checkSpeed(_ invocation: Invocation) throws(CommandFailure) {
         output.line(
             isFast ? "PASS: Throughput is \(throughput) writes/s" : "FAIL: Throughput too low: \(throughput) writes/s")
         output.line(
-            (slowest <= 0.5 ? "PASS: Slowest request took " : "Slowest request took too long: ") + micro(slowest) + "s")
-        output.line((deviation <= 0.1 ? "PASS: Stddev is " : "Stddev too high: ") + micro(deviation) + "s")
+            (isResponsive ? "PASS: Slowest request took " : "Slowest request took too long: ") + sixDecimals(slowest)
+                + "s")
+        output.line((isSteady ? "PASS: Stddev is " : "Stddev too high: ") + sixDecimals(deviation) + "s")
         output.line(passed ? "PASS" : "FAIL")
     }
     if !passed { throw CommandFailure(exitCode: 1) }
 }
 
-/// Six digits after the point.
-private func micro(_ number: Double) -> String {
+/// Formats a non-negative number with six decimal places.
+private func sixDecimals(_ number: Double) -> String {
     let millionths = Int(number * 1e6 + 0.5)
     return "\(millionths / 1_000_000).\(String(String(1_000_000 + millionths % 1_000_000).dropFirst()))"
 }
@@ -172,15 +195,15 @@ private func requireNoKeys(_ connection: Connection) throws(CommandFailure) {
 private func cleanUp(_ connection: Connection, thenPrint result: (inout OutputBuffer) -> Void) throws(CommandFailure) {
     defer { OutputBuffer.write(result) }
     let (start, end) = prefixRange(ShellWords.bytes(connection.invocation["prefix"]))
-    let reply = try connection.call(DeleteRangeRequest(key: start, rangeEnd: end), timeout: 60_000_000_000)
+    let reply = try connection.call(DeleteRangeRequest(key: start, rangeEnd: end), timeout: cleanupTimeoutNanoseconds)
     if connection.invocation.isOn("auto-compact") {
         let revision = reply.header?.revision ?? .zero
-        try connection.call(CompactionRequest(revision: revision, physical: true), timeout: 60_000_000_000)
+        try connection.call(CompactionRequest(revision: revision, physical: true), timeout: cleanupTimeoutNanoseconds)
         OutputBuffer.write { $0.line("Compacted with revision \(revision)") }
     }
     guard connection.invocation.isOn("auto-defrag") else { return }
     for reply in try connection.ask(
-        DefragmentRequest(), connection.client.settings.endpoints, timeout: 60_000_000_000)
+        DefragmentRequest(), connection.client.settings.endpoints, timeout: cleanupTimeoutNanoseconds)
     {
         if case .failure(let status) = reply.result { throw CommandFailure(status) }
         OutputBuffer.write { $0.line("Defragmented \"\(reply.endpoint)\"") }
@@ -204,6 +227,7 @@ private func checkMemory(_ invocation: Invocation) throws(CommandFailure) {
     }
     let writes = WriteLoad(connection, valueBytes: 512, clients: clients)
     writes.run(total: count, rate: nil)
+
     let hundredths = Int((try memory(connection) - before) / 1e4)
     let megabytes = "\(hundredths / 100).\(String(String(100 + abs(hundredths % 100)).dropFirst()))"
     try cleanUp(connection) { output in

@@ -114,7 +114,7 @@ private func addMember(_ invocation: Invocation) throws(CommandFailure) {
     } simple: { output in
         let id = reply.member?.id ?? .none
         let role = namesLearner ? " as learner" : ""
-        output.line("Member \(column(id)) added\(role) to cluster \(column(reply.header?.clusterID ?? .none))")
+        output.line("Member \(paddedID(id)) added\(role) to cluster \(paddedID(reply.header?.clusterID ?? .none))")
         output.line()
         let cluster = reply.members.flatMap { member in
             member.peerURLs.map { "\(member.id == id ? name : member.name)=\($0)" }
@@ -131,18 +131,18 @@ private func removeMember(_ invocation: Invocation) throws(CommandFailure) {
     let connection = try Connection(invocation)
     do throws(CommandFailure) {
         let reply = try connection.call(MemberRemoveRequest(id: id))
-        show(reply, reply.header, "Member \(column(id)) removed from cluster", invocation)
-    } catch { throw CommandFailure(error.message, hint: missingMember(connection.client) ?? error.hint) }
+        show(reply, reply.header, "Member \(paddedID(id)) removed from cluster", invocation)
+    } catch { throw CommandFailure(error.message, hint: unstartedMemberHint(connection.client) ?? error.hint) }
 }
 
-/// After `member add`, a cluster can lack a majority until the new member is started. Until then, no member can be
-/// removed, not even the new one. But a member can list the others without a majority.
-private func missingMember(_ client: EtcdCaller) -> String? {
+/// Returns a hint if the cluster has lost quorum because a new member was never started. In that state no member can be
+/// removed, not even the new one. We can still diagnose it, since a serializable member list needs no quorum.
+private func unstartedMemberHint(_ client: EtcdCaller) -> String? {
     let list = try? client.call(MemberListRequest(linearizable: false), timeout: 1_000_000_000)
     let voters = list?.members.filter { !$0.isLearner } ?? []
     let majority = voters.count / 2 + 1
-    let new = voters.filter(\.name.isEmpty)
-    guard let first = new.first, voters.count - new.count < majority else { return nil }
+    let unstarted = voters.filter(\.name.isEmpty)
+    guard let first = unstarted.first, voters.count - unstarted.count < majority else { return nil }
     return
         "The cluster needs \(majority) of its \(voters.count) members, and \(first.id) was never started. Start it at "
         + "\(first.peerURLs.joined(separator: ",")) with the configuration that `member add` printed.\nIf you cannot, "
@@ -154,21 +154,21 @@ private func updateMember(_ invocation: Invocation) throws(CommandFailure) {
     let urls = invocation.list("peer-urls")
     try check(urls)
     let reply = try Connection(invocation).call(MemberUpdateRequest(id: id, peerURLs: urls))
-    show(reply, reply.header, "Member \(column(id)) updated in cluster", invocation)
+    show(reply, reply.header, "Member \(paddedID(id)) updated in cluster", invocation)
 }
 
 private func promoteMember(_ invocation: Invocation) throws(CommandFailure) {
     let id = try member(invocation)
     let reply = try Connection(invocation).call(MemberPromoteRequest(id: id))
-    show(reply, reply.header, "Member \(column(id)) promoted in cluster", invocation)
+    show(reply, reply.header, "Member \(paddedID(id)) promoted in cluster", invocation)
 }
 
 private func show(_ reply: some WireMessage, _ header: ResponseHeader?, _ text: String, _ invocation: Invocation) {
-    invocation.show(reply, header) { $0.line("\(text) \(column(header?.clusterID ?? .none))") }
+    invocation.show(reply, header) { $0.line("\(text) \(paddedID(header?.clusterID ?? .none))") }
 }
 
-/// An ID with spaces in place of leading zeros, as the original prints it in these messages.
-private func column(_ id: some CustomStringConvertible) -> String {
+/// Pads a hexadecimal ID to 16 characters with spaces, as the original etcdctl does in these messages.
+private func paddedID(_ id: some CustomStringConvertible) -> String {
     String(repeating: " ", count: max(0, 16 - id.description.count)) + id.description
 }
 
@@ -266,21 +266,21 @@ extension Connection {
     func ask<Request: UnaryRequest>(
         _ request: Request, _ endpoints: [String], timeout: UInt64? = nil
     ) throws(CommandFailure) -> [EndpointReply<Request.Response>] {
-        var single: [EtcdCaller] = []
+        var clients: [EtcdCaller] = []
         for endpoint in endpoints {
-            do throws(ClientSettingsError) { single.append(try client.only(endpoint)) } catch {
+            do throws(ClientSettingsError) { clients.append(try client.only(endpoint)) } catch {
                 throw CommandFailure(error.description, .arguments)
             }
         }
-        let replies = Inbox<(Int, EndpointReply<Request.Response>)>(of: client)
-        let begun = EventLoop.preciseNow
-        for (number, other) in single.enumerated() {
-            other.call(request, timeout: timeout) {
-                let time = EventLoop.preciseNow - begun
-                replies.put((number, EndpointReply(endpoint: endpoints[number], result: $0, nanoseconds: time)))
+        let replies = Inbox<(index: Int, reply: EndpointReply<Request.Response>)>(of: client)
+        let startTime = EventLoop.preciseNow
+        for (index, endpointClient) in clients.enumerated() {
+            endpointClient.call(request, timeout: timeout) {
+                let time = EventLoop.preciseNow - startTime
+                replies.put((index, EndpointReply(endpoint: endpoints[index], result: $0, nanoseconds: time)))
             }
         }
-        return single.map { _ in replies.next() }.sorted { $0.0 < $1.0 }.map(\.1)
+        return clients.map { _ in replies.next() }.sorted { $0.index < $1.index }.map(\.reply)
     }
 }
 
@@ -299,16 +299,39 @@ private func showHealth(_ invocation: Invocation) throws(CommandFailure) {
         guard case .failure(let status) = read.result, !status.isFromHealthyMember else { return "" }
         return status.text
     }
-    // The other members would probably not reply to a second request either, and the command would take twice as long.
-    let reachable = zip(endpoints, problems).filter { $0.1.isEmpty }.map { $0.0 }
+    // Only ask the healthy endpoints for alarms. The rest would probably time out again, doubling the wait.
+    let reachable = zip(endpoints, problems).filter { _, problem in problem.isEmpty }.map { endpoint, _ in endpoint }
     var alarms = try connection.ask(AlarmRequest(action: .get), reachable)[...]
     let rows = zip(reads, problems).map { read, problem in
         var problem = problem
         if problem.isEmpty, case .success(let reply)? = alarms.popFirst()?.result, !reply.alarms.isEmpty {
             problem = "Active Alarm(s): " + reply.alarms.map { "\($0.alarm.name) " }.joined()
         }
-        return (endpoint: read.endpoint, took: GoText.duration(Int64(read.nanoseconds)), problem: problem)
+        return EndpointHealth(endpoint: read.endpoint, took: GoText.duration(Int64(read.nanoseconds)), problem: problem)
     }
+    writeHealth(rows, invocation)
+
+    let unhealthy = rows.filter { !$0.problem.isEmpty }
+    let remedy = reads.lazy.compactMap { read -> String? in
+        guard case .failure(let status) = read.result else { return nil }
+        return status.remedy
+    }.first
+    if invocation.format == .simple {
+        for row in unhealthy {
+            StandardStream.error.write("\(row.endpoint) is unhealthy: failed to commit proposal: \(row.problem)\n")
+        }
+    }
+    if !unhealthy.isEmpty { throw CommandFailure("unhealthy cluster", hint: remedy) }
+}
+
+private struct EndpointHealth {
+    let endpoint: String
+    let took: String
+    /// Empty if the endpoint is healthy.
+    let problem: String
+}
+
+private func writeHealth(_ rows: [EndpointHealth], _ invocation: Invocation) {
     OutputBuffer.write { output in
         switch invocation.format {
         case .table:
@@ -341,17 +364,6 @@ private func showHealth(_ invocation: Invocation) throws(CommandFailure) {
             }
         }
     }
-    let broken = rows.filter { !$0.problem.isEmpty }
-    let remedy = reads.lazy.compactMap { read -> String? in
-        guard case .failure(let status) = read.result else { return nil }
-        return status.remedy
-    }.first
-    if invocation.format == .simple {
-        for row in broken {
-            StandardStream.error.write("\(row.endpoint) is unhealthy: failed to commit proposal: \(row.problem)\n")
-        }
-    }
-    if !broken.isEmpty { throw CommandFailure("unhealthy cluster", hint: remedy) }
 }
 
 extension OutputBuffer {
@@ -364,20 +376,25 @@ extension OutputBuffer {
 }
 
 extension AlarmType {
-    var name: String { self == .nospace ? "NOSPACE" : self == .corrupt ? "CORRUPT" : "NONE" }
+    var name: String {
+        if self == .nospace { return "NOSPACE" }
+        return self == .corrupt ? "CORRUPT" : "NONE"
+    }
 }
 
 /// Prints the errors of the endpoints that did not reply, and returns the other replies.
 private func replies<Reply>(
-    _ all: [EndpointReply<Reply>], _ what: String
+    _ all: [EndpointReply<Reply>], _ subject: String
 ) -> (found: [(endpoint: String, reply: Reply)], failure: GRPCStatus?) {
-    var (found, failure): ([(String, Reply)], GRPCStatus?) = ([], nil)
-    for one in all {
-        switch one.result {
-        case .success(let reply): found.append((one.endpoint, reply))
+    var found: [(String, Reply)] = []
+    var failure: GRPCStatus?
+    for outcome in all {
+        switch outcome.result {
+        case .success(let reply): found.append((outcome.endpoint, reply))
         case .failure(let status):
             failure = status
-            StandardStream.error.write("Failed to get the \(what) of endpoint \(one.endpoint) (\(status.text))\n")
+            StandardStream.error.write(
+                "Failed to get the \(subject) of endpoint \(outcome.endpoint) (\(status.text))\n")
         }
     }
     return (found, failure)
@@ -386,16 +403,17 @@ private func replies<Reply>(
 private func showStatus(_ invocation: Invocation) throws(CommandFailure) {
     let connection = try Connection(invocation)
     let (found, failure) = replies(try connection.ask(StatusRequest(), try connection.endpoints()), "status")
-    let isNew = !found.isEmpty && found.allSatisfy(\.reply.hasNewOutput)
+    let hasNewColumns = !found.isEmpty && found.allSatisfy(\.reply.hasNewOutput)
     func columns(_ endpoint: String, _ status: StatusResponse) -> [StatusColumn] {
-        statusColumns(endpoint, status).filter { isNew || !$0.isNew }
+        statusColumns(endpoint, status).filter { hasNewColumns || !$0.addedIn36 }
     }
     OutputBuffer.write { output in
         switch invocation.format {
         case .simple, .table, .protobuf, .yaml:
             let titles = columns("", StatusResponse()).map(\.title)
             output.rows(titles, found.map { columns($0.endpoint, $0.reply).map(\.cell) }, invocation)
-        case .fields: for (endpoint, status) in found { output.fields(of: status, endpoint, isNew: isNew) }
+        case .fields:
+            for (endpoint, status) in found { output.fields(of: status, endpoint, hasNewColumns: hasNewColumns) }
         case .json:
             output.list(found) { row, text in
                 text.key("Endpoint")
@@ -413,7 +431,7 @@ extension StatusResponse {
     var hasNewOutput: Bool { ClusterVersion(version).map { Release($0).has(.newReplies) } ?? false }
 }
 
-private typealias StatusColumn = (title: String, isNew: Bool, cell: String)
+private typealias StatusColumn = (title: String, addedIn36: Bool, cell: String)
 
 private func statusColumns(_ endpoint: String, _ status: StatusResponse) -> [StatusColumn] {
     let id = status.header?.memberID ?? .none
@@ -440,12 +458,12 @@ private func statusColumns(_ endpoint: String, _ status: StatusResponse) -> [Sta
 }
 
 extension OutputBuffer {
-    fileprivate mutating func fields(of status: StatusResponse, _ endpoint: String, isNew: Bool) {
+    fileprivate mutating func fields(of status: StatusResponse, _ endpoint: String, hasNewColumns: Bool) {
         header(status.header)
         field("Version", quoted: status.version)
-        if isNew { field("StorageVersion", quoted: status.storageVersion) }
+        if hasNewColumns { field("StorageVersion", quoted: status.storageVersion) }
         field("DBSize", status.dbSize)
-        if isNew {
+        if hasNewColumns {
             field("DBSizeInUse", status.dbSizeInUse)
             field("DBSizeQuota", status.dbSizeQuota)
         }
@@ -455,7 +473,7 @@ extension OutputBuffer {
         field("RaftAppliedIndex", status.raftAppliedIndex)
         field("Errors", "[\(status.errors.joined(separator: " "))]")
         field("Endpoint", quoted: endpoint)
-        if isNew {
+        if hasNewColumns {
             field("DowngradeTargetVersion", quoted: status.downgradeInfo?.targetVersion ?? "")
             field("DowngradeEnabled", status.downgradeInfo?.enabled ?? false)
         }
@@ -468,18 +486,20 @@ private func showHashes(_ invocation: Invocation) throws(CommandFailure) {
     let request = HashKVRequest(revision: revision("rev", invocation))
     let (found, failure) = replies(try connection.ask(request, try connection.endpoints()), "hash")
     // Members before 3.6 do not say up to which revision they have hashed.
-    let isNew = !found.isEmpty && found.allSatisfy { $0.reply.hashRevision != .zero }
+    let hasNewColumns = !found.isEmpty && found.allSatisfy { $0.reply.hashRevision != .zero }
     OutputBuffer.write { output in
         switch invocation.format {
         case .simple, .table, .protobuf, .yaml:
-            let rows = found.map { [$0.endpoint, "\($0.reply.hash)"] + (isNew ? ["\($0.reply.hashRevision)"] : []) }
-            output.rows(["endpoint", "hash"] + (isNew ? ["hash revision"] : []), rows, invocation)
+            let rows = found.map {
+                [$0.endpoint, "\($0.reply.hash)"] + (hasNewColumns ? ["\($0.reply.hashRevision)"] : [])
+            }
+            output.rows(["endpoint", "hash"] + (hasNewColumns ? ["hash revision"] : []), rows, invocation)
         case .fields:
             for (endpoint, reply) in found {
                 output.header(reply.header)
                 output.field("Endpoint", quoted: endpoint)
                 output.field("Hash", reply.hash)
-                if isNew { output.field("HashRevision", reply.hashRevision) }
+                if hasNewColumns { output.field("HashRevision", reply.hashRevision) }
                 output.line()
             }
         case .json:

@@ -46,6 +46,9 @@ let historyCommands = [
 
 // MARK: - history
 
+private let progressPollNanoseconds: UInt64 = 100_000_000
+private let maxProgressPolls = 5
+
 private func history(_ invocation: Invocation) throws(CommandFailure) {
     let key = ShellWords.bytes(try name(invocation, "history command needs a key as its argument"))
     let connection = try Connection(invocation)
@@ -63,7 +66,8 @@ private func history(_ invocation: Invocation) throws(CommandFailure) {
     var before = first?.value
     for event in events {
         let value = event.type == .delete ? nil : event.kv?.value
-        let verb = value == nil ? "deleted" : event.kv?.version == 1 ? "created" : "changed"
+        let putVerb = event.kv?.version == 1 ? "created" : "changed"
+        let verb = value == nil ? "deleted" : putVerb
         let text = value.map { differences(from: before, to: $0) } ?? "\n"
         OutputBuffer.write { $0.bytes.append("revision \(event.kv?.modRevision ?? .zero)  \(verb)" + text) }
         before = value
@@ -85,8 +89,11 @@ private func allEvents(
 ) throws(CommandFailure) -> (compacted: Revision, events: [Event]) {
     let current = try connection.call(RangeRequest(key: key))
     let newest = current.kvs.first?.modRevision
-    var (compacted, start, events): (Revision, Revision, [Event]) = (.zero, 1, [])
-    while newest.map({ start <= $0 }) ?? true {
+    var compacted = Revision.zero
+    var start: Revision = 1
+    var events: [Event] = []
+    while true {
+        if let newest, start > newest { break }
         let (oldest, found) = try watch(key, from: start, current, connection.client)
         if let oldest {
             // Watch again from the oldest revision that still exists.
@@ -95,8 +102,8 @@ private func allEvents(
             events = []
             continue
         }
-        let isKnown = found.first?.kv?.modRevision == events.last?.kv?.modRevision
-        events += found.dropFirst(isKnown ? 1 : 0)
+        let startsWithDuplicate = found.first?.kv?.modRevision == events.last?.kv?.modRevision
+        events += found.dropFirst(startsWithDuplicate ? 1 : 0)
         guard let last = found.last?.kv?.modRevision, last != start, last != newest else { break }
         start = last
     }
@@ -110,22 +117,24 @@ private func watch(
 ) throws(CommandFailure) -> (oldest: Revision?, events: [Event]) {
     let responses = Inbox<Result<WatchResponse, GRPCStatus>>(of: client)
     let watcher = client.watch(WatchCreateRequest(key: key, startRevision: start)) { responses.put($0) }
-    let question = Deadline()
-    question.action = {
-        // While etcd reads old events, it creates no watcher, so they have been sent when this one is created.
-        var other: Watcher?
-        other = client.watch(WatchCreateRequest(key: key)) { _ in
-            other?.cancel()
+    let progressTimer = Deadline()
+    progressTimer.action = {
+        // etcd doesn't create watchers while it's reading past events. So we wait for a throwaway watcher to be
+        // created, which means any such read has finished, and only then request progress.
+        var probe: Watcher?
+        probe = client.watch(WatchCreateRequest(key: key)) { _ in
+            probe?.cancel()
             watcher.requestProgress()
-            client.loop.deadlines.arm(question, after: 100_000_000)
+            client.loop.deadlines.arm(progressTimer, after: progressPollNanoseconds)
         }
     }
-    if current.kvs.isEmpty { client.loop.deadlines.arm(question, after: 0) }
+    if current.kvs.isEmpty { client.loop.deadlines.arm(progressTimer, after: 0) }
     defer {
-        client.loop.deadlines.cancel(question)
+        client.loop.deadlines.cancel(progressTimer)
         watcher.cancel()
     }
-    var (events, replies): ([Event], Int) = ([], 0)
+    var events: [Event] = []
+    var notifications = 0
     while true {
         switch responses.next() {
         case .failure(let status):
@@ -141,9 +150,10 @@ private func watch(
             // A follower may not have the latest revision yet.
             let isCurrent = (response.header?.revision ?? .zero) >= (current.header?.revision ?? .zero)
             guard !response.created, isCurrent else { continue }
-            replies += 1
-            // etcd begins to read old events up to 0.1 seconds after the watch was created.
-            if !events.isEmpty || replies == 5 { return (nil, events) }
+            notifications += 1
+            // etcd may take 0.1 seconds to start replaying, so poll several times before concluding there are no
+            // events.
+            if !events.isEmpty || notifications == maxProgressPolls { return (nil, events) }
         }
     }
 }
@@ -178,15 +188,17 @@ private func undelete(_ invocation: Invocation) throws(CommandFailure) {
 
 // MARK: - tree
 
+private let maxTreeDepth: Int64 = 100
+
 private func tree(_ invocation: Invocation) throws(CommandFailure) {
     let (start, end) = prefixRange(invocation.arguments.isEmpty ? [] : invocation.bytes(0))
     let reply = try Connection(invocation).call(RangeRequest(key: start, rangeEnd: end, keysOnly: true))
-    let depth = Int(max(1, min(invocation.integer("depth"), 100)))
-    OutputBuffer.write { write(reply.kvs.map { names(in: $0.key, depth: depth)[...] }, "", depth, to: &$0) }
+    let depth = Int(max(1, min(invocation.integer("depth"), maxTreeDepth)))
+    OutputBuffer.write { write(reply.kvs.map { pathSegments(in: $0.key, depth: depth)[...] }, "", depth, to: &$0) }
 }
 
-/// The first `depth` parts of a key between its slashes, and the rest as one more.
-private func names(in key: ByteSlice, depth: Int) -> [ArraySlice<UInt8>] {
+/// Splits a key at its first `depth` slashes.
+private func pathSegments(in key: ByteSlice, depth: Int) -> [ArraySlice<UInt8>] {
     key.array.split(separator: UInt8(ascii: "/"), maxSplits: depth, omittingEmptySubsequences: false)
 }
 
@@ -209,25 +221,31 @@ private func write(
 
 // MARK: - top
 
+private let topRefreshNanoseconds: UInt64 = 1_000_000_000
+private let maxTopRows = 20
+
 private func top(_ invocation: Invocation) throws(CommandFailure) {
     let (start, end) = prefixRange(invocation.arguments.isEmpty ? [] : invocation.bytes(0))
     let client = try Connection(invocation).client
     let depth = Int(max(1, min(invocation.integer("depth"), .max - 1)))
     let responses = Inbox<Result<WatchResponse, GRPCStatus>?>(of: client)
     client.watch(WatchCreateRequest(key: start, rangeEnd: end)) { responses.put($0) }
-    let second = Deadline()
-    second.action = {
-        client.loop.deadlines.arm(second, after: 1_000_000_000)
+    let refreshTimer = Deadline()
+    refreshTimer.action = {
+        client.loop.deadlines.arm(refreshTimer, after: topRefreshNanoseconds)
         responses.put(nil)
     }
-    client.loop.deadlines.arm(second, after: 1_000_000_000)
-    var (groups, remaining): ([ByteSlice: (writes: Int, bytes: Int)], Int64) = ([:], invocation.integer("count"))
+    client.loop.deadlines.arm(refreshTimer, after: topRefreshNanoseconds)
+    var groups: [ByteSlice: (writes: Int, bytes: Int)] = [:]
+    var secondsLeft = invocation.integer("count")
     while true {
         switch responses.next() {
         case .success(let response)?:
             for event in response.events {
                 guard let entry = event.kv else { continue }
-                let parts = names(in: entry.key, depth: depth + 1)
+
+                // Group by the first `depth` segments, not counting the empty one before a leading slash.
+                let parts = pathSegments(in: entry.key, depth: depth + 1)
                 let kept = parts.prefix(depth + (parts[0].isEmpty ? 1 : 0))
                 let name = ByteSlice(Array(kept.joined(separator: [UInt8(ascii: "/")])))
                 groups[name, default: (0, 0)].writes += 1
@@ -235,7 +253,8 @@ private func top(_ invocation: Invocation) throws(CommandFailure) {
             }
         case .failure(let status)?: throw CommandFailure(status)
         case nil:
-            let rows = groups.sorted { ($1.value.writes, $0.key) < ($0.value.writes, $1.key) }.prefix(20)
+            // The timer fired. Show the busiest groups first, breaking ties by name.
+            let rows = groups.sorted { ($1.value.writes, $0.key) < ($0.value.writes, $1.key) }.prefix(maxTopRows)
             OutputBuffer.write { output in
                 // On a terminal, each table replaces the last one.
                 if StandardStream.output.isTerminal { output.bytes.append("\u{1B}[H\u{1B}[2J") }
@@ -244,8 +263,8 @@ private func top(_ invocation: Invocation) throws(CommandFailure) {
                     rows.map { [$0.key.printable, "\($0.value.writes)", GoText.size(Int64($0.value.bytes))] })
             }
             groups = [:]
-            remaining -= 1
-            if remaining == 0 { return }
+            secondsLeft -= 1
+            if secondsLeft == 0 { return }
         }
     }
 }

@@ -134,9 +134,9 @@ extension Connection {
             }
         }
         guard status.code == .ok else { throw CommandFailure(status) }
-        let pieces = try attempt { try messages.compactMap { try RangeStreamResponse(decoding: $0).rangeResponse } }
-        var whole = pieces.last ?? RangeResponse()
-        whole.kvs = pieces.flatMap(\.kvs)
+        let chunks = try attempt { try messages.compactMap { try RangeStreamResponse(decoding: $0).rangeResponse } }
+        var whole = chunks.last ?? RangeResponse()
+        whole.kvs = chunks.flatMap(\.kvs)
         return whole
     }
 }
@@ -177,7 +177,12 @@ func range(_ invocation: Invocation) throws(CommandFailure) -> (key: ByteSlice, 
         throw CommandFailure(
             "too many arguments, only accept one argument when `--prefix` or `--from-key` is set", .arguments)
     }
-    return isPrefix ? prefixRange(invocation.bytes(0)) : (invocation.bytes(0).isEmpty ? [0] : invocation.bytes(0), [0])
+    return isPrefix ? prefixRange(invocation.bytes(0)) : openEndedRange(from: invocation.bytes(0))
+}
+
+/// The range of all keys from `key` on. A single zero byte is the smallest key, and as an end it means no upper bound.
+func openEndedRange(from key: ByteSlice) -> (key: ByteSlice, end: ByteSlice) {
+    (key.isEmpty ? [0] : key, [0])
 }
 
 func rangeRequest(_ invocation: Invocation) throws(CommandFailure) -> RangeRequest {
@@ -202,11 +207,11 @@ func rangeRequest(_ invocation: Invocation) throws(CommandFailure) -> RangeReque
     guard let target = targets[invocation["sort-by"].uppercased()] else {
         throw CommandFailure("bad sort target \(invocation["sort-by"])", .unsupported)
     }
-    for (name, least, most) in [
+    for (name, minimum, maximum) in [
         ("Create", request.minCreateRevision, request.maxCreateRevision),
         ("Mod", request.minModRevision, request.maxModRevision),
-    ] where most > .zero && least > most {
-        throw CommandFailure("getMin\(name)Rev(=\(least)) > getMax\(name)Rev(=\(most))", .unsupported)
+    ] where maximum > .zero && minimum > maximum {
+        throw CommandFailure("getMin\(name)Rev(=\(minimum)) > getMax\(name)Rev(=\(maximum))", .unsupported)
     }
     request.sortOrder = order
     request.sortTarget = target

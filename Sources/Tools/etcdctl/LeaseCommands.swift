@@ -88,6 +88,7 @@ private func timeToLive(_ invocation: Invocation) throws(CommandFailure) {
         output.field("GrantedTTL", reply.grantedTTL)
         for key in reply.keys { output.field("Key", quoted: key) }
     } simple: { output in
+
         if reply.ttl == -1, reply.grantedTTL == 0 { return output.line("lease \(id.padded) already expired") }
         output.bytes.append("lease \(id.padded) granted with TTL(\(reply.grantedTTL)s), remaining(\(reply.ttl)s)")
         if hasKeys {

@@ -40,6 +40,9 @@ private func lock(_ invocation: Invocation) throws(CommandFailure) {
         while: program, ["ETCD_LOCK_KEY": candidate.key.lossyText, "ETCD_LOCK_REV": "\(revision)"])
 }
 
+/// How long a crashed candidate can keep its place in an election.
+private let electionTTLSeconds: Int64 = 60
+
 private func elect(_ invocation: Invocation) throws(CommandFailure) {
     guard (1...2).contains(invocation.arguments.count) else {
         throw CommandFailure("elect takes one election name argument and an optional proposal argument", .arguments)
@@ -48,7 +51,7 @@ private func elect(_ invocation: Invocation) throws(CommandFailure) {
     guard invocation.arguments.count == 2 else {
         throw CommandFailure("no proposal argument but -l not set", .arguments)
     }
-    let candidate = try Candidate(try Connection(invocation), ttl: 60)
+    let candidate = try Candidate(try Connection(invocation), ttl: electionTTLSeconds)
     _ = try candidate.acquire(invocation.bytes(0), value: invocation.bytes(1))
     try candidate.hold()
 }
@@ -93,7 +96,7 @@ private final class Candidate {
         case signal
         case leaseLost(GRPCStatus)
         /// The key before this candidate's key was deleted. With an error, the watch of that key has failed.
-        case isNext(GRPCStatus?)
+        case predecessorWatchEnded(GRPCStatus?)
         case programEnded(code: Int32)
     }
 
@@ -126,17 +129,19 @@ private final class Candidate {
 
     /// Waits for the lock. Returns the revision at which it was acquired.
     func acquire(_ name: ByteSlice, value: ByteSlice = []) throws(CommandFailure) -> Revision {
-        var own = LeaderKey(in: name, of: lease)
-        let joined = try connection.call(own.join(value))
-        own.joined(joined)
-        key = own.key
+        var queueKey = LeaderKey(in: name, of: lease)
+        let joined = try connection.call(queueKey.join(value))
+        queueKey.joined(joined)
+        key = queueKey.key
+
         var revision = joined.header?.revision ?? .zero
         while true {
-            let reply = try connection.call(own.previous)
+            let reply = try connection.call(queueKey.previous)
             revision = reply.header?.revision ?? revision
-            guard let before = reply.kvs.first else { break }
-            try waitForDeletion(of: before.key, after: revision)
+            guard let predecessor = reply.kvs.first else { break }
+            try waitForDeletion(of: predecessor.key, after: revision)
         }
+
         let stored = try connection.call(RangeRequest(key: key))
         try stopIfInterrupted()
         guard !stored.kvs.isEmpty else {
@@ -153,16 +158,16 @@ private final class Candidate {
         let watcher = connection.client.watch(request) { [events] result in
             switch result {
             case .success(let response):
-                if response.events.contains(where: { $0.type == .delete }) { events.put(.isNext(nil)) }
-            // The key was deleted before the oldest revision that still exists.
-            case .failure(let status): events.put(.isNext(status.apiError == .compacted ? nil : status))
+                if response.events.contains(where: { $0.type == .delete }) { events.put(.predecessorWatchEnded(nil)) }
+            // After a compaction we may have missed the deletion, so let the caller check the queue again.
+            case .failure(let status): events.put(.predecessorWatchEnded(status.apiError == .compacted ? nil : status))
             }
         }
         defer { watcher.cancel() }
         switch events.next() {
-        case .isNext(nil), .programEnded: return
+        case .predecessorWatchEnded(nil), .programEnded: return
         case .signal: try stopIfInterrupted()
-        case .isNext(let status?), .leaseLost(let status):
+        case .predecessorWatchEnded(let status?), .leaseLost(let status):
             release()
             throw CommandFailure(status)
         }
@@ -179,8 +184,8 @@ private final class Candidate {
         while true {
             switch events.next() {
             case .signal: return release()
-            case .leaseLost(let status): throw CommandFailure(Self.loss(status))
-            case .isNext, .programEnded: continue
+            case .leaseLost(let status): throw CommandFailure(Self.lockLostMessage(status))
+            case .predecessorWatchEnded, .programEnded: continue
             }
         }
     }
@@ -201,14 +206,14 @@ private final class Candidate {
                 throw CommandFailure(code == 0 ? "" : "exit status \(code)", exitCode: code == 0 ? 1 : code)
             case .leaseLost(let status):
                 hasLock = false
-                StandardStream.error.write("Error: \(Self.loss(status)). The command is still running.\n")
+                StandardStream.error.write("Error: \(Self.lockLostMessage(status)). The command is still running.\n")
             // Ctrl-C also reaches the program, which decides how to end.
-            case .signal, .isNext: continue
+            case .signal, .predecessorWatchEnded: continue
             }
         }
     }
 
-    private static func loss(_ status: GRPCStatus) -> String {
+    private static func lockLostMessage(_ status: GRPCStatus) -> String {
         "the lock was lost, because its lease could not be renewed (\(status.message))"
     }
 

@@ -94,8 +94,9 @@ private func defragment(_ invocation: Invocation) throws(CommandFailure) {
         let reply = try connection.ask(DefragmentRequest(), [endpoint], timeout: longTimeout(invocation))[0]
         switch reply.result {
         case .success:
-            let isNew = (try? connection.ask(StatusRequest(), [endpoint])[0].result.get())?.hasNewOutput == true
-            let took = isNew ? ". took \(GoText.duration(Int64(reply.nanoseconds)))" : ""
+            let status = try? connection.ask(StatusRequest(), [endpoint])[0].result.get()
+            let showsDuration = status?.hasNewOutput == true
+            let took = showsDuration ? ". took \(GoText.duration(Int64(reply.nanoseconds)))" : ""
             OutputBuffer.write { $0.line("Finished defragmenting etcd member[\(endpoint)]\(took)") }
         case .failure(let status):
             hasFailed = true

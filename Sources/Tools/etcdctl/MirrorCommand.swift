@@ -46,13 +46,16 @@ let mirrorCommand = Command(
 }
 
 private final class Mirror {
+    private static let reportIntervalNanoseconds: UInt64 = 30_000_000_000
+    private static let keysPerPage: Int64 = 1000
+
     private let source: Connection
     private let target: Connection
     private let prefix: ByteSlice
     private let targetPrefix: ByteSlice
-    private let limit: Int
+    private let maxTxnOperations: Int
     private var copied = 0
-    private let report = Deadline()
+    private let reportTimer = Deadline()
 
     init(_ invocation: Invocation) throws(CommandFailure) {
         source = try Connection(invocation)
@@ -71,13 +74,16 @@ private final class Mirror {
             invocation["dest-user"], password: invocation.isGiven("dest-password") ? invocation["dest-password"] : nil)
         target = try Connection(invocation, to: settings, besides: source.client)
         prefix = ShellWords.bytes(invocation["prefix"])
-        let other = invocation["dest-prefix"]
-        targetPrefix = invocation.isOn("no-dest-prefix") ? [] : other.isEmpty ? prefix : ShellWords.bytes(other)
-        limit = max(1, Int(invocation.integer("max-txn-ops")))
+        if invocation.isOn("no-dest-prefix") {
+            targetPrefix = []
+        } else {
+            targetPrefix = invocation["dest-prefix"].isEmpty ? prefix : ShellWords.bytes(invocation["dest-prefix"])
+        }
+        maxTxnOperations = max(1, Int(invocation.integer("max-txn-ops")))
     }
 
     func run() throws(CommandFailure) {
-        reportLater()
+        scheduleReport()
         let first = revision("rev", source.invocation)
         let next = first.rawValue > 1 ? first : try copyAll().next
         let (key, end) = prefixRange(prefix)
@@ -92,22 +98,22 @@ private final class Mirror {
     }
 
     /// Prints the number of copied keys every 30 seconds.
-    private func reportLater() {
-        report.action = { [unowned self] in
+    private func scheduleReport() {
+        reportTimer.action = { [unowned self] in
             OutputBuffer.write { $0.line("\(copied)") }
-            reportLater()
+            scheduleReport()
         }
-        source.client.loop.deadlines.arm(report, after: 30_000_000_000)
+        source.client.loop.deadlines.arm(reportTimer, after: Self.reportIntervalNanoseconds)
     }
 
     /// Returns the revision that was copied.
     private func copyAll() throws(CommandFailure) -> Revision {
         let (start, end) = prefixRange(prefix)
-        var request = RangeRequest(key: start, rangeEnd: end, limit: 1000)
+        var request = RangeRequest(key: start, rangeEnd: end, limit: Self.keysPerPage)
         while true {
             let reply = try source.call(request)
             if request.revision == .zero { request.revision = reply.header?.revision ?? .zero }
-            try write(reply.kvs.map { .requestPut(PutRequest(key: moved($0.key), value: $0.value)) })
+            try write(reply.kvs.map { .requestPut(PutRequest(key: destinationKey($0.key), value: $0.value)) })
             guard reply.more, let last = reply.kvs.last else { return request.revision }
             // The first key after it.
             request.key = ByteSlice(last.key.array + [0])
@@ -115,7 +121,8 @@ private final class Mirror {
     }
 
     private func apply(_ events: [Event]) throws(CommandFailure) {
-        var (operations, revision): ([RequestOp.Request], Revision) = ([], .zero)
+        var operations: [RequestOp.Request] = []
+        var revision = Revision.zero
         for event in events {
             guard let entry = event.kv else { continue }
             if entry.modRevision != revision {
@@ -125,20 +132,20 @@ private final class Mirror {
             revision = entry.modRevision
             operations.append(
                 event.type == .delete
-                    ? .requestDeleteRange(DeleteRangeRequest(key: moved(entry.key)))
-                    : .requestPut(PutRequest(key: moved(entry.key), value: entry.value)))
+                    ? .requestDeleteRange(DeleteRangeRequest(key: destinationKey(entry.key)))
+                    : .requestPut(PutRequest(key: destinationKey(entry.key), value: entry.value)))
         }
         try write(operations)
     }
 
-    private func moved(_ key: ByteSlice) -> ByteSlice {
+    private func destinationKey(_ key: ByteSlice) -> ByteSlice {
         ByteSlice(targetPrefix.array + key.array.dropFirst(prefix.count))
     }
 
     private func write(_ operations: [RequestOp.Request]) throws(CommandFailure) {
-        for first in stride(from: 0, to: operations.count, by: limit) {
-            let part = operations[first..<min(first + limit, operations.count)]
-            try target.call(TxnRequest(success: part.map { RequestOp(request: $0) }))
+        for first in stride(from: 0, to: operations.count, by: maxTxnOperations) {
+            let batch = operations[first..<min(first + maxTxnOperations, operations.count)]
+            try target.call(TxnRequest(success: batch.map { RequestOp(request: $0) }))
         }
         copied += operations.count
     }

@@ -35,12 +35,18 @@ private func tree(of entry: KeyValue) -> JSONValue {
             .object([.init("provider", .string(value.provider)), .init("keyName", .string(value.keyName))]))
     case .other:
         let text = entry.value.view.starts(with: "k8s\0") ? nil : entry.value.utf8Text
-        content =
-            text.map { .init("value", .string($0)) }
-            ?? .init("bytes", .string(String(GoText.quoted(entry.value.view).dropFirst().dropLast())))
+        if let text {
+            content = .init("value", .string(text))
+        } else {
+            let escapedBytes = GoText.quoted(entry.value.view).dropFirst().dropLast()
+            content = .init("bytes", .string(String(escapedBytes)))
+        }
     }
     return .object([.init("key", .string(entry.key.printable)), content])
 }
+
+/// The most field changes that `history` lists for one revision of a Kubernetes object.
+private let maxListedChanges = 1000
 
 /// What `history` prints after the verb of a revision: the rest of that line, and the lines below it.
 func differences(from old: ByteSlice?, to new: ByteSlice) -> String {
@@ -53,10 +59,10 @@ func differences(from old: ByteSlice?, to new: ByteSlice) -> String {
             let lines = yaml.split(separator: UInt8(ascii: "\n"), omittingEmptySubsequences: false).dropLast()
             return "  \(object.summary)\n" + lines.map { "    \(Substring($0))\n" }.joined()
         }
-        let (first, count) = object.changes(since: earlier, limit: 1000)
-        var changes = first.map(\.description)
+        let (listed, count) = object.changes(since: earlier, limit: maxListedChanges)
+        var changes = listed.map(\.description)
         if count == 0 { changes.append("no change other than in managedFields") }
-        if count > first.count { changes.append("and \(count - first.count) more") }
+        if count > listed.count { changes.append("and \(count - listed.count) more") }
         return "  \(object.summary)\n" + changes.map { "    \($0)\n" }.joined()
     }
 }
@@ -87,6 +93,8 @@ private func lines(_ value: ByteSlice) -> [ByteSlice] {
 /// Finding the fewest changes takes time and memory in the square of their number. Beyond about a thousand, all lines
 /// from the first change to the last count as replaced.
 private struct LineDifference {
+    private static let maxChanges = 1000
+
     private(set) var removed: [ByteSlice]
     private(set) var added: [ByteSlice]
 
@@ -95,8 +103,10 @@ private struct LineDifference {
         let end = zip(old[start...].reversed(), new[start...].reversed()).prefix { $0 == $1 }.count
         removed = Array(old[start...].dropLast(end))
         added = Array(new[start...].dropLast(end))
-        guard abs(removed.count - added.count) <= 1000 else { return }
-        var comparisonsLeft = 1_000_000 + 2 * removed.count
+
+        // Try to minimize it, within a budget of comparisons.
+        guard abs(removed.count - added.count) <= Self.maxChanges else { return }
+        var comparisonsLeft = Self.maxChanges * Self.maxChanges + 2 * removed.count
         let fewest = added.difference(from: removed) { one, other in
             comparisonsLeft -= 1
             // The search cannot be canceled, but it ends quickly if all remaining lines seem equal.

@@ -44,7 +44,7 @@ extension Invocation {
         guard format == .json else { return show(header, header, fields: lines, simple: simple) }
         var json = JSONWriter(escaping: .asGo)
         json.beginObject()
-        for (name, value) in header.numbers where value != 0 {
+        for (name, value) in header.jsonFields where value != 0 {
             json.key(text: name)
             json.number(value)
         }
@@ -63,8 +63,8 @@ func json<Message: WireMessage>(_ message: Message, in package: String = "etcdse
 }
 
 extension ResponseHeader {
-    /// The names in JSON.
-    fileprivate var numbers: [(String, UInt64)] {
+    /// The header's fields with their JSON names.
+    fileprivate var jsonFields: [(String, UInt64)] {
         [
             ("cluster_id", clusterID.rawValue), ("member_id", memberID.rawValue),
             ("revision", UInt64(bitPattern: revision.rawValue)), ("raft_term", raftTerm.rawValue),

@@ -57,7 +57,7 @@ private func permissionRange(
     let hasEnd = invocation.arguments.count > index + 1
     for flag in ["prefix", "from-key"] where invocation.isOn(flag) {
         guard !hasEnd else { throw CommandFailure("unexpected endkey argument with --\(flag) flag", .arguments) }
-        return flag == "prefix" ? prefixRange(key) : (key.isEmpty ? [0] : key, [0])
+        return flag == "prefix" ? prefixRange(key) : openEndedRange(from: key)
     }
     return (key, hasEnd ? invocation.bytes(index + 1) : [])
 }
@@ -88,10 +88,10 @@ private func revoke(_ invocation: Invocation) throws(CommandFailure) {
     let request = AuthRoleRevokePermissionRequest(role: role, key: key, rangeEnd: end)
     let reply = try Connection(invocation).call(request)
     invocation.show(reply, reply.header) {
-        // As the user has typed it: all keys begin at the key "", for which the request contains a zero byte.
-        let typed = invocation.bytes(1)
-        let what = end.isEmpty ? "key \(typed.lossyText)" : "range \(interval(typed, end))"
-        $0.line("Permission of \(what) is revoked from role \(role)")
+        // Print the key as the user typed it, since the request may have replaced an empty key with a zero byte.
+        let typedKey = invocation.bytes(1)
+        let revoked = end.isEmpty ? "key \(typedKey.lossyText)" : "range \(interval(typedKey, end))"
+        $0.line("Permission of \(revoked) is revoked from role \(role)")
     }
 }
 
@@ -110,9 +110,9 @@ func showRole(_ role: String, _ connection: Connection) throws(CommandFailure) {
         }
     } simple: { output in
         output.line("Role \(role)")
-        for (title, other) in [("KV Read:", AuthPermission.Kind.write), ("KV Write:", .read)] {
+        for (title, excludedKind) in [("KV Read:", AuthPermission.Kind.write), ("KV Write:", .read)] {
             output.line(title)
-            for permission in reply.perm where permission.permType != other {
+            for permission in reply.perm where permission.permType != excludedKind {
                 let key = permission.key
                 let end = permission.rangeEnd
                 let isPrefix = !key.isEmpty && !end.isEmpty && prefixRange(key).end == end

@@ -47,19 +47,19 @@ private func save(_ invocation: Invocation) throws(CommandFailure) {
     }
     let path = invocation.arguments[0]
     let disk = FileSystem()
-    let part = path + ".part"
+    let temporaryPath = path + ".part"
     let file = try attempt(failingAs: .interrupted) {
         try disk.createDirectories(parentPath(of: path))
-        return try disk.open(part, .replacing)
+        return try disk.open(temporaryPath, .replacing)
     }
     let download = Download(to: file)
     do throws(CommandFailure) { try download.run(connection) } catch {
-        try? disk.remove(part)
+        try? disk.remove(temporaryPath)
         throw error
     }
     try attempt(failingAs: .interrupted) {
         try file.sync()
-        try disk.rename(part, to: path)
+        try disk.rename(temporaryPath, to: path)
         try disk.syncDirectory(parentPath(of: path))
     }
     OutputBuffer.write { output in
@@ -69,6 +69,10 @@ private func save(_ invocation: Invocation) throws(CommandFailure) {
 }
 
 private final class Download {
+    /// Every database page size is a multiple of this many bytes.
+    private static let pageAlignment = 512
+    private static let checksumBytes = 32
+
     private let file: OpenFile
     private var size = 0
     /// The storage version of the database. Members before 3.6 do not send it.
@@ -81,7 +85,7 @@ private final class Download {
         let showsProgress = StandardStream.error.isTerminal
         let status = connection.client.wait { done in
             connection.client.stream("/etcdserverpb.Maintenance/Snapshot", SnapshotRequest()) { [self] message in
-                take(message)
+                writeChunk(message)
                 if showsProgress { StandardStream.error.write("\r\(GoText.size(Int64(size))) ") }
             } ended: {
                 done($0)
@@ -90,19 +94,19 @@ private final class Download {
         if showsProgress { StandardStream.error.write("\r") }
         guard status.code == .ok else { throw CommandFailure(status, .interrupted) }
         if let failure { throw failure }
-        // The database consists of whole pages, and a checksum of 32 bytes follows.
-        guard size % 512 == 32 else {
+        // A complete snapshot is a whole number of database pages followed by a SHA-256 checksum.
+        guard size % Self.pageAlignment == Self.checksumBytes else {
             throw CommandFailure("sha256 checksum not found [bytes: \(size)]", .interrupted)
         }
     }
 
-    private func take(_ message: ByteView) {
+    private func writeChunk(_ message: ByteView) {
         guard failure == nil else { return }
         do {
-            let piece = try SnapshotResponse(decoding: ByteSlice(copying: message))
-            try file.write(piece.blob.view, at: size)
-            size += piece.blob.count
-            if version.isEmpty { version = piece.version }
+            let chunk = try SnapshotResponse(decoding: ByteSlice(copying: message))
+            try file.write(chunk.blob.view, at: size)
+            size += chunk.blob.count
+            if version.isEmpty { version = chunk.version }
         } catch { failure = CommandFailure("\(error)", .interrupted) }
     }
 }

@@ -105,46 +105,67 @@ private func operation(_ line: String, _ invocation: Invocation) throws(CommandF
     }
 }
 
+/// The parts of a comparison, `target("key") sign "value"`. Parsing stops at the first syntax error and leaves the
+/// remaining parts empty, so the error message can show how far it got.
+private struct ComparisonParts {
+    let target: Substring
+    var key = ByteSlice()
+    var sign: Substring = ""
+    var value = ByteSlice()
+    var isComplete = false
+
+    init(_ line: String) {
+        target = line.prefix { $0 != "(" }
+        var rest = line.dropFirst(target.count + 1)
+        guard target.count < line.count, let quotedKey = GoText.takeQuoted(&rest) else { return }
+        key = quotedKey
+
+        guard rest.first == ")" else { return }
+        rest = rest.dropFirst().drop { $0 == " " }
+        sign = rest.prefix { $0 != " " }
+
+        rest = rest.dropFirst(sign.count).drop { $0 == " " }
+        guard let quotedValue = GoText.takeQuoted(&rest) else { return }
+        value = quotedValue
+        isComplete = true
+    }
+}
+
 /// Reads a line such as `version("color") > "3"`.
 private func comparison(_ line: String) throws(CommandFailure) -> Compare {
-    let target = line.prefix { $0 != "(" }
-    var rest = line.dropFirst(target.count + 1)
-    var (key, sign, value): (ByteSlice, Substring, ByteSlice) = ([], "", [])
-    var isComplete = false
-    if target.count < line.count, let quoted = GoText.takeQuoted(&rest) {
-        key = quoted
-        if rest.first == ")" {
-            rest = rest.dropFirst().drop { $0 == " " }
-            sign = rest.prefix { $0 != " " }
-            rest = rest.dropFirst(sign.count).drop { $0 == " " }
-            if let quoted = GoText.takeQuoted(&rest) {
-                value = quoted
-                isComplete = true
-            }
-        }
-    }
-    guard isComplete else {
-        let found = "\(target)(\(GoText.quoted(key.view))) \(sign) \(GoText.quoted(value.view))"
+    let parts = ComparisonParts(line)
+    guard parts.isComplete else {
+        let found = "\(parts.target)(\(GoText.quoted(parts.key.view))) \(parts.sign) \(GoText.quoted(parts.value.view))"
         throw CommandFailure("malformed comparison: \(line); got \(found)", .input)
     }
     let signs: [Substring: Compare.CompareResult] = ["=": .equal, "!=": .notEqual, ">": .greater, "<": .less]
-    guard let result = signs[sign] else {
-        throw CommandFailure("malformed comparison: \(line) (unknown operator \(sign); use =, !=, < or >)", .input)
+    guard let result = signs[parts.sign] else {
+        throw CommandFailure(
+            "malformed comparison: \(line) (unknown operator \(parts.sign); use =, !=, < or >)", .input)
     }
-    func number(_ radix: Int = 10) throws(CommandFailure) -> Int64 {
-        do throws(GoNumberError) { return try GoValues.number(value.lossyText, radix: radix) } catch {
+    func number(radix: Int = 10) throws(CommandFailure) -> Int64 {
+        do throws(GoNumberError) { return try GoValues.number(parts.value.lossyText, radix: radix) } catch {
             throw CommandFailure("invalid txn compare request: \(line) (\(error))", .input)
         }
     }
-    var compare = Compare(result: result, key: key)
-    switch target {
-    case "ver", "version": (compare.target, compare.targetUnion) = (.version, .version(try number()))
+    var compare = Compare(result: result, key: parts.key)
+    switch parts.target {
+    case "ver", "version":
+        compare.target = .version
+        compare.targetUnion = .version(try number())
     case "c", "create":
-        (compare.target, compare.targetUnion) = (.create, .createRevision(Revision(rawValue: try number())))
-    case "m", "mod": (compare.target, compare.targetUnion) = (.mod, .modRevision(Revision(rawValue: try number())))
-    case "val", "value": (compare.target, compare.targetUnion) = (.value, .value(value))
-    case "lease": (compare.target, compare.targetUnion) = (.lease, .lease(LeaseID(rawValue: try number(16))))
-    default: throw CommandFailure("malformed comparison: \(line) (unknown target \(target))", .input)
+        compare.target = .create
+        compare.targetUnion = .createRevision(Revision(rawValue: try number()))
+    case "m", "mod":
+        compare.target = .mod
+        compare.targetUnion = .modRevision(Revision(rawValue: try number()))
+    case "val", "value":
+        compare.target = .value
+        compare.targetUnion = .value(parts.value)
+    case "lease":
+        compare.target = .lease
+        compare.targetUnion = .lease(LeaseID(rawValue: try number(radix: 16)))
+    default: throw CommandFailure("malformed comparison: \(line) (unknown target \(parts.target))", .input)
     }
     return compare
 }

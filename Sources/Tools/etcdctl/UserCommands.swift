@@ -76,7 +76,7 @@ let userCommands = [
                 "grant-role", taking: "<user name> <role name>", "Grants a role to a user",
                 example: "etcdctl user grant-role alice readers"
             ) { (invocation) throws(CommandFailure) in
-                let (user, role) = try names(
+                let (user, role) = try userAndRole(
                     invocation, "user grant command requires user name and role name as its argument")
                 let reply = try Connection(invocation).call(AuthUserGrantRoleRequest(user: user, role: role))
                 invocation.show(reply, reply.header) { $0.line("Role \(role) is granted to user \(user)") }
@@ -85,7 +85,7 @@ let userCommands = [
                 "revoke-role", taking: "<user name> <role name>", "Revokes a role from a user",
                 example: "etcdctl user revoke-role alice readers"
             ) { (invocation) throws(CommandFailure) in
-                let (user, role) = try names(
+                let (user, role) = try userAndRole(
                     invocation, "user revoke-role requires user name and role name as its argument")
                 let reply = try Connection(invocation).call(AuthUserRevokeRoleRequest(name: user, role: role))
                 invocation.show(reply, reply.header) { $0.line("Role \(role) is revoked from user \(user)") }
@@ -101,7 +101,9 @@ func name(_ invocation: Invocation, _ usage: String) throws(CommandFailure) -> S
     return invocation.arguments[0]
 }
 
-private func names(_ invocation: Invocation, _ usage: String) throws(CommandFailure) -> (String, String) {
+private func userAndRole(_ invocation: Invocation, _ usage: String) throws(CommandFailure) -> (
+    user: String, role: String
+) {
     guard invocation.arguments.count == 2 else { throw CommandFailure(usage, .arguments) }
     return (invocation.arguments[0], invocation.arguments[1])
 }

@@ -54,7 +54,8 @@ private struct WatchedRange {
                 throw CommandFailure("bad number of arguments (found conflicting environment key)", .arguments)
             }
             let end = variables.first { $0.name == "ETCDCTL_WATCH_RANGE_END" && !$0.value.isEmpty }?.value
-            keys = [key] + (end.map { [$0] } ?? [])
+            keys = [key]
+            if let end { keys.append(end) }
         }
         guard (1...2).contains(keys.count) else { throw CommandFailure("bad number of arguments", .arguments) }
         if invocation.separator != nil, program.isEmpty {
@@ -73,14 +74,14 @@ private struct WatchedRange {
 }
 
 private final class WatchSession {
-    private enum Arrival {
+    private enum SessionEvent {
         case input(Keyboard.Input)
         case events(WatchResponse, program: [String])
-        case end(GRPCStatus, number: Int)
+        case end(GRPCStatus, watcherIndex: Int)
     }
 
     private let connection: Connection
-    private let inbox: Inbox<Arrival>
+    private let inbox: Inbox<SessionEvent>
     private var watchers: [Watcher] = []
 
     init(_ connection: Connection) {
@@ -95,8 +96,8 @@ private final class WatchSession {
         while true {
             switch inbox.next() {
             case .events(let response, let program): try handle(response, program)
-            case .end(let status, let number):
-                report(status, watchers[number].lastResponse)
+            case .end(let status, let watcherIndex):
+                report(status, watchers[watcherIndex].lastResponse)
                 if range != nil { throw CommandFailure("watch is canceled by the server", .interrupted) }
             case .input(.bytes(let bytes)):
                 lines.append(bytes)
@@ -108,12 +109,12 @@ private final class WatchSession {
     }
 
     private func start(_ range: WatchedRange) {
-        let number = watchers.count
+        let watcherIndex = watchers.count
         watchers.append(
             connection.client.watch(range.request) { [inbox] result in
                 switch result {
                 case .success(let response): inbox.put(.events(response, program: range.program))
-                case .failure(let status): inbox.put(.end(status, number: number))
+                case .failure(let status): inbox.put(.end(status, watcherIndex: watcherIndex))
                 }
             })
     }
@@ -199,6 +200,10 @@ private final class WatchSession {
                 }
             }
         }
+        writeJSON(response)
+    }
+
+    private func writeJSON(_ response: WatchResponse) {
         var text = JSONWriter()
         text.object { text in
             text.key("Header")

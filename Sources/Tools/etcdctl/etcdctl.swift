@@ -47,7 +47,7 @@ enum Etcdctl {
             ],
         replacement: { word in
             if word == "migrate" { return "`migrate` was removed. " + Command.importAdvice }
-            return former[word].map {
+            return v2Replacements[word].map {
                 let kind = word.hasPrefix("--") ? "flag" : "command"
                 return "`\(word)` is a \(kind) from the v2 API. Use this instead: \($0)"
             }
@@ -57,9 +57,9 @@ enum Etcdctl {
         switch ThisProcess.environment.first(where: { $0.name == "ETCDCTL_API" })?.value ?? "" {
         case "", "3": tool.main()
         case "2":
-            let typed = ThisProcess.arguments.map { ShellWords.text($0) }.filter { !$0.hasPrefix("-") }
-            let today = typed.lazy.compactMap { former[$0] }.first ?? "etcdctl --help"
-            Command.warn(of: "ETCDCTL_API=2", removedIn: "3.6", use: "ETCDCTL_API=3 " + today)
+            let words = ThisProcess.arguments.map { ShellWords.text($0) }.filter { !$0.hasPrefix("-") }
+            let replacement = words.lazy.compactMap { v2Replacements[$0] }.first ?? "etcdctl --help"
+            Command.warn(of: "ETCDCTL_API=2", removedIn: "3.6", use: "ETCDCTL_API=3 " + replacement)
             V2Commands.main()
         case let version:
             StandardStream.error.write(
@@ -77,7 +77,7 @@ enum Etcdctl {
     ) { (invocation) throws(CommandFailure) in OutputBuffer.write { $0.bytes.append(invocation.tool.version) } }
 
     /// Maps the v2 API's commands and flags, which some guides still show, to their v3 replacements.
-    private static let former: [String: String] = [
+    private static let v2Replacements: [String: String] = [
         "set": "etcdctl put KEY VALUE", "mk": "etcdctl put KEY VALUE", "update": "etcdctl put KEY VALUE",
         "ls": "etcdctl get PREFIX --prefix --keys-only",
         "rm": "etcdctl del KEY, or for a directory: etcdctl del PREFIX --prefix",

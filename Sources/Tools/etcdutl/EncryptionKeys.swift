@@ -22,12 +22,14 @@ internal import Kubernetes
 internal import YAML
 
 struct EncryptionKeys {
+    private static let maxFileBytes = 1 << 20
+
     private let path: String
     private let providers: [YAMLNode]
 
     init(path: String) throws(CommandFailure) {
         self.path = path
-        let text = try attempt { try FileSystem().contents(of: path, limit: 1 << 20) }
+        let text = try attempt { try FileSystem().contents(of: path, limit: Self.maxFileBytes) }
         defer { withExtendedLifetime(text) {} }
         let root: YAMLNode?
         do throws(YAMLError) { root = try YAML.parse(text.view) } catch { throw CommandFailure("\(path), \(error)") }
@@ -38,21 +40,21 @@ struct EncryptionKeys {
     }
 
     func decrypt(_ value: EncryptedValue, of etcdKey: ByteSlice) throws(CommandFailure) -> KubernetesObject {
-        var isNamed = false
+        var foundKeyName = false
         for entry in providers.flatMap({ elements($0[value.provider]?["keys"]) }) {
             let prefix = ByteSlice(utf8: (entry["name"]?.text ?? "") + ":")
             guard value.nameAndData.view.starts(with: prefix.view) else { continue }
-            isNamed = true
+            foundKeyName = true
             guard let key = try? Base64.decode(ByteSlice(utf8: entry["secret"]?.text ?? "")) else { continue }
-            let data = value.nameAndData.dropFirst(prefix.count)
-            let plain =
+            let ciphertext = value.nameAndData.dropFirst(prefix.count)
+            let plaintext =
                 value.provider == "aescbc"
-                ? AES.decryptCBC(data, key: key) : AES.decryptGCM(data, key: key, associated: etcdKey)
-            if let object = plain.flatMap({ StoredValue($0).object }) { return object }
+                ? AES.decryptCBC(ciphertext, key: key) : AES.decryptGCM(ciphertext, key: key, associated: etcdKey)
+            if let object = plaintext.flatMap({ StoredValue($0).object }) { return object }
         }
         throw CommandFailure(
             "the value is \(value.summary), but "
-                + (isNamed ? "this key's secret in \(path) does not decrypt it" : "\(path) has no such key"),
+                + (foundKeyName ? "this key's secret in \(path) does not decrypt it" : "\(path) has no such key"),
             hint: "Use the configuration that the API server had when it wrote the object.")
     }
 }

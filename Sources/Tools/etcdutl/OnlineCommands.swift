@@ -23,6 +23,8 @@ internal import ToolConnection
 internal import V2Commands
 
 enum OnlineCommands {
+    private static let defragmentTimeoutNanoseconds: UInt64 = 600_000_000_000
+
     static let all = [
         Command(
             "check", "Checks whether servers are healthy", formats: [.simple],
@@ -44,7 +46,7 @@ enum OnlineCommands {
 
     static func defragment(_ invocation: Invocation) throws(CommandFailure) {
         try forEachEndpoint(of: invocation) { (client, endpoint) throws(GRPCStatus) in
-            try client.call(DefragmentRequest(), timeout: 600_000_000_000)
+            try client.call(DefragmentRequest(), timeout: defragmentTimeoutNanoseconds)
             return "Defragmented \(endpoint)"
         }
     }
@@ -83,7 +85,7 @@ enum OnlineCommands {
         var hasFailed = false
         for endpoint in client.settings.endpoints {
             do throws(CommandFailure) {
-                let line = try ask(client, endpoint, body)
+                let line = try callEndpoint(client, endpoint, body)
                 OutputBuffer.write { $0.line(line) }
             } catch {
                 hasFailed = true
@@ -93,10 +95,10 @@ enum OnlineCommands {
         if hasFailed { throw CommandFailure(exitCode: 1) }
     }
 
-    private static func ask(
+    private static func callEndpoint(
         _ client: EtcdCaller, _ endpoint: String, _ body: (EtcdCaller, String) throws(GRPCStatus) -> String
     ) throws(CommandFailure) -> String {
-        let single = try attempt(failingAs: .arguments) { try client.only(endpoint) }
-        do throws(GRPCStatus) { return try body(single, endpoint) } catch { throw CommandFailure(error) }
+        let endpointClient = try attempt(failingAs: .arguments) { try client.only(endpoint) }
+        do throws(GRPCStatus) { return try body(endpointClient, endpoint) } catch { throw CommandFailure(error) }
     }
 }
