@@ -7,11 +7,12 @@
 //       FileDescriptorProto { 1 name, 2 package, 4 message, 5 enum, 6 service, 9 source info, 12 syntax }
 //         DescriptorProto { 1 name, 2 field, 3 nested message, 4 nested enum, 7 options, 8 oneof }
 //
-// COMMENTS are not stored with the elements they describe, but in a separate list. Each has a path of field numbers and
+// Comments are not stored with the elements they describe, but in a separate list. Each has a path of field numbers and
 // indexes. For example, [4, 2, 2, 0] means: in the file, field 4 (messages), index 2; in that message, field 2
 // (fields), index 0.
 //
-// OPTIONS that we define ourselves are extensions. options.proto gives them numbers from 50001.
+// These numbers come from protobuf's descriptor schema. Our custom options are extensions, which options.proto numbers
+// from 50001.
 //
 // READ NEXT  Model.swift
 
@@ -21,7 +22,7 @@ import Protobuf
 /// The position of an element in a file: field numbers and indexes, alternating.
 typealias Path = [UInt64]
 
-/// The fields of a message, by their numbers.
+/// A message decoded without a schema, whose fields are looked up by number.
 struct RawMessage {
     private static let varintWireType: UInt8 = 0
     private static let lengthDelimitedWireType: UInt8 = 2
@@ -78,7 +79,7 @@ protocol TypeDescriptor {
 
 struct FileDescriptor {
     let name: String
-    /// The name of the Swift file, without its ending.
+    /// The name of the Swift file, without its extension.
     var swiftName: String { upperCamel(String(name.prefix { $0 != "." })) }
     let package: String
     let isProto3: Bool
@@ -100,6 +101,7 @@ struct FileDescriptor {
         enums = try raw.messages(5, EnumDescriptor.init)
         services = try raw.messages(6, ServiceDescriptor.init)
 
+        // The source info lists locations, each with a path (field 1) and possibly a leading comment (field 3).
         for location in try raw.options(9).messages(1, { $0 }) {
             if let comment = location.texts(3).last { comments[try location.packed(1)] = comment }
         }

@@ -1,4 +1,4 @@
-// EnumCode.swift: writes the Swift code of one enum.
+// EnumCode.swift: generates the Swift code for a protobuf enum.
 //
 // Each enum has a case for each value, and the case `unrecognized` for all other numbers. A newer etcd may send such a
 // number, and a member must be able to pass it on unchanged. Every `switch` over the enum therefore has to decide what

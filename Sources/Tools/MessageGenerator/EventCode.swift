@@ -1,4 +1,4 @@
-// EventCode.swift: writes the Swift code of trace events, and the reference page Events.md.
+// EventCode.swift: generates the Swift types for trace events, and their reference page, Events.md.
 //
 // A trace event is declared as a message with the option `swift.event`, which contains its number. It is never encoded
 // as Protobuf: the generated struct passes its fields to a visitor (Trace/Fields.swift), and the encoders of Trace are
@@ -33,6 +33,7 @@ extension Field {
         hasDefault ? declaration(in: event) : "\(escaped(name)): \(swiftType(in: event).type)"
     }
 
+    /// The statement that passes this field to a visitor.
     fileprivate var visit: String {
         "visitor.field(\(type == "Hex" ? "hex: " : "")\"\(descriptor.name)\", &\(escaped(name)))"
     }
@@ -65,6 +66,8 @@ extension Message {
         return isEvent ? "EventPayload" : "FieldGroup"
     }
 
+    /// Writes the struct for an event or field group. Frequent events are emitted for every client request, so they're
+    /// made public and inlinable.
     fileprivate func writeEvent(to text: inout SourceWriter) {
         let access = descriptor.isFrequent ? "public" : "package"
         let inlinable = descriptor.isFrequent ? "@inlinable " : ""

@@ -1,4 +1,7 @@
-// Generator.swift: decides which files to write, and writes their head comments.
+// Generator.swift: turns a module's descriptors into its generated Swift files.
+//
+// This is the generator's top level. It decides which files a module needs, writes their headers and imports, and lets
+// each message and enum write its own declaration.
 //
 // READ NEXT  Descriptor.swift
 
@@ -19,6 +22,7 @@ func generate(module: String, from descriptors: ByteSlice) throws -> [GeneratedF
     let model = try Model(files)
     if files.contains(where: { $0.messages.contains { $0.event != nil } }) { return try generateEvents(model) }
 
+    // Write one file per `.proto` file.
     var generated: [GeneratedFile] = []
     var allMessages: [Message] = []
     var allEnums: [Enumeration] = []
@@ -31,6 +35,7 @@ func generate(module: String, from descriptors: ByteSlice) throws -> [GeneratedF
         generated.append(write(file, messages, enums))
     }
 
+    // Write the schema tables, which cover the whole module.
     var text = SourceWriter(
         "\(module)Schema", "the messages of \(module) as tables.",
         change: " from the files in Protos; change those instead.")
@@ -42,6 +47,7 @@ func generate(module: String, from descriptors: ByteSlice) throws -> [GeneratedF
     tables.write(to: &text)
     generated.append(GeneratedFile(name: "\(module)Schema.swift", text: text.text))
 
+    // If the module has services, link each unary request to its path and response type.
     guard !tables.services.isEmpty else { return generated }
     text = SourceWriter(
         "\(module)Calls", "the path and the response type of each unary call.",

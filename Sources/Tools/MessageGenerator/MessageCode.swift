@@ -1,4 +1,4 @@
-// MessageCode.swift: writes the Swift code of one message.
+// MessageCode.swift: generates the Swift code for a protobuf message.
 //
 // For each message this is a struct with its properties and initializers, an enum for each oneof, and an extension with
 // the three functions that WireMessage requires. The generated code calls `field`, `required`, `optional`, `repeated`
@@ -33,6 +33,7 @@ extension Field {
         }
     }
 
+    /// Whether the field uses a wrapper type such as `Revision` instead of a plain integer.
     private var isNamedNumber: Bool { descriptor.swiftType != nil }
 
     /// The name of the function that measures or writes the field.
@@ -46,6 +47,7 @@ extension Field {
         }
     }
 
+    /// The statement that measures or writes the field. `target` is the name of the size or writer variable.
     func statement(_ target: String) -> String {
         let value = presence == .emptyWhenAbsent ? "\(name) ?? \(type)()" : escaped(name)
         return "\(target).\(encodingFunction)(\(number), \(value))"

@@ -16,7 +16,7 @@
 //
 //     1  Descriptor.swift reads protoc's descriptors.
 //     2  Model.swift works out each field's Swift type, and Names.swift its Swift name.
-//     3  MessageText, ViewText, EnumText, SchemaText and EventText write the code, using SourceWriter.swift.
+//     3  MessageCode, ViewCode, EnumCode, SchemaGenerator and EventCode write the code, using SourceWriter.swift.
 //
 // It reports an error for any feature it doesn't support, and for any message, enum, field or enum value that lacks a
 // comment.

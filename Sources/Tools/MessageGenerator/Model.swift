@@ -1,4 +1,4 @@
-// Model.swift: finds everything that the Swift code needs to know about messages, fields and enums.
+// Model.swift: resolves protoc's descriptors into the messages, fields and enums that we generate code for.
 //
 // Because the type of a field may be declared in another file of the module, the model first collects all messages and
 // enums of the module, with their Swift names. Then it finds the Swift type of each field, and decides when the field
@@ -150,6 +150,7 @@ struct Model {
             }
         }
 
+        // Swift names omit the protobuf package, so two types could collide.
         var seen: [String: String] = [:]
         for (fullName, type) in types.sorted(by: { $0.key < $1.key }) {
             if let other = seen.updateValue(fullName, forKey: type.swiftName) {
@@ -214,6 +215,7 @@ struct Model {
 
     // MARK: Fields
 
+    /// Works out a field's Swift name, type and presence, and rejects combinations that we can't generate.
     private func resolve(
         _ field: FieldDescriptor, of message: MessageDescriptor, named fullName: String,
         _ file: FileDescriptor, _ path: Path

@@ -1,4 +1,6 @@
-// SourceWriter.swift: collects lines of Swift code and indents them.
+// SourceWriter.swift: builds a generated Swift file line by line.
+//
+// The writer tracks indentation and wraps doc comments, so the generators only have to supply each line's content.
 //
 // READ NEXT  MessageCode.swift
 

@@ -1,4 +1,4 @@
-// ViewCode.swift: writes the Swift code of a message's view.
+// ViewCode.swift: generates a message's zero-copy view type.
 //
 // A view has the same fields as its message, but does not copy them: bytes and strings are ByteViews, lists are decoded
 // during iteration, and nested messages are views, too. Protobuf/WireView.swift explains views.

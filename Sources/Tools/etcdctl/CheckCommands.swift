@@ -45,6 +45,7 @@ private func flags(_ prefix: String) -> [Flag] {
     ]
 }
 
+/// Returns the workload that --load selects, by its short or long name.
 private func load<Load>(_ loads: [String: Load], _ invocation: Invocation) throws(CommandFailure) -> Load {
     let names = ["small": "s", "medium": "m", "large": "l", "xlarge": "xl"]
     let name = invocation["load"].lowercased()
@@ -54,7 +55,7 @@ private func load<Load>(_ loads: [String: Load], _ invocation: Invocation) throw
     return load
 }
 
-/// Writes with many requests at the same time, and measures how long each takes.
+/// A load generator that sends concurrent puts and records their latencies.
 private final class WriteLoad {
     /// How long to wait before checking whether more writes are due.
     private static let pollNanoseconds: UInt64 = 5_000_000
@@ -66,12 +67,13 @@ private final class WriteLoad {
     private let client: EtcdCaller
     private let prefix: ByteSlice
     private let valueBytes: Int
-    /// The highest number of requests in progress.
+    /// The maximum number of requests in flight.
     private let clients: Int
     private var started = 0
     private var inFlight = 0
     /// The latency of each successful write, in seconds.
     private(set) var latencies: [Double] = []
+    /// How often each error message occurred.
     private(set) var errors: [String: Int] = [:]
 
     init(_ connection: Connection, valueBytes: Int, clients: Int) {
@@ -228,6 +230,7 @@ private func checkMemory(_ invocation: Invocation) throws(CommandFailure) {
     let writes = WriteLoad(connection, valueBytes: 512, clients: clients)
     writes.run(total: count, rate: nil)
 
+    // Format the growth in megabytes with two decimal places.
     let hundredths = Int((try memory(connection) - before) / 1e4)
     let megabytes = "\(hundredths / 100).\(String(String(100 + abs(hundredths % 100)).dropFirst()))"
     try cleanUp(connection) { output in
@@ -238,7 +241,7 @@ private func checkMemory(_ invocation: Invocation) throws(CommandFailure) {
     }
 }
 
-/// The memory of the server's process in bytes, from its metrics.
+/// Reads the server's resident memory, in bytes, from its metrics endpoint.
 private func memory(_ connection: Connection) throws(CommandFailure) -> Double {
     let settings = connection.client.settings
     let tls = try attempt(failingAs: .arguments) { try settings.tlsContext(for: "http/1.1") }

@@ -1,11 +1,10 @@
-// ClusterCommands.swift: the members, and what each of them says about itself.
+// ClusterCommands.swift: the `member` and `endpoint` commands, for cluster membership and each member's status.
 //
 //     member       asks the cluster: all members have the same list
 //     endpoint     asks each endpoint: the replies can differ, for example during an election
 //
-// etcd 3.6 has added columns to `endpoint status` and `endpoint hashkv`, some of them in the middle. They are printed
-// only if all endpoints that reply have that version, so a script that counts columns works until its cluster is
-// upgraded.
+// etcd 3.6 added columns to `endpoint status` and `endpoint hashkv`, some of them in the middle. We only print them if
+// every responding endpoint runs 3.6 or later, so a script that counts columns works until its cluster is upgraded.
 //
 // READ NEXT  MaintenanceCommands.swift
 
@@ -85,7 +84,7 @@ private func member(_ invocation: Invocation) throws(CommandFailure) -> MemberID
     }
 }
 
-/// The server's error would not say which URL is invalid, and why.
+/// Validates peer URLs locally, since the server's error wouldn't say which URL is invalid or why.
 private func check(_ urls: [String]) throws(CommandFailure) {
     guard !urls.isEmpty else { throw CommandFailure("member peer urls not provided", .arguments) }
     do throws(MemberURLError) { _ = try MemberURL.list(urls) } catch { throw CommandFailure(error.description) }
@@ -236,7 +235,7 @@ extension OutputBuffer {
         line()
     }
 
-    /// A table, or the same rows without a frame.
+    /// Writes a table, or comma-separated rows if another format was selected.
     mutating func rows(_ titles: [String], _ rows: [[String]], _ invocation: Invocation) {
         if invocation.format == .table { return table(titles, rows) }
         for row in rows { line(row.joined(separator: ", ")) }
@@ -245,7 +244,7 @@ extension OutputBuffer {
 
 // MARK: - endpoint
 
-/// The reply of one endpoint.
+/// One endpoint's response or error, and its latency.
 struct EndpointReply<Reply> {
     let endpoint: String
     let result: Result<Reply, GRPCStatus>
@@ -256,13 +255,14 @@ extension Connection {
     /// The endpoints that the user has named, or those of all members.
     func endpoints() throws(CommandFailure) -> [String] {
         guard invocation.isOn("cluster") else { return client.settings.endpoints }
-        // The list of one member is enough. It does not need a majority, whose loss these commands help to examine.
+        // Use one member's local list. That works without a quorum, and these commands are used to diagnose quorum
+        // loss.
         return try call(MemberListRequest()) {
             "failed to fetch endpoints from etcd cluster member list: \($0)"
         }.members.flatMap(\.clientURLs)
     }
 
-    /// Sends a request to each endpoint at the same time.
+    /// Sends a request to all the endpoints concurrently, and returns their replies in the same order as `endpoints`.
     func ask<Request: UnaryRequest>(
         _ request: Request, _ endpoints: [String], timeout: UInt64? = nil
     ) throws(CommandFailure) -> [EndpointReply<Request.Response>] {
@@ -290,10 +290,10 @@ extension GRPCStatus {
 }
 
 private func showHealth(_ invocation: Invocation) throws(CommandFailure) {
-    // An endpoint at which the login fails is listed as unhealthy. Without a majority, that happens at all of them.
+    // A failed login marks an endpoint as unhealthy instead of ending the command. Without a quorum, all logins fail.
     let connection = try Connection(invocation, loginFailure: nil)
     let endpoints = try connection.endpoints()
-    // A read needs a majority of the members, so its reply proves that the endpoint can reach one.
+    // A linearizable read needs a quorum, so a response proves that the endpoint can reach one.
     let reads = try connection.ask(RangeRequest(key: "health"), endpoints)
     let problems = reads.map { read in
         guard case .failure(let status) = read.result, !status.isFromHealthyMember else { return "" }
@@ -427,7 +427,7 @@ private func showStatus(_ invocation: Invocation) throws(CommandFailure) {
 }
 
 extension StatusResponse {
-    /// Whether the etcdctl of this member's version prints the lines and columns that 3.6 has introduced.
+    /// Whether this member is recent enough for us to print the lines and columns that etcdctl 3.6 introduced.
     var hasNewOutput: Bool { ClusterVersion(version).map { Release($0).has(.newReplies) } ?? false }
 }
 

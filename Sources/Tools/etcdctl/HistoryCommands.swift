@@ -1,7 +1,7 @@
-// HistoryCommands.swift: what happened to keys, and how to get deleted ones back.
+// HistoryCommands.swift: commands that explore the keys and their history, and restore deleted keys.
 //
-// etcd keeps old versions of all keys until a compaction deletes them. These commands make them useful. The original
-// etcdctl does not have them.
+// etcd keeps every key's old versions until a compaction removes them, so we can show how a key changed or bring it
+// back. These commands are our own additions to etcdctl:
 //
 //     history color                  all versions of a key since the last compaction, with the differences
 //     undelete /config/ --rev=100    restores the keys that existed at revision 100 and do not exist now
@@ -53,7 +53,7 @@ private func history(_ invocation: Invocation) throws(CommandFailure) {
     let key = ShellWords.bytes(try name(invocation, "history command needs a key as its argument"))
     let connection = try Connection(invocation)
     let (compacted, events) = try allEvents(of: key, connection)
-    // The version that existed at the last compaction.
+    // Start with the version that existed at the last compaction, unless the events already include it.
     var first = compacted > .zero ? try connection.call(RangeRequest(key: key, revision: compacted)).kvs.first : nil
     if first?.modRevision == events.first?.kv?.modRevision { first = nil }
     guard first != nil || !events.isEmpty else {
@@ -74,12 +74,12 @@ private func history(_ invocation: Invocation) throws(CommandFailure) {
     }
 }
 
-/// All events since the last compaction, and the revision of this compaction, or zero.
+/// Returns a key's events since the last compaction, and that compaction's revision (zero if there was none).
 ///
-/// A watch from an early revision returns the old events. If the key exists, its latest revision is known, and so is
-/// the last event. If it was deleted, the client asks for progress, and a member replies when it has sent everything.
-/// But before 3.5.8, etcd replies at once, although events may be missing. To be sure, the client watches again, from
-/// the last event that it has received. The next response contains this event and those after it:
+/// A watch from an early revision replays past events, but we have to know when to stop. If the key exists, we stop at
+/// its latest revision. If it was deleted, we request a progress notification, which the member sends once the watch
+/// has caught up. Before 3.5.8, though, etcd sends it immediately. So we watch again from the last event we received,
+/// until nothing new turns up:
 ///
 ///     watch from 1    events 2, 3    progress       Is 3 the last one?
 ///     watch from 3    events 3, 5    progress       No. Is it 5?
@@ -110,8 +110,8 @@ private func allEvents(
     return (compacted, events)
 }
 
-/// The events that a watch returns up to the current version of the key, or up to a reply to a request for progress. If
-/// the history from `start` was deleted, the oldest revision that still exists.
+/// Collects events from `start` until the watch reaches the key's current version or reports that it has caught up. If
+/// `start` has been compacted, it returns the oldest available revision instead.
 private func watch(
     _ key: ByteSlice, from start: Revision, _ current: RangeResponse, _ client: EtcdCaller
 ) throws(CommandFailure) -> (oldest: Revision?, events: [Event]) {
@@ -175,7 +175,7 @@ private func undelete(_ invocation: Invocation) throws(CommandFailure) {
     var count = 0
     for entry in old where !present.contains(entry.key) {
         if !invocation.isOn("dry-run") {
-            // Another client may have created the key meanwhile. It is not overwritten.
+            // Use a transaction, so we don't overwrite a key that another client has created in the meantime.
             let isMissing = Compare(result: .equal, target: .version, key: entry.key, targetUnion: .version(0))
             let put = RequestOp(request: .requestPut(PutRequest(key: entry.key, value: entry.value)))
             guard try connection.call(TxnRequest(compare: [isMissing], success: [put])).succeeded else { continue }

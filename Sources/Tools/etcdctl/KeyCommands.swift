@@ -1,7 +1,7 @@
 // KeyCommands.swift: put, get, del and compaction.
 //
-// The functions that create the requests are separate, because a transaction contains the same commands
-// (TxnCommand.swift).
+// Each command turns its arguments into a request to the KV service and prints the response. For put, get and del,
+// building the request is a separate function, since transactions accept the same commands (TxnCommand.swift).
 //
 // READ NEXT  TxnCommand.swift
 
@@ -43,7 +43,7 @@ let putCommand = Command(
 
 func putRequest(_ invocation: Invocation) throws(CommandFailure) -> PutRequest {
     let usage = "put command needs 1 argument and input from stdin or 2 arguments"
-    // The original ignores further arguments, and so it stores only the first word if the quotes are missing.
+    // Reject extra arguments. The original etcdctl ignores them, and stores only the first word of an unquoted value.
     guard (1...2).contains(invocation.arguments.count) else {
         let advice = "Put quotes around a value that contains spaces: etcdctl put key 'two words'"
         throw CommandFailure(usage, .arguments, hint: invocation.arguments.isEmpty ? nil : advice)
@@ -69,6 +69,7 @@ func putRequest(_ invocation: Invocation) throws(CommandFailure) -> PutRequest {
     return request
 }
 
+/// Parses a hexadecimal lease ID. `problem` starts the error message.
 func lease(_ text: String, _ problem: String) throws(CommandFailure) -> LeaseID {
     do throws(GoNumberError) { return LeaseID(rawValue: try GoValues.number(text, radix: 16)) } catch {
         throw CommandFailure("\(problem) (\(error)), expecting ID in Hex", .arguments)
@@ -121,7 +122,7 @@ let getCommand = Command(
 }
 
 extension Connection {
-    /// Reads a range with KV/RangeStream, and joins its pieces. Only the last one has a header and a count.
+    /// Reads a range with KV/RangeStream, and joins the chunks. Only the last one has a header and a count.
     fileprivate func stream(_ request: RangeRequest) throws(CommandFailure) -> RangeResponse {
         var messages: [ByteSlice] = []
         let status: GRPCStatus = client.wait { done in
@@ -240,7 +241,7 @@ let deleteCommand = Command(
 
 func deleteRequest(_ invocation: Invocation) throws(CommandFailure) -> DeleteRangeRequest {
     let (key, end) = try range(invocation)
-    // A forgotten quote must not delete another key than the one that was meant.
+    // Extra arguments suggest missing quotes, and ignoring them could delete the wrong keys.
     guard invocation.arguments.count <= 2 else {
         throw CommandFailure(
             "del command needs one argument as key and an optional argument as range_end", .arguments)
@@ -267,7 +268,7 @@ let compactionCommand = Command(
     OutputBuffer.write { $0.line("compacted revision \(number)") }
 }
 
-/// For work that takes long with a large database: an hour, unless the user has chosen a limit.
+/// The timeout in nanoseconds for operations that are slow on a large database: --command-timeout, or else an hour.
 func longTimeout(_ invocation: Invocation) -> UInt64 {
     invocation.isGiven("command-timeout") ? invocation.duration("command-timeout") : 3600 * 1_000_000_000
 }

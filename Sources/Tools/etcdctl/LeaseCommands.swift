@@ -1,4 +1,7 @@
-// LeaseCommands.swift: leases, which delete their keys when nothing renews them.
+// LeaseCommands.swift: the `lease` commands, which grant, renew, inspect and revoke leases.
+//
+// A lease has a time to live (TTL). Unless a client renews it in time, it expires and etcd deletes the keys attached to
+// it. The original etcdctl has its own JSON layout for most lease responses, so we write those by hand with `showFlat`.
 //
 // READ NEXT  LockCommands.swift
 
@@ -89,6 +92,7 @@ private func timeToLive(_ invocation: Invocation) throws(CommandFailure) {
         for key in reply.keys { output.field("Key", quoted: key) }
     } simple: { output in
 
+        // The server reports a TTL of -1 for a lease that doesn't exist.
         if reply.ttl == -1, reply.grantedTTL == 0 { return output.line("lease \(id.padded) already expired") }
         output.bytes.append("lease \(id.padded) granted with TTL(\(reply.grantedTTL)s), remaining(\(reply.ttl)s)")
         if hasKeys {
@@ -123,6 +127,7 @@ private func list(_ invocation: Invocation) throws(CommandFailure) {
     }
 }
 
+/// Renews a lease and prints each renewal, until the lease is gone. With --once, it stops after the first renewal.
 private func keepAlive(_ invocation: Invocation) throws(CommandFailure) {
     let id = try leaseArgument(invocation, "lease keep-alive command needs lease ID as argument")
     let client = try Connection(invocation).client

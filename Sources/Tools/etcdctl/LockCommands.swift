@@ -1,6 +1,8 @@
-// LockCommands.swift: locks and leader election for programs.
+// LockCommands.swift: `lock` and `elect`, which give shell scripts distributed locks and leader election.
 //
-// Both wait in a queue of keys (EtcdAPI/LockQueue.swift), until no key is before their own.
+// Both use a queue of keys under a shared prefix (EtcdAPI/LockQueue.swift). Each candidate creates a key, and the one
+// with the oldest key holds the lock or is the leader. Every other candidate watches the key just ahead of its own. The
+// keys are attached to leases, so a candidate that crashes leaves the queue when its lease expires.
 //
 // READ NEXT  ClusterCommands.swift
 
@@ -89,10 +91,11 @@ extension Connection {
     }
 }
 
+/// A contender for a lock or an election, which keeps its lease alive while it waits and while it holds the lock.
 private final class Candidate {
     /// What a candidate may wait for. All events are in one queue, so a signal that arrives early is not missed.
     private enum Event {
-        /// The user or the system wants to end the command.
+        /// The process received SIGINT or SIGTERM.
         case signal
         case leaseLost(GRPCStatus)
         /// The key before this candidate's key was deleted. With an error, the watch of that key has failed.
@@ -134,6 +137,8 @@ private final class Candidate {
         queueKey.joined(joined)
         key = queueKey.key
 
+        // Wait until no key is ahead of ours. A predecessor may leave without ever holding the lock, so check again
+        // after each deletion.
         var revision = joined.header?.revision ?? .zero
         while true {
             let reply = try connection.call(queueKey.previous)
@@ -142,6 +147,7 @@ private final class Candidate {
             try waitForDeletion(of: predecessor.key, after: revision)
         }
 
+        // Make sure our own key still exists, since the lease may have expired while we waited.
         let stored = try connection.call(RangeRequest(key: key))
         try stopIfInterrupted()
         guard !stored.kvs.isEmpty else {
@@ -201,7 +207,7 @@ private final class Candidate {
         while true {
             switch events.next() {
             case .programEnded(let code):
-                // After a loss, the work of the program may have collided with that of the next owner.
+                // If we lost the lock, fail even if the program succeeded: it may have overlapped with the next holder.
                 guard code != 0 || !hasLock else { return }
                 throw CommandFailure(code == 0 ? "" : "exit status \(code)", exitCode: code == 0 ? 1 : code)
             case .leaseLost(let status):

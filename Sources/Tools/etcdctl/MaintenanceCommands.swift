@@ -1,4 +1,7 @@
-// MaintenanceCommands.swift: alarms, defragmentation, moving the leader, and downgrades.
+// MaintenanceCommands.swift: the commands for alarms, defragmentation, leadership transfer and downgrades.
+//
+// Alarms and downgrades apply to the whole cluster, so any member can take the request. The other two have to reach a
+// particular member: `defrag` calls each endpoint in turn, and `move-leader` looks for the leader among the endpoints.
 //
 // READ NEXT  SnapshotSave.swift
 
@@ -72,6 +75,7 @@ func rejectArguments(_ invocation: Invocation, _ problem: String) throws(Command
     if !invocation.arguments.isEmpty { throw CommandFailure(problem, .arguments) }
 }
 
+/// Deactivates every active alarm, and prints the ones it cleared.
 private func disarm(_ invocation: Invocation) throws(CommandFailure) {
     try rejectArguments(invocation, "alarm disarm command accepts no arguments")
     let connection = try Connection(invocation)
@@ -106,6 +110,7 @@ private func defragment(_ invocation: Invocation) throws(CommandFailure) {
     if hasFailed { throw CommandFailure(exitCode: 1) }
 }
 
+/// Finds the endpoint that reports itself as the leader, and asks it to transfer leadership.
 private func moveLeader(_ invocation: Invocation) throws(CommandFailure) {
     guard invocation.arguments.count == 1 else {
         throw CommandFailure("move-leader command needs 1 argument", .arguments)
@@ -128,7 +133,7 @@ private func moveLeader(_ invocation: Invocation) throws(CommandFailure) {
         case .failure(let failure): throw CommandFailure(failure)
         }
     }
-    // An endpoint that has not replied may be the leader.
+    // An endpoint that failed to respond may be the leader, so report its error first.
     if let failure { throw CommandFailure(failure) }
     throw CommandFailure(
         "no leader endpoint given at [\(endpoints.joined(separator: " "))]", .arguments,

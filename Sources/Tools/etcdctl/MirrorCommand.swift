@@ -1,11 +1,11 @@
-// MirrorCommand.swift: copies keys to another cluster, and then every change.
+// MirrorCommand.swift: `make-mirror`, which copies keys to another cluster and then keeps them up to date.
 //
 //     1. read all keys as they are at revision 100        put them into the other cluster
 //     2. watch from revision 101                          apply each revision as one transaction
 //
-// Both steps refer to the same revision, so no change is missed between them. The changes of one revision are applied
-// together, so the other cluster does not contain half of a transaction. Only a revision with more changes than
-// `--max-txn-ops` is split, for example the deletion of many keys.
+// The watch starts right after the revision that was copied, so no change is missed. It applies each revision
+// atomically, so the destination doesn't see half a transaction. The exception is a revision with more changes than
+// `--max-txn-ops`, such as a large range deletion, which has to be split.
 //
 // READ NEXT  CheckCommands.swift
 
@@ -65,7 +65,7 @@ private final class Mirror {
         settings.endpoints = [
             hasScheme || invocation.isOn("dest-insecure-transport") ? endpoint : "https://\(endpoint)"
         ]
-        // These settings belong to the source.
+        // Clear the settings that only apply to the source cluster.
         settings.skipsVerification = false
         settings.serverName = nil
         settings.token = nil
@@ -106,7 +106,7 @@ private final class Mirror {
         source.client.loop.deadlines.arm(reportTimer, after: Self.reportIntervalNanoseconds)
     }
 
-    /// Returns the revision that was copied.
+    /// Copies the existing keys page by page, all at the same revision, and returns that revision.
     private func copyAll() throws(CommandFailure) -> Revision {
         let (start, end) = prefixRange(prefix)
         var request = RangeRequest(key: start, rangeEnd: end, limit: Self.keysPerPage)
@@ -115,11 +115,12 @@ private final class Mirror {
             if request.revision == .zero { request.revision = reply.header?.revision ?? .zero }
             try write(reply.kvs.map { .requestPut(PutRequest(key: destinationKey($0.key), value: $0.value)) })
             guard reply.more, let last = reply.kvs.last else { return request.revision }
-            // The first key after it.
+            // Appending a zero byte gives the smallest key after the last one we read.
             request.key = ByteSlice(last.key.array + [0])
         }
     }
 
+    /// Replays watch events on the destination, grouped by revision.
     private func apply(_ events: [Event]) throws(CommandFailure) {
         var operations: [RequestOp.Request] = []
         var revision = Revision.zero

@@ -1,7 +1,8 @@
-// ReadableValues.swift: values for people, in `get -w yaml` and `history`.
+// ReadableValues.swift: human-readable values and diffs for `get -w yaml` and `history`.
 //
-// Plain `get` prints the bytes of a value, as etcd's does. Those of Kubernetes are mostly protobuf, which a terminal cannot
-// show and may even take for commands. The functions here decode them, and escape what is not text.
+// Plain `get` prints a value's raw bytes, like the original etcdctl. Kubernetes stores most objects as protobuf, which
+// is unreadable in a terminal and may even contain control sequences. The functions here decode those objects, and
+// escape any other binary data.
 //
 // READ NEXT  LeaseCommands.swift
 
@@ -13,8 +14,8 @@ internal import JSON
 internal import Kubernetes
 
 extension OutputBuffer {
-    /// As kubectl does, it prints a `List` for a range, even if that has only one key. The YAML of a value can be
-    /// many times its bytes, so this keeps only one in memory.
+    /// Prints key-value pairs as YAML. Like kubectl, it wraps a range in a `List`, even if there's only one key. YAML
+    /// can be many times larger than the stored value, so the entries are converted and written one at a time.
     static func writeYAML(of entries: [KeyValue], isRange: Bool, hasValues: Bool) {
         if isRange { write { $0.line("apiVersion: v1\nitems:" + (entries.isEmpty ? " []" : "")) } }
         for entry in entries {
@@ -25,6 +26,7 @@ extension OutputBuffer {
     }
 }
 
+/// Builds the document to print for an entry: the decoded Kubernetes object, or else the key and a form of its value.
 private func tree(of entry: KeyValue) -> JSONValue {
     let content: JSONValue.Member
     switch StoredValue(entry.value) {
@@ -34,6 +36,7 @@ private func tree(of entry: KeyValue) -> JSONValue {
             "encrypted",
             .object([.init("provider", .string(value.provider)), .init("keyName", .string(value.keyName))]))
     case .other:
+        // A value with the Kubernetes protobuf prefix is binary, even if it happens to be valid UTF-8.
         let text = entry.value.view.starts(with: "k8s\0") ? nil : entry.value.utf8Text
         if let text {
             content = .init("value", .string(text))
@@ -48,7 +51,8 @@ private func tree(of entry: KeyValue) -> JSONValue {
 /// The most field changes that `history` lists for one revision of a Kubernetes object.
 private let maxListedChanges = 1000
 
-/// What `history` prints after the verb of a revision: the rest of that line, and the lines below it.
+/// Describes how a value changed, or shows all of it if `old` is nil. The result continues the heading line that
+/// `history` prints for the revision.
 func differences(from old: ByteSlice?, to new: ByteSlice) -> String {
     switch StoredValue(new) {
     case .encrypted(let value): return "\n    \(value.summary)\n"
@@ -67,7 +71,7 @@ func differences(from old: ByteSlice?, to new: ByteSlice) -> String {
     }
 }
 
-/// The whole value if it is short or new, otherwise only the lines that were removed and added.
+/// Formats the removed and added lines, or the whole value if it's new or has only one line.
 private func changedLines(from old: ByteSlice?, to new: ByteSlice) -> String {
     func text(_ lines: [ByteSlice], sign: String) -> String {
         lines.reduce(into: "") { $0 += "  \(sign) \($1.printable)\n" }
@@ -78,7 +82,7 @@ private func changedLines(from old: ByteSlice?, to new: ByteSlice) -> String {
     return text(difference.removed, sign: "-") + text(difference.added, sign: "+")
 }
 
-/// A value that is not text is one line.
+/// Splits a value into lines. Binary data counts as a single line.
 private func lines(_ value: ByteSlice) -> [ByteSlice] {
     guard value.utf8Text != nil, value.view.firstIndex(of: 0) == nil else { return [value] }
     var lines = [ByteSlice]()
@@ -90,8 +94,8 @@ private func lines(_ value: ByteSlice) -> [ByteSlice] {
     return lines + [rest]
 }
 
-/// Finding the fewest changes takes time and memory in the square of their number. Beyond about a thousand, all lines
-/// from the first change to the last count as replaced.
+/// A line diff with bounded cost. Finding a minimal diff takes time and memory quadratic in the number of changes, so
+/// beyond about a thousand changes, we report every line from the first change to the last as replaced.
 private struct LineDifference {
     private static let maxChanges = 1000
 
@@ -99,6 +103,7 @@ private struct LineDifference {
     private(set) var added: [ByteSlice]
 
     init(from old: [ByteSlice], to new: [ByteSlice]) {
+        // Trim the common prefix and suffix. What remains is a correct diff, though maybe not a minimal one.
         let start = zip(old, new).prefix { $0 == $1 }.count
         let end = zip(old[start...].reversed(), new[start...].reversed()).prefix { $0 == $1 }.count
         removed = Array(old[start...].dropLast(end))

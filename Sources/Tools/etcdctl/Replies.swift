@@ -1,4 +1,4 @@
-// Replies.swift: prints the replies of the cluster in each output format.
+// Replies.swift: prints the cluster's responses in each output format.
 //
 // The formats json and protobuf work for every message without further code. For simple and fields, each command
 // decides what it prints:
@@ -17,7 +17,7 @@ internal import Kubernetes
 internal import Protobuf
 
 extension Invocation {
-    /// In the format `fields`, the header comes first.
+    /// Prints a response in the selected format. In the `fields` format, the header is printed before the other fields.
     func show<Reply: WireMessage>(
         _ reply: Reply, _ header: ResponseHeader?, fields: (inout OutputBuffer) -> Void = { _ in },
         simple: (inout OutputBuffer) -> Void
@@ -34,8 +34,8 @@ extension Invocation {
         }
     }
 
-    /// For replies about leases, which the original prints in another form: in JSON, the fields of the header are next
-    /// to the others, and protobuf contains only the header.
+    /// Prints a lease response the way the original etcdctl does: JSON has the header fields at the top level, and
+    /// protobuf output contains only the header.
     func showFlat(
         _ header: ResponseHeader?, json fields: (inout JSONWriter) -> Void, fields lines: (inout OutputBuffer) -> Void,
         simple: (inout OutputBuffer) -> Void
@@ -54,10 +54,10 @@ extension Invocation {
     }
 }
 
-/// A message as JSON, as Go's library writes it.
+/// Encodes a message as JSON, the way Go's standard library would.
 func json<Message: WireMessage>(_ message: Message, in package: String = "etcdserverpb") -> ByteSlice {
     var text = ByteBuffer()
-    // A message that was just encoded can be decoded.
+    // Decoding can't fail, since we've just encoded the message ourselves.
     try? GatewayJSON.api.write(message.encoded(), as: "\(package).\(Message.self)", style: .goStructs, into: &text)
     return text.slice()
 }
@@ -73,7 +73,7 @@ extension ResponseHeader {
 }
 
 extension LeaseID {
-    /// Sixteen digits.
+    /// The ID in hexadecimal, zero-padded to 16 digits.
     var padded: String { String(repeating: "0", count: max(0, 16 - description.count)) + description }
 }
 
@@ -86,7 +86,7 @@ extension OutputBuffer {
         field("RaftTerm", header.raftTerm)
     }
 
-    /// The fields of a key. Those of an earlier version of it have the prefix `Prev`.
+    /// Writes a key-value pair's fields. Callers pass the prefix `Prev` for a previous version.
     mutating func fields(of entry: KeyValue, _ prefix: String = "") {
         field(prefix + "Key", quoted: entry.key)
         field(prefix + "CreateRevision", entry.createRevision)
@@ -117,8 +117,8 @@ struct KeyStyle {
         bytes.array.map { "\\x" + hex(UInt32($0), width: 2) }.joined()
     }
 
-    /// A row for each key. Text that would break the lines of the table is written with escapes, and
-    /// an object of Kubernetes as its kind and name.
+    /// Writes a table with one row per key. Unprintable bytes are escaped, and a Kubernetes object is summarized by its
+    /// kind and name.
     func writeTable(_ entries: [KeyValue], hasValues: Bool, to output: inout OutputBuffer) {
         func cell(_ bytes: ByteSlice) -> String { isHex ? hexText(bytes) : bytes.printable }
         func content(_ value: ByteSlice) -> String { (isHex ? nil : StoredValue(value).summary) ?? cell(value) }

@@ -1,4 +1,7 @@
-// RoleCommands.swift: roles, which are sets of permissions for ranges of keys.
+// RoleCommands.swift: the `role` commands, which manage roles and their permissions.
+//
+// A role is a named set of permissions, each granting read or write access to a key range. Users get access by being
+// granted roles (UserCommands.swift). In the API, a range that ends at a single zero byte has no upper bound.
 //
 // This is the last file of the module.
 
@@ -49,7 +52,7 @@ let roleCommands = Command(
             example: "etcdctl role revoke-permission readers /config/ --prefix", run: revoke),
     ])
 
-/// The range of keys from the argument at `index` on. An empty end means a single key.
+/// Parses the key range whose start key is the argument at `index`. An empty end means a single key.
 private func permissionRange(
     _ invocation: Invocation, from index: Int
 ) throws(CommandFailure) -> (key: ByteSlice, end: ByteSlice) {
@@ -95,11 +98,12 @@ private func revoke(_ invocation: Invocation) throws(CommandFailure) {
     }
 }
 
-/// For example `[a, b)`, or `[a, <open ended>` as the original prints it.
+/// Formats a key range as `[a, b)` or `[a, <open ended>`, like the original etcdctl.
 private func interval(_ key: ByteSlice, _ end: ByteSlice) -> String {
     "[\(key.lossyText), " + (end == [0] ? "<open ended>" : "\(end.lossyText))")
 }
 
+/// Fetches and prints a role's permissions. The simple format lists a read-write permission under both headings.
 func showRole(_ role: String, _ connection: Connection) throws(CommandFailure) {
     let reply = try connection.call(AuthRoleGetRequest(role: role))
     connection.invocation.show(reply, reply.header) { output in

@@ -1,9 +1,9 @@
 // SnapshotSave.swift: saves a copy of a member's database.
 //
-// An interrupted backup must not be mistaken for a complete one, so the file is written under another name, and renamed
-// when it is complete and on disk:
+// An interrupted backup must not be mistaken for a complete one, so we download to a temporary file and only rename it
+// once it is complete and durable:
 //
-//     member -- pieces --> saved.db.part -- check size, sync, rename --> saved.db
+//     member -- chunks --> saved.db.part -- check size, fsync, rename --> saved.db
 //
 // READ NEXT  MirrorCommand.swift
 
@@ -33,7 +33,7 @@ private func save(_ invocation: Invocation) throws(CommandFailure) {
     guard invocation.arguments.count == 1 else {
         throw CommandFailure("snapshot save expects one argument", .arguments)
     }
-    // The complete file replaces its target. For root, that would be the device of all programs.
+    // The final rename replaces the target. If root named a device such as /dev/null, that would break it system-wide.
     let target = invocation.arguments[0]
     guard !["/dev", "/dev/fd"].contains(parentPath(of: target)) else {
         throw CommandFailure("\(target) is not a regular file, so a snapshot cannot replace it", .arguments)
@@ -68,6 +68,7 @@ private func save(_ invocation: Invocation) throws(CommandFailure) {
     }
 }
 
+/// Streams a snapshot from a member into a file.
 private final class Download {
     /// Every database page size is a multiple of this many bytes.
     private static let pageAlignment = 512

@@ -1,4 +1,4 @@
-// TxnCommand.swift: several writes and reads at once, if the keys are as expected.
+// TxnCommand.swift: `txn`, which reads an atomic if-then-else transaction from standard input and runs it.
 //
 // The command reads three lists, each ended by an empty line: comparisons, the commands to execute if all of them are
 // true, and the commands to execute otherwise:
@@ -86,7 +86,7 @@ private func writeFields(of part: ResponseOp, to output: inout OutputBuffer) {
     }
 }
 
-/// Reads a line such as `put color blue --lease=7`.
+/// Parses a line such as `put color blue --lease=7`.
 private func operation(_ line: String, _ invocation: Invocation) throws(CommandFailure) -> RequestOp {
     guard let words = ShellWords.split(line) else {
         throw CommandFailure("invalid txn request: \(line) (a quote is not closed)", .input)
@@ -131,7 +131,7 @@ private struct ComparisonParts {
     }
 }
 
-/// Reads a line such as `version("color") > "3"`.
+/// Parses a line such as `version("color") > "3"`.
 private func comparison(_ line: String) throws(CommandFailure) -> Compare {
     let parts = ComparisonParts(line)
     guard parts.isComplete else {

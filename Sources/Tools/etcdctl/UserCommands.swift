@@ -1,4 +1,7 @@
-// UserCommands.swift: authentication, users and their passwords.
+// UserCommands.swift: the `auth` and `user` commands, which turn authentication on and off and manage users.
+//
+// A user logs in with a password or a client certificate, and gets permissions through roles. Most of these commands
+// make a single call to etcd's Auth service, so they're implemented directly in the command table.
 //
 // READ NEXT  RoleCommands.swift
 
@@ -96,6 +99,7 @@ let userCommands = [
 private let interactive = Flag(
     "interactive", .boolean, initial: "true", "ask for the password twice; otherwise read it from standard input")
 
+/// Returns the command's only argument, or fails with `usage` if there isn't exactly one.
 func name(_ invocation: Invocation, _ usage: String) throws(CommandFailure) -> String {
     guard invocation.arguments.count == 1 else { throw CommandFailure(usage, .arguments) }
     return invocation.arguments[0]
@@ -108,14 +112,14 @@ private func userAndRole(_ invocation: Invocation, _ usage: String) throws(Comma
     return (invocation.arguments[0], invocation.arguments[1])
 }
 
-/// Authentication needs a user root with a role of the same name. The role is created if it is missing.
+/// Enables authentication. The root user must have the root role, so we create and grant that role if necessary.
 private func enable(_ invocation: Invocation) throws(CommandFailure) {
     try rejectArguments(invocation, "auth enable command does not accept any arguments")
     let connection = try Connection(invocation)
     let request = AuthEnableRequest()
     do throws(GRPCStatus) { try connection.client.call(request) } catch {
         guard error.apiError == .rootRoleNotGranted else { throw CommandFailure(error) }
-        // This fails if the role already exists. Then the user root only has to receive it.
+        // Ignore a failure here: if the role already exists, we only need to grant it.
         _ = try? connection.call(AuthRoleAddRequest(name: "root"))
         try connection.call(AuthUserGrantRoleRequest(user: "root", role: "root"))
         try connection.call(request)
@@ -142,6 +146,7 @@ private func addUser(_ invocation: Invocation) throws(CommandFailure) {
     invocation.show(reply, reply.header) { $0.line("User \(request.name) created") }
 }
 
+/// Prompts for a password twice, or reads one line from standard input with --interactive=false.
 private func newPassword(of name: String, _ invocation: Invocation) throws(CommandFailure) -> String {
     let isInteractive = invocation.isOn("interactive")
     let password = isInteractive ? try StandardInput.password("Password of \(name): ") : StandardInput.line()

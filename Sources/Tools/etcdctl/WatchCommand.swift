@@ -1,11 +1,11 @@
-// WatchCommand.swift: prints every change of a key as it happens, and runs a program for it.
+// WatchCommand.swift: `watch`, which prints changes to keys as they happen and can run a program for each one.
 //
 //     etcdctl watch color                                     one key
 //     etcdctl watch /services/ --prefix -- make reload        runs the program after each event
 //     etcdctl watch -i                                        reads commands: watch color, progress
 //
-// Everything that arrives is put into an `Inbox` and handled one after another. A slow program delays the next
-// events, but none is lost.
+// Watch responses and keyboard input go into one queue, an `Inbox`, and are handled in order. A slow program delays
+// later events, but none are lost.
 //
 // READ NEXT  HistoryCommands.swift
 
@@ -89,7 +89,7 @@ private final class WatchSession {
         inbox = Inbox(of: connection.client)
     }
 
-    /// Without a range, reads commands from standard input.
+    /// Handles events until the command fails. If `range` is nil, it reads watch commands from standard input.
     func run(_ range: WatchedRange?) throws(CommandFailure) {
         if let range { start(range) } else { readInput() }
         var lines = InputLines()
@@ -143,6 +143,7 @@ private final class WatchSession {
 
     // MARK: Output
 
+    /// Reports why a watch ended. `last` is the server's final response, if it sent one.
     private func report(_ status: GRPCStatus, _ last: WatchResponse?) {
         let isFromMember = last != nil
         StandardStream.error.write("watch was canceled (\(isFromMember ? status.message : status.description))\n")
@@ -152,6 +153,7 @@ private final class WatchSession {
         }
     }
 
+    /// Prints a response, then runs `program` (if not empty) once per event. A nonzero exit status ends the command.
     private func handle(_ response: WatchResponse, _ program: [String]) throws(CommandFailure) {
         if response.created { return }
         if response.events.isEmpty {

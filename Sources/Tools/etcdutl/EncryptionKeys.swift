@@ -1,4 +1,7 @@
-// EncryptionKeys.swift: the keys in the API server's `EncryptionConfiguration`, and decrypting a value with them.
+// EncryptionKeys.swift: decrypts Kubernetes objects that were encrypted at rest.
+//
+// The Kubernetes API server can encrypt objects before storing them in etcd. Each value's prefix names a provider and a
+// key, which we look up in the API server's `EncryptionConfiguration` file:
 //
 //     resources:
 //     - resources: [secrets]
@@ -7,8 +10,8 @@
 //           keys:                                       k8s:enc:aescbc:v1:key1:
 //           - {name: key1, secret: BASE64}              needs this key
 //
-// Different resources can have different keys with one name, so each key with the right provider and name is tried.
-// With aesgcm, the API server also authenticates the key in etcd, so a value that was copied to another one is invalid.
+// Different resources can use the same name for different keys, so we try every key whose provider and name match. With
+// aesgcm, the etcd key is authenticated too, so a value that was copied to another etcd key won't decrypt.
 //
 // READ NEXT  OnlineCommands.swift
 

@@ -1,10 +1,11 @@
-// ObjectCommand.swift: `snapshot object`, which gets one object of Kubernetes back from a snapshot.
+// ObjectCommand.swift: `snapshot object`, which extracts one Kubernetes object from a snapshot.
 //
 // Restoring a snapshot takes the whole cluster back in time. If only one Secret was deleted, this is enough:
 //
 //     etcdutl snapshot object backup.db /registry/secrets/default/db | kubectl apply -f -
 //
-//     the last value of the key  -->  decrypted, if necessary  -->  decoded  -->  without what the cluster has added
+// The command finds the key's last value, decrypts it if necessary and decodes it. It then strips the fields that the
+// cluster added, so the YAML can be applied again.
 //
 // READ NEXT  EncryptionKeys.swift
 
@@ -53,6 +54,7 @@ extension Command {
         OutputBuffer.write { $0.bytes.append(manifest.yaml) }
     }
 
+    /// Decodes a stored value. If it's encrypted, `configuration` must be the path of the file with the keys.
     private static func object(in value: ByteSlice, of key: ByteSlice, configuration: String) throws(CommandFailure)
         -> KubernetesObject
     {

@@ -1,11 +1,12 @@
-// OnlineCommands.swift: commands that guides show with `etcdutl`, although they need running servers.
+// OnlineCommands.swift: the etcdutl commands that need a running cluster.
 //
 //     etcdutl check --endpoints=U              checks the health of each of these servers
-//     etcdutl defrag --endpoints=U             makes their databases as small as their content
+//     etcdutl defrag --endpoints=U             reclaims the free space in their databases
 //     etcdutl compact --endpoints=U 1000       deletes the history before revision 1000
 //
-// The original etcdutl does not have these commands. They use the same flags and variables as etcdctl. (Its own command
-// `check v2store` reads files.)
+// The original etcdutl only works on files, but some guides show these commands anyway, so we support them. They take
+// the same connection flags and environment variables as etcdctl. The `check v2store` subcommand does come from the
+// original, and works offline.
 //
 // This is the last file of the program.
 
@@ -61,7 +62,7 @@ enum OnlineCommands {
         } catch {
             switch error.message {
             case APIError.compacted.text:
-                // The history is the same on all members, so one call is enough. But some guides repeat it for each.
+                // Compaction is cluster-wide, but some guides repeat it for each member, so this isn't an error.
                 StandardStream.error.write("The history before revision \(number) was already compacted.\n")
             case APIError.futureRevision.text:
                 let newest = try? client.call(RangeRequest(key: "health")).header?.revision
