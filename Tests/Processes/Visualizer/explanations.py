@@ -10,8 +10,9 @@ HEALTHY, UNKNOWN = "The cluster is healthy", "Cannot tell"
 
 #: Advice that can lose data or the quorum.
 RISKY = re.compile(
-    r"member remove \S*|member add \S+ --peer|(--name \S+ )?--force-new-cluster|\bdel --|\bdel /|\brm -|snapshot restore"
-    r"|\bcompact [0-9A-Z]+|Stop \S+, move|directory aside|empty directory|restore no snapshot|[Rr]eplace the member"
+    r"member remove \S*|member add \S+ --peer|(--name \S+ )?--force-new-cluster|\bdel --|\bdel /|\brm -"
+    r"|snapshot restore|\bcompact [0-9A-Z]+"
+    r"|Stop \S+, move|directory aside|empty directory|restore no snapshot|[Rr]eplace the member"
 )
 
 

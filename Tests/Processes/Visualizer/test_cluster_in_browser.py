@@ -651,8 +651,10 @@ def test_a_timer_of_the_ring_runs_out_when_that_of_the_member_does(browser):
     actions = [[4000, "kill leader"], [7000, "start"], [8000, "isolate leader"]]
     for style in ("etcd", "paper"):
         wanted = json.dumps({"setup": {"members": 5, "seed": 3, "style": style}, "actions": actions})
-        errors = browser.evaluate(f"""site.player.simulator.animation({wanted}, 0, 12000).then((animation) => animation.chapter.tables.timers
-            .filter((timer) => animation.runsOut(timer)).map((timer) => 100 * timer.ticks - animation.timeOf(timer.until) + animation.timeOf(timer.from)))""")
+        errors = browser.evaluate(f"""site.player.simulator.animation({wanted}, 0, 12000)
+            .then((animation) => animation.chapter.tables.timers
+            .filter((timer) => animation.runsOut(timer))
+            .map((timer) => 100 * timer.ticks - animation.timeOf(timer.until) + animation.timeOf(timer.from)))""")
         assert len(errors) >= 3 and all(0 <= error <= 100 for error in errors), (
             f"{style}: the timers are wrong by {errors} ms"
         )
@@ -670,7 +672,8 @@ def test_neither_memory_nor_animation_grows_while_a_member_campaigns_forever(bro
     # An hour of watching is 800 simulated seconds at the normal speed, and 4,000 at the highest.
     early, late = (
         browser.evaluate(f"""site.player.simulator.animation({wanted}, {time}).then((animation) =>
-        [site.player.simulator.bytes, animation.chapter.steps.length, animation.scene({time}).members.map(({{ keys }}) => keys.length)])""")
+        [site.player.simulator.bytes, animation.chapter.steps.length,
+         animation.scene({time}).members.map(({{ keys }}) => keys.length)])""")
         for time in (40_000, 4_000_000 if JUDGES_TIMES else 160_000)
     )
     assert late[0] <= early[0] + (1 << 20) and late[1] < 1.2 * early[1] and late[2] == [4, 4, 4], (
@@ -680,15 +683,19 @@ def test_neither_memory_nor_animation_grows_while_a_member_campaigns_forever(bro
 
 #: The parts of the page that leave the window, or cover each other.
 COLLISIONS = """(() => {
-  const selector = ".body, .cell rect, .status, .data, .client, .asked, .result, #terminal, #caption, #told, .transport";
+  const selector =
+      ".body, .cell rect, .status, .data, .client, .asked, .result, #terminal, #caption, #told, .transport";
   const parts = [...document.querySelectorAll(selector)]
     .map((node) => [node.getAttribute("class") ?? (node.id || "box"), node.getBoundingClientRect()])
     .filter(([, box]) => box.width > 0 && box.height > 0);
   const overlap = (one, other) => Math.min(
-    Math.min(one.right, other.right) - Math.max(one.left, other.left), Math.min(one.bottom, other.bottom) - Math.max(one.top, other.top));
+    Math.min(one.right, other.right) - Math.max(one.left, other.left),
+    Math.min(one.bottom, other.bottom) - Math.max(one.top, other.top));
   return parts.flatMap(([name, box], number) => [
-    ...(box.left < 0 || box.top < 0 || box.right > innerWidth || box.bottom > innerHeight ? [`${name} leaves the window`] : []),
-    ...parts.slice(number + 1).filter(([, other]) => overlap(box, other) > 4).map(([other]) => `${name} covers ${other}`)]);
+    ...(box.left < 0 || box.top < 0 || box.right > innerWidth || box.bottom > innerHeight
+        ? [`${name} leaves the window`] : []),
+    ...parts.slice(number + 1).filter(([, other]) => overlap(box, other) > 4)
+        .map(([other]) => `${name} covers ${other}`)]);
 })()"""
 
 
@@ -743,7 +750,8 @@ def test_text_has_contrast_and_terms_differ_for_colour_blind_readers(browser):
     for theme in ("light", "dark"):
         browser.visit(f"stories&theme={theme}")
         ground, cable, *inks = (
-            browser.evaluate("""["ground", "cable", "ink", "soft", "harm", "hue0", "hue1", "hue2", "hue3"].map((name) => {
+            browser.evaluate("""["ground", "cable", "ink", "soft", "harm", "hue0", "hue1", "hue2", "hue3"]
+                .map((name) => {
             document.body.style.color = `var(--${name})`;
             return getComputedStyle(document.body).color; })""")
         )
@@ -763,12 +771,15 @@ def test_text_has_contrast_and_terms_differ_for_colour_blind_readers(browser):
 #: Plays all stories in a browser that no test controls, and posts what has happened.
 READER = """<script type="module">
 const { dataset } = document.body;
-const until = async (isTrue) => { while (!isTrue() && dataset.state !== "failed") await new Promise((done) => setTimeout(done, 10)); };
+const until = async (isTrue) => {
+  while (!isTrue() && dataset.state !== "failed") await new Promise((done) => setTimeout(done, 10));
+};
 addEventListener("error", ({ message }) => fetch("/", { method: "POST", body: message }));
 let count = 0;
 for (const { name, steps } of site.stories) {
   for (let step = 1; step <= steps.length; step++, count++) {
-    await until(() => dataset.story === name && dataset.step === `${step}` && dataset.state === "ready" && document.querySelector(".member"));
+    await until(() => dataset.story === name && dataset.step === `${step}` && dataset.state === "ready"
+        && document.querySelector(".member"));
     document.getElementById("next").click();
     if (site.storyPlayer.isAsking) document.getElementById("next").click();
   }

@@ -155,7 +155,8 @@ def generated(found):
     belief, truth = re.findall(r"(?m)^The (?:client believed|truth): .*", story(rule))
     return (
         f"{found[1]}**{rules()[rule]}**\n\n![{belief} {truth}](../../Visualizer/Pictures/Disasters/{rule}.svg)\n\n"
-        f'```sh\nvisualizer demo --without-rule {rule} --format html -o replay.html \\\n  --steps "$TUTORIALS/{steps}"\n```\n{found[4]}'
+        f"```sh\nvisualizer demo --without-rule {rule} --format html -o replay.html \\\n"
+        f'  --steps "$TUTORIALS/{steps}"\n```\n{found[4]}'
     )
 
 

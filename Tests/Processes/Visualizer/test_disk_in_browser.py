@@ -42,9 +42,12 @@ def shown(browser, actions, rest=700, members=1):
         "setup": {"members": members, "seed": 1, "style": "paper"},
         "actions": [[0, "timeout n1"], [600, "disk n1"], *actions],
     }
-    return browser.evaluate(f"""site.player.simulator.animation({json.dumps(run)}, {actions[-1][0]}, {rest}).then((animation) => ({{
-        ...animation.scene(animation.end).disk, index: [...animation.scene(animation.end).disk.index], times: animation.sandbox.frames.map(({{ time }}) => time),
-        outputs: Object.fromEntries(animation.sandbox.lines.map(({{ text, outputs }}) => [text, outputs.at(-1)?.text ?? null])) }}))""")
+    return browser.evaluate(f"""site.player.simulator.animation({json.dumps(run)}, {actions[-1][0]}, {rest})
+        .then((animation) => ({{
+        ...animation.scene(animation.end).disk, index: [...animation.scene(animation.end).disk.index],
+        times: animation.sandbox.frames.map(({{ time }}) => time),
+        outputs: Object.fromEntries(
+            animation.sandbox.lines.map(({{ text, outputs }}) => [text, outputs.at(-1)?.text ?? null])) }}))""")
 
 
 def directory_of(disk):

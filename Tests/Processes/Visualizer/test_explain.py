@@ -54,7 +54,8 @@ a17 cp-2 ran out of memory ... /registry/events/ ... elected cp-3
 a18 compacted but not defragmented
 a19 transaction with many sorted reads blocked node-c ... /jobs/history/
 a20 creates leases and never revokes them ... 12000
-a21 has lost quorum, and m2 has the newest data ... revision 276 ... revision 131 ... backup ... --name m2 --force-new-cluster
+a21 has lost quorum, and m2 has the newest data ... revision 276 ... revision 131 ... backup \
+... --name m2 --force-new-cluster
 a22 range reads of /registry/events/ slowed down etcd-1
 a23 disk on etcd-0 is slow ... elected etcd-2
 a24 defragmentation blocked etcd-0
@@ -99,10 +100,11 @@ GUILTY = {
     for words in map(
         str.split,
         """
-a01 node-4, a02 master-1, a03 etcd-2, a04 etcd3, a06 node2, a07 infra1 infra2 infra3, a08 infra0, a09 infra3, a10 queue, a12 node-3,
-a13 node2, a15 etcd3, a17 cp-2, a19 node-c, a21 m3 m4 m5, a22 etcd-1, a23 etcd-0, a24 etcd-0, a25 cp-1, a27 node-c, a28 blue, a29 m2,
-a30 s2, a31 infra2, a32 infra1, a34 etcd-1 etcd-2, a36 etcd-0, a37 infra3, a38 infra3, a39 m0 m1 m2, a41 etcd-0, a42 etcd03,
-a44 infra1, a45 etcd-2, a46 etcd-2, h01 m2""".split(","),
+a01 node-4, a02 master-1, a03 etcd-2, a04 etcd3, a06 node2, a07 infra1 infra2 infra3, a08 infra0,
+a09 infra3, a10 queue, a12 node-3, a13 node2, a15 etcd3, a17 cp-2, a19 node-c, a21 m3 m4 m5, a22 etcd-1,
+a23 etcd-0, a24 etcd-0, a25 cp-1, a27 node-c, a28 blue, a29 m2, a30 s2, a31 infra2, a32 infra1,
+a34 etcd-1 etcd-2, a36 etcd-0, a37 infra3, a38 infra3, a39 m0 m1 m2, a41 etcd-0, a42 etcd03, a44 infra1,
+a45 etcd-2, a46 etcd-2, h01 m2""".split(","),
     )
 }
 
@@ -134,7 +136,8 @@ HARMLESS = {
 }
 
 FOREIGN = [
-    '{"level":"fatal","ts":"2026-12-21T08:00:00Z","caller":"shop/main.go:9","msg":"no cart","error":"no space left on device"}',
+    '{"level":"fatal","ts":"2026-12-21T08:00:00Z","caller":"shop/main.go:9","msg":"no cart",'
+    '"error":"no space left on device"}',
     "Dec 21 08:00:00 web nginx[7]: accept4() failed (24: too many open files)",
     "Dec 21 08:00:00 web shop[8]: panic: crc mismatch",
     "E1221 08:00:00.000000 1 server.go:9] x509: certificate has expired or is not yet valid",

@@ -15,30 +15,39 @@ from harness.ui.visualizer import visualizer
 #: Lines as they are pasted, and the first line of their explanation.
 PASTES = [
     line.split(" => ")
-    for line in r"""
+    for line in """
 etcdserver: the member has been permanently removed from the cluster => was removed from the cluster
-{"level":"warn","ts":"2026-01-05T10:00:00.000Z","caller":"wal/wal.go:805","msg":"slow fdatasync","took":"7.5s","expected-duration":"1s"} => disk on this member is slow
+{"level":"warn","ts":"2026-01-05T10:00:00.000Z","caller":"wal/wal.go:805","msg":"slow fdatasync",\
+"took":"7.5s","expected-duration":"1s"} => disk on this member is slow
 Jan  5 10:00:00 db1 etcd: sync duration of 7.5s, expected less than 1s => disk on db1 is slow
 Error from server: rpc error: code = DataLoss desc = etcdserver: corrupt cluster => different data
-E0105 10:00:00.000000 1 status.go:71] apiserver received an error: etcdserver: mvcc: database space exceeded => Space exceeded
-Jan 05 10:00:00 n1 k3s[9]: time="2026-01-05T10:00:00Z" level=fatal msg="etcd cluster join failed: duplicate node name found" => already in the cluster
-2026-01-05 10:00:00.000000 C | etcdmain: open /data/member/snap/db: permission denied => does not have permission to access one of its files
+E0105 10:00:00.000000 1 status.go:71] apiserver received an error: etcdserver: mvcc: database space exceeded \
+=> Space exceeded
+Jan 05 10:00:00 n1 k3s[9]: time="2026-01-05T10:00:00Z" level=fatal msg="etcd cluster join failed: \
+duplicate node name found" => already in the cluster
+2026-01-05 10:00:00.000000 C | etcdmain: open /data/member/snap/db: permission denied \
+=> does not have permission to access one of its files
 2026-01-05 10:00:00.000000 C | etcdmain: listen tcp 127.0.0.1:2380: bind: address already in use => port 2380 is in use
-2026-01-05 10:00:00.000000 C | pkg/flags: conflicting environment variable "ETCDCTL_CERT" is shadowed => as a flag and as an environment variable
+2026-01-05 10:00:00.000000 C | pkg/flags: conflicting environment variable "ETCDCTL_CERT" is shadowed \
+=> as a flag and as an environment variable
 Error: unknown flag: --endpoint => flag or command is not recognized
 Failed to get the status of endpoint a:2379 (etcdserver: permission denied) => user does not have permission
 panic: invalid page allocation: 1 => A member's database is corrupt
 panic: freepages: failed to get all reachable pages (page 7: multiple references) => A member's database is corrupt
-2026-01-05 10:00:00.000000 E | rafthttp: request cluster ID mismatch (got 1111 want 2222) => belong to different clusters
-transport: authentication handshake failed: tls: first record does not look like a TLS handshake => is using TLS on a plain HTTP port
+2026-01-05 10:00:00.000000 E | rafthttp: request cluster ID mismatch (got 1111 want 2222) \
+=> belong to different clusters
+transport: authentication handshake failed: tls: first record does not look like a TLS handshake \
+=> is using TLS on a plain HTTP port
 http: TLS handshake error: tls: first record does not look like a TLS handshake => is sending plain HTTP
-2026-01-05 10:00:00.000000 I | etcdmain: rejected connection from "10.1.1.1:5" (tls: "10.1.1.1" does not match any of DNSNames ["a"]) => for a different name
-rpc error: code = ResourceExhausted desc = grpc: trying to send message larger than max (3000000000 vs. 2147483647) => request or response is too large
+2026-01-05 10:00:00.000000 I | etcdmain: rejected connection from "10.1.1.1:5" (tls: "10.1.1.1" \
+does not match any of DNSNames ["a"]) => for a different name
+rpc error: code = ResourceExhausted desc = grpc: trying to send message larger than max (3000000000 vs. 2147483647) \
+=> request or response is too large
 Error: context deadline exceeded => Cannot tell. The client timed out
 2026-01-05 10:00:00.000000 W | auth: simple token is not cryptographically signed => Cannot tell ... Harmless
 2026-01-05 10:00:00.000000 C | etcdmain: the moon is in the wrong phase => Cannot tell ... NOT EXPLAINED ... the moon
 """.strip().splitlines()
-]  # noqa: E501
+]
 
 
 def test_one_line_is_enough_and_never_a_reason_for_a_risky_step():
@@ -149,7 +158,8 @@ def test_a_phrase_is_certain_or_harmless_only_in_a_whole_message_of_etcd():
                 "Another process",
             ),
             (
-                'Mar 05 10:00:00 host1 prometheus[33]: level=error msg="opening storage failed" err="wal: crc mismatch"',
+                'Mar 05 10:00:00 host1 prometheus[33]: level=error msg="opening storage failed" '
+                'err="wal: crc mismatch"',
                 UNKNOWN,
             ),
             ("Error starting userland proxy: listen tcp 0.0.0.0:80: bind: address already in use", UNKNOWN),

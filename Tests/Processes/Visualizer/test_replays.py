@@ -192,7 +192,8 @@ def test_zooming_scales_both_kinds_of_axis(browser):
     def distance():
         # The vote request arrives 3 ms after the pre-vote.
         return browser.evaluate("""(() => {
-            const y = (words) => [...document.querySelectorAll(".words")].find((text) => text.textContent.includes(words)).getAttribute("y");
+            const y = (words) => [...document.querySelectorAll(".words")]
+                .find((text) => text.textContent.includes(words)).getAttribute("y");
             return Math.round(y("n3 -> n2  Vote") - y("n2 -> n3  pre-vote granted"));
         })()""")
 

@@ -95,7 +95,10 @@ def test_a_long_replay_of_five_members_continues_in_its_second_chapter(browser):
     assert not JUDGES_TIMES or opening < 3000 and slowest < 100, (
         f"it opens in {opening} ms, a moment takes {slowest} ms"
     )
-    state = "[...document.querySelectorAll('.head .role, .logs .commit')].map((node) => node.className.baseVal ?? Number(node.textContent) > 0)"
+    state = (
+        "[...document.querySelectorAll('.head .role, .logs .commit')]"
+        ".map((node) => node.className.baseVal ?? Number(node.textContent) > 0)"
+    )
     browser.evaluate("viewer.change({ isTrueTime: false }), viewer.go(99999)")
     before = browser.evaluate(state), browser.count(".keys .key")
     browser.press("ArrowRight", shift=True)

@@ -184,7 +184,10 @@ def test_a_lease_outlives_its_ttl_because_a_new_leader_restarts_it(prompt):
     time.sleep(2)
     prompt.until("kill leader", "was killed")
     time.sleep(8)
-    pattern = rf"lease …{lease[-4:]} expired after ([\d.]+) s \(TTL 8 s, restarted by the new leader at [\d.]+ s\), deleting session"
+    pattern = (
+        rf"lease …{lease[-4:]} expired after ([\d.]+) s "
+        r"\(TTL 8 s, restarted by the new leader at [\d.]+ s\), deleting session"
+    )
     assert float(re.match(pattern, row_of(prompt, pattern).note)[1]) >= 10
     assert "TTL restarted" in printed("timeline", "--from", prompt.directory, "--format", "svg")
 

@@ -46,7 +46,8 @@ def test_clicking_the_strip_moves_through_a_replay(browser):
         assert browser.role("n1") == role
 
     # Anywhere else, a click goes to the moment under the pointer: here, the middle of n3's term as leader.
-    point = browser.evaluate("""{ const { x, y, width } = [...document.querySelectorAll(".strip-role.as-leader")].at(-1).getBoundingClientRect();
+    point = browser.evaluate("""{ const { x, y, width } =
+        [...document.querySelectorAll(".strip-role.as-leader")].at(-1).getBoundingClientRect();
         ({ x: x + width / 2, y }) }""")
     for kind in ("mousePressed", "mouseReleased"):
         browser.call("Input.dispatchMouseEvent", type=kind, button="left", clickCount=1, **point)

@@ -121,7 +121,8 @@ def test_a_write_that_reaches_no_leader_or_no_member_is_still_the_subject():
         expect(
             prompt,
             "write",
-            f"`put color green` returned an error. No member recorded its arrival. .* only {follower}. {follower} was down",
+            "`put color green` returned an error. No member recorded its arrival. "
+            f".* only {follower}. {follower} was down",
         )
 
 

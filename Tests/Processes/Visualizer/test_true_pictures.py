@@ -279,7 +279,10 @@ CAPTIONS = [
     ("hang", r"(n\d): disk hangs"),
 ]
 #: Who led which term. In a ladder's heading, the term is on the next line, in the same column.
-LEADER = r"(n\d) (?:was leader in|won|won the election for|added entr[\w ]+ as leader of|appended it to its log at index \d+, in) term (\d+)"
+LEADER = (
+    r"(n\d) (?:was leader in|won|won the election for|added entr[\w ]+ as leader of"
+    r"|appended it to its log at index \d+, in) term (\d+)"
+)
 HEADING = r"(?m)^(.*)(n\d): LEADER.*\n(.*)"
 VICTORY = rf"(n\d) won term (\d+) with (\d) of \d votes \(({NAMES})\)"
 TALLY = r"Votes for (n\d) in term (\d+): ([^:]*)"

@@ -21,16 +21,19 @@ EFFECT = r"committed anyway at \S+ s|never committed|no commit on record|stale, 
 FAILURE = r"failed.*?|client gave up|no reply before the member went down"
 COMMAND = r"(?P<command>(?:put|get|del|txn|lease grant|lease revoke)\b[^:]*?)(?: via n\d)?"
 NOTES = {
-    "fault": r"(?P<member>\S+?)(?: |'s )(?P<verb>crashes|stopped|restarts|paused|resumes|disk (?:slows|hangs|recovers))(?: by \d+ ms)?",
+    "fault": r"(?P<member>\S+?)(?: |'s )"
+    r"(?P<verb>crashes|stopped|restarts|paused|resumes|disk (?:slows|hangs|recovers))(?: by \d+ ms)?",
     "network": r"network heals|((n\d(, | and )?)+ isolated|partition [n\d |]+|links? [-n\d, ]+ cut|, )+",
     "restored": r"links? [-n\d, ]+ restored",
     # A busy machine causes these at any time. test_real_faults.py checks them.
-    "symptom": r"\S+( stalls| runs again| waits for its disk|'s fsync completes| stops applying entries| applies entries again"
+    "symptom": r"\S+( stalls| runs again| waits for its disk|'s fsync completes"
+    r"| stops applying entries| applies entries again"
     r"| goes silent| gets no replies| is back in contact)",
     "leader": r"(?P<member>\S+) (?:wins|leads) term (?P<term>\d+)",
     "reply": rf"{COMMAND}: (?P<result>.+?)(?: after [\d.]+ m?s)?(?:; (?P<effect>{EFFECT}))?",
     "arrival": COMMAND,
-    "member": r"\S+ (steps down|campaigns|starts|(fails to hand|hands) over to .+|added|added as a learner|promoted to voter"
+    "member": r"\S+ (steps down|campaigns|starts|(fails to hand|hands) over to .+"
+    r"|added|added as a learner|promoted to voter"
     r"|discards uncommitted entries|can reach a leader again|is (no longer )?delayed by .+)",
     "gap": r"\S+'s state is (unknown from here|known again)",
     "data": r"(load:|load up to here:|watch|lease …\w+|client …\w+) .+",

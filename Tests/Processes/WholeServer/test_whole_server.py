@@ -103,7 +103,8 @@ def test_the_seeds_reach_each_point_of_etcds_list(search):
     points = set(re.findall(r"(?m)^\| `([A-Z]\w+)` \|", Path(CHECKOUT, "Tests/robustness.md").read_text()))
     # etcd's failpoints have CamelCase names, unlike the faults that only our simulator has.
     source = "".join(
-        (Path(__file__).parent / "whole-server" / name).read_text() for name in ("Failpoints.swift", "InjectedFaults.swift")
+        (Path(__file__).parent / "whole-server" / name).read_text()
+        for name in ("Failpoints.swift", "InjectedFaults.swift")
     )
     assert points and points == set(re.findall(r'\(\s*"([A-Z][a-z]+[A-Z]\w+)",', source))
     minimum = COUNT // 10 if COUNT >= 10_000 else int(COUNT >= 100)
