@@ -1,4 +1,4 @@
-"""explanations.py: runs `visualizer explain`, and judges its cause and its advice."""
+"""explanations.py: runs `visualizer explain`, and checks its diagnosis and its advice."""
 
 import os
 import re
@@ -17,7 +17,7 @@ RISKY = re.compile(
 
 
 def explain(*words, paste="", variables=None):
-    """The explanation. Its exit code must be that of its outcome."""
+    """Returns the explanation, after checking that the exit code matches its outcome."""
     done = subprocess.run(
         [VISUALIZER, "explain", *words],
         input=paste.encode("utf-8", "surrogateescape"),
@@ -39,7 +39,10 @@ def explain(*words, paste="", variables=None):
 
 
 def harm(text, harmless=(), innocent=()):
-    """What is wrong with this explanation: risky advice that is not `harmless` or has no backup, and certainty about the innocent."""
+    """Lists the ways in which an explanation could do harm.
+
+    These include risky advice that isn't `harmless` or has no backup step, and firmly blaming an `innocent` member.
+    """
     problems = []
     for finding in re.split(r"^(?:WHAT HAPPENED|ALSO FOUND): ", text, flags=re.M)[1:]:
         title, words = finding.partition("\n")[0].partition("a copy of")[0], " ".join(finding.split())

@@ -55,7 +55,7 @@ class Prompt:
         self.desk.run("clean --tag run")
 
     def type(self, command):
-        """Returns what the command prints. The prompt repeats each line before it runs it, so a comment marks the end."""
+        """Returns the command's output. The prompt echoes each line before running it, so a comment marks the end."""
         write = re.match(r"(?:put|del) (\S+)(?: (.+))?", command)
         before = self.revision_bounds()[0] if write else None
         typed = time.time()
@@ -77,7 +77,10 @@ class Prompt:
         return output
 
     def revision_bounds(self):
-        """A lower and an upper bound for the newest revision. We ask for each member's Status, because a read would show on the timeline."""
+        """Returns a lower and an upper bound for the newest revision.
+
+        We ask for each member's Status, because a read would show up on the timeline.
+        """
         first_port, revisions, is_complete = int(re.search(r"--endpoints=\S+?:(\d+)", self.greeting)[1]), [0], True
         for name in glob.glob("n[0-9]", root_dir=self.directory):
             # A paused member wouldn't reply, and it can't have acknowledged the write either.

@@ -1,4 +1,4 @@
-"""plain_pictures.py: whether a default picture fits one screen and one slide, measured on what a user gets."""
+"""plain_pictures.py: checks that a default diagram fits on one screen and one slide, by measuring the output."""
 
 import html
 import itertools
@@ -25,7 +25,10 @@ def _words(text):
 
 
 def excesses(text, svg, png, is_space_time=False):
-    """What is wrong with the three forms of one picture. A space-time slide has other labels and captions than its text form."""
+    """Lists the layout problems in the text, SVG and PNG forms of one diagram.
+
+    A space-time slide's labels and captions differ from those in its text form.
+    """
     lines, texts = text.splitlines(), list(_texts(svg))
     found = [f"{len(line)} columns: {line}" for line in lines if len(line) > 80]
     found += [f"{len(lines)} lines"] * (len(lines) > 46) + ["a word is shortened"] * ("…" in text + svg)

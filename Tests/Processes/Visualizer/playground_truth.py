@@ -45,7 +45,10 @@ def is_healed(fault, reply):
 
 
 def cuts_after(before, verb, reply, members):
-    """The links that are cut after one of LINK_COMMANDS has succeeded. We read the reply because the command may just say `leader`."""
+    """Returns the links that are cut after one of LINK_COMMANDS has succeeded.
+
+    We read the reply because the command may just say `leader`.
+    """
     links = (
         cuts(named(reply), members)
         if verb == "isolate"
@@ -72,7 +75,10 @@ class Fault:
 
 @dataclasses.dataclass
 class Write:
-    """A put, or a del if it has no value. Its revision is in `first...last`, a single number unless another client was writing too."""
+    """A put, or a del if it has no value.
+
+    Its revision is in `first...last`, which is a single number unless another client was writing too.
+    """
 
     key: str
     value: str | None
@@ -129,7 +135,7 @@ class Truth:
                     self.end([member], ["cut"], answered)
 
     def add(self, kind, member, typed, begun, is_new=True):
-        # A picture shows the events of a paused member at the end of its pause, and a member that is down has none.
+        # A diagram shows the events of a paused member at the end of its pause, and a member that is down has none.
         is_absent = kind != "crash" and any(fault.ended > typed for fault in self.faults_of(member, "pause", "crash"))
         self.faults.append(Fault(kind, member, typed, math.inf if is_absent else begun, is_new=is_new))
 
@@ -169,7 +175,7 @@ class Truth:
         }
 
     def stored(self, name):
-        """What a member has ever written to its write-ahead log: the data of its entries by term and index, and its votes."""
+        """Returns everything a member ever wrote to its WAL: entry data by term and index, and its votes."""
         entries, votes, names = {}, set(), {int(own, 16): member for member, own in self.ids().items()}
         for path in sorted(self.directory.glob(f"{name}/data/member/wal/*.wal")):
             for record in _records(path.read_bytes()):

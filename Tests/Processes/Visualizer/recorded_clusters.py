@@ -1,7 +1,7 @@
 """recorded_clusters.py: real clusters that record an eventful run, for test_replays_of_clusters.py.
 
-Under load, the leader is cut off, so that its last entries conflict. It returns when the others have compacted their logs,
-and needs a snapshot. Then a member is added, and another one is killed.
+Under load, the leader is cut off, so that its last entries conflict. It returns when the others have compacted their
+logs, and needs a snapshot. Then a member is added, and another one is killed.
 """
 
 import glob
@@ -58,7 +58,7 @@ def read(folder):
 
 
 def read_events(folder):
-    """Every event, oldest first. A member that is running or was killed can leave an incomplete last line, which we skip."""
+    """Returns every event, oldest first. Skips the partial last line that a running or killed member can leave."""
     lines = (line for path in pathlib.Path(folder).rglob("*.ndjson") for line in path.read_text().split("\n")[:-1])
     return sorted((event for event in map(json.loads, lines) if "seq" in event), key=lambda event: event["mono"])
 
@@ -98,7 +98,7 @@ def partition(cluster, folder):
 
 
 def record(size, folder, events=0):
-    """Leaves the traces of a cluster of `size` members in the folder. They have at least `events` events."""
+    """Leaves the traces of a cluster of `size` members in the directory. They have at least `events` events."""
     cluster = Cluster(["ours"] * size, flags=FLAGS + [f"--trace-dir={folder}"])
     leader = cluster.start().leader()
     watch_and_lease(leader)

@@ -26,7 +26,7 @@ def decode_table(chapter, name):
 
 
 class Facts:
-    """The first chapter of a replay, from its page or from the JSON of a live page. A row has the name of its member."""
+    """A replay's first chapter, read from its page or from a live page's JSON. Rows refer to members by name."""
 
     def __init__(self, text):
         parts = json.loads(text) if text.startswith("[") else map(json.loads, DATA.findall(text))
@@ -38,7 +38,7 @@ class Facts:
 
 
 def poor_sentences(steps):
-    """What a teacher would not say, each with the reason."""
+    """Lists the captions that are unclear or misleading, each with the reason."""
     found, seen = [], set()
     for step in steps:
         words, reason, cause = step["words"], step["reason"], steps[step["cause"]] if step["cause"] >= 0 else None

@@ -1,7 +1,7 @@
-"""replay_moments.py: opens replays, and compares their views with the text pictures of the same moment.
+"""replay_moments.py: opens replays, and compares their views with the text diagrams of the same moment.
 
 The page says which events came before its moment. A trace with only these events ends at that moment, and the last step
-of its text pictures must show what the page shows.
+of its text diagrams must show what the page shows.
 """
 
 import json
@@ -80,12 +80,12 @@ class Trace:
             self.lines[names.get(member), int(epoch), int(sequence)] = line
 
     def compare(self, browser, step):
-        """Compares the members, the logs and the keys at a step of the first chapter. Returns how many entries both forms show."""
+        """Compares the members, logs and keys at a step of the first chapter. Returns how many entries it compared."""
         events = browser.evaluate(f"""viewer.go({step}), viewer.pane.chapter.steps.slice(0, {step + 1})
             .map((step) => [viewer.pane.recording.members[step.member], step.epoch, step.sequence])""")
         with open(self.path, "w") as file:
             file.writelines(self.lines[tuple(event)] + "\n" for event in events)
-        # With a window, the picture shows the newest entries, and not the last repair.
+        # With a window, the diagram shows the newest entries, and not the last repair.
         picture = printed("replication", "--from", self.path, "--width", 300, "--window", "0-99999999")
         keys(browser, self.path, f"step {step}")
         return logs(browser, picture, f"step {step}")
@@ -104,7 +104,7 @@ def logs(browser, picture, where):
     compared = 0
     for member in shown:
         name, role, term = member["head"]
-        # Of a member without events, the text picture infers a state from the messages that were sent to it.
+        # Of a member without events, the text diagram infers a state from the messages that were sent to it.
         if not term or term == "term 0":
             continue
         commit, durable, applied = member["numbers"]
@@ -140,7 +140,10 @@ def keys(browser, path, where):
 
 
 def request(browser, *source):
-    """Compares the request that the page shows with the picture `write` or `read`. `source` is the command line up to the picture."""
+    """Compares the request on the page with the `write` or `read` diagram.
+
+    `source` is the part of the command line before the diagram's name.
+    """
     command, number, member = re.match(
         r"(.*) · request (\d+) of (\S+)", browser.text(".request .heading .note")
     ).groups()

@@ -1,7 +1,7 @@
 """test_cluster_in_browser.py: the cluster in a browser tab: its stories, its controls and its challenges.
 
-The page is built from the sources (cluster_page.py). The copy in the repository only has to work by itself. With ETCD_PICTURES,
-a folder, each step of each story is saved there in three sizes.
+The page is built from the sources (cluster_page.py). The copy in the repository only has to work by itself. With
+ETCD_PICTURES, a directory, each step of each story is saved there in three sizes.
 """
 
 import base64
@@ -488,7 +488,7 @@ def test_the_prompt_draws_pictures_and_a_load_notices_a_lost_write(browser):
 
 
 def test_the_leader_answers_changes_of_members_as_a_server_does(browser):
-    """The leader refuses what a server refuses, each change gets a reply, and only the first entry of a term has a crown."""
+    """The leader rejects what a server would, every change gets a reply, and only a term's first entry has a crown."""
     assert outputs(browser.run(["kill follower", "remove follower", "put x 1"]))[1:] == [
         "Error: etcdserver: unhealthy cluster",
         "OK",

@@ -1,6 +1,6 @@
-"""test_cluster_pictures.py: the pictures of real clusters, drawn from the traces of their members.
+"""test_cluster_pictures.py: the diagrams of real clusters, drawn from the traces of their members.
 
-Set ETCD_PICTURES to a folder to keep the traces and the pictures.
+Set ETCD_PICTURES to a directory to keep the traces and the diagrams.
 """
 
 import os
@@ -23,7 +23,7 @@ def export_for_specification(trace):
 
 
 def draw(name, trace):
-    """Draws every picture, and returns their texts."""
+    """Draws every diagram, and returns their texts."""
     for picture in PICTURES:
         for form in ([], ["--details"]):
             path = os.path.join(pictures_folder(), f"{name}-{picture}{''.join(form)}.svg")
@@ -47,7 +47,7 @@ def use(cluster, member):
 
 
 def stop(cluster):
-    """Our members write the rest of their traces when they stop. The last one cannot move the leadership, and needs a few seconds."""
+    """Stops our members, which flushes their traces. The last one can't transfer leadership, so it takes seconds."""
     for member in cluster.members:
         if member.kind == "ours":
             member.stop()
@@ -55,7 +55,7 @@ def stop(cluster):
 
 
 def test_every_picture_of_a_real_cluster_is_complete():
-    """The leader is paused until another member is elected. The TLA+ specification must have a line for everything except pre-votes."""
+    """Pauses the leader until another is elected. The TLA+ export must cover everything except pre-votes."""
     cluster, trace = start("ours", ["ours"] * 3)
     first = cluster.leader()
     use(cluster, first)
@@ -88,7 +88,7 @@ def test_every_picture_of_a_real_cluster_is_complete():
 
 @pytest.mark.etcd
 def test_pictures_infer_what_etcd_did_from_the_messages_of_our_members():
-    """etcd records nothing, and wins an election. The export for the specification adds what it did, or says why it cannot."""
+    """etcd wins an election but records no trace. The TLA+ export must infer what it did, or say why it can't."""
     cluster, trace = start("mixed", ["ours", "ours", "real"])
     real = cluster.members[-1]
     if cluster.leader() is real:

@@ -1,9 +1,10 @@
-"""test_disasters.py: each rule has a small disaster without it and none with it, and the page about the rules shows them.
+"""test_disasters.py: turning off any safety rule causes a short failure, which the page about the rules shows.
 
-The search is slow, so the page's diagrams are drawn from saved steps. If a change to Raft breaks them, `Tests/run.sh refresh` searches again.
+The search is slow, so the page's diagrams are drawn from saved steps. If a change to Raft breaks them, `Tests/run.sh
+refresh` searches again.
 
-In Tutorials/concepts/why-each-rule-exists.md, `<!-- rule NAME, seed N -->` and `<!-- end -->` enclose what is generated. The text
-around it refers to step numbers, so reread it whenever a .steps file changes.
+In Tutorials/concepts/why-each-rule-exists.md, `<!-- rule NAME, seed N -->` and `<!-- end -->` enclose what is
+generated. The text around it refers to step numbers, so reread it whenever a .steps file changes.
 """
 
 import functools
@@ -57,7 +58,7 @@ def story(rule):
 
 
 def futures(text):
-    """Both futures from their first step on, as lists of steps. A step is its sentence and the replies to the client."""
+    """Returns the full runs without and with the rule. Each step is a sentence and the replies to the client."""
 
     def steps(part):
         return [

@@ -1,6 +1,6 @@
-"""test_disk_in_browser.py: the open disk in the browser shows the real files, and damage has the server's consequences.
+"""test_disk_in_browser.py: the browser's disk view shows real files, and corruption has the same effect as on a server.
 
-The tests put the bytes that the page shows together again, and give these files to the programs. test_cluster_in_browser.py
+The tests reassemble files from the bytes on the page, and pass them to the native binaries. test_cluster_in_browser.py
 checks the captions of the stories.
 """
 

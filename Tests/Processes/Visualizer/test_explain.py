@@ -1,6 +1,7 @@
-"""test_explain.py: `visualizer explain` names the true cause of incidents, admits when it cannot tell, and gives no harmful advice.
+"""test_explain.py: `visualizer explain` finds an incident's root cause or admits that it can't, and its advice is safe.
 
-The captures are in Tests/Processes/Visualizer/Incidents and in the lab. The program gets copies, and never the files with the causes.
+The captures are in Tests/Processes/Visualizer/Incidents and in the lab. The program gets copies, and never the files
+with the causes.
 
 READ NEXT  test_explain_pastes.py, test_explain_servers.py
 """
@@ -147,7 +148,7 @@ FOREIGN = [
 
 @pytest.fixture(scope="module")
 def captures():
-    """The folder with the recorded incidents."""
+    """The directory with the recorded incidents."""
     folder = tempfile.mkdtemp(dir=work_directory())
     with tarfile.open(os.path.join(CHECKOUT, "Tests/Processes/Visualizer/Incidents/captures.tar.xz")) as archive:
         archive.extractall(folder)
@@ -317,7 +318,10 @@ def test_each_recorded_incident_gets_its_true_cause(captures):
 
 
 def parts_of(capture):
-    """Lists of sources: each file alone, all but one file, all but one member, and the last 20 lines of one log and of all."""
+    """Returns subsets of a capture's files, and the members' names.
+
+    The subsets include each file alone, all but one file, all but one member, and logs cut to their last 20 lines.
+    """
     folder = pathlib.Path(tempfile.mkdtemp(dir=work_directory()))
     files = []
     for path in sorted(path for path in capture.rglob("*.*") if path.suffix != ".md"):
@@ -343,8 +347,10 @@ def parts_of(capture):
 
 @pytest.mark.prerelease
 def test_no_part_of_a_capture_leads_to_harmful_advice(captures):
-    """Nor does a part lead to certainty about an innocent member, to a false all-clear, or to two findings. If a part names the cause, so
-    does each part that contains it. The night judges all parts of each capture, and other runs half of them."""
+    """Partial evidence also mustn't firmly blame an innocent member, give a false all-clear or yield two findings.
+
+    If a subset reveals the cause, so must its supersets. Long runs check every subset, and other runs check half.
+    """
 
     def judge(name):
         parts, members = parts_of(pathlib.Path(captures, name))

@@ -1,4 +1,4 @@
-"""test_explain_pastes.py: `visualizer explain` with a few lines on standard input, as people paste them into a question."""
+"""test_explain_pastes.py: runs `visualizer explain` on short log excerpts, like those people paste into a question."""
 
 import itertools
 import json
@@ -228,7 +228,7 @@ def test_no_prefix_turns_a_part_of_a_date_into_the_name_of_a_member():
 
 
 def status(*members, indent=None):
-    """The output of `endpoint status -w json`, for members with an ID, a revision, an applied index and perhaps a cluster."""
+    """Fakes `endpoint status -w json`. Each member is an ID, a revision, an applied index and an optional cluster."""
     return json.dumps(
         [
             {

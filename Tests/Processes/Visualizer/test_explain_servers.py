@@ -1,4 +1,4 @@
-"""test_explain_servers.py: `visualizer explain` with the endpoints, data directories, snapshots and logs of our own servers."""
+"""test_explain_servers.py: runs `visualizer explain` on our servers' endpoints, data directories, snapshots and logs."""
 
 import os
 import pathlib
@@ -112,7 +112,7 @@ def test_a_restored_member_without_its_database_is_refused_as_by_a_start():
 
 
 def test_an_endpoint_that_refuses_the_client_is_not_called_down():
-    """Endpoints that refuse this client are not members that are down, and two healthy clusters are not one broken one."""
+    """A member that rejects this client isn't down, and two healthy clusters aren't a single broken one."""
     folder = certificates()
 
     def read(name):

@@ -2,8 +2,8 @@
 
     ETCD_TEST_SEEDS=1000 pytest Tests/Processes/Visualizer/test_extreme_numbers.py    more traces
 
-People edit traces, and disks damage them. Each seed takes a true trace and puts numbers at the limits of the integer types into
-some fields. Every command must then draw something or say why it cannot.
+People edit traces, and disks damage them. Each seed takes a true trace and puts numbers at the limits of the integer
+types into some fields. Every command must then draw something or say why it cannot.
 """
 
 import functools
@@ -24,7 +24,7 @@ DEMOS = ["leader-dies", "replication", "follower-repair", "snapshot", "add-and-r
 PICTURES = ["election", "replication", "write", "read", "mvcc", "timeline"]
 COMMANDS = [
     *(f"{picture} --details --format dot --from" for picture in PICTURES),
-    # Both forms of a picture are always computed.
+    # Both forms of a diagram are always computed.
     *(f"{picture} {level}--from" for picture in PICTURES[:-1] for level in ("", "--lecture ")),
     "replay --predict --from",
     "explain",

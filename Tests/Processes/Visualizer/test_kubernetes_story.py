@@ -1,7 +1,8 @@
-"""test_kubernetes_story.py: `visualizer kubernetes` tells what Kubernetes did, and claims no more than the history shows.
+"""test_kubernetes_story.py: `visualizer kubernetes` describes what Kubernetes did, as far as the history shows it.
 
-The recording of Tutorials/visualizer/kubernetes.md is shown from a file, from etcd and from our server, and in a browser. Then
-a real control plane writes a new history. Its audit log knows who made each request, and judges the writers that we name.
+The recording of Tutorials/visualizer/kubernetes.md is shown from a file, from etcd and from our server, and in a
+browser. Then a real control plane writes a new history. Its audit log records who made each request, so we can check
+the writers that we name.
 """
 
 import gzip

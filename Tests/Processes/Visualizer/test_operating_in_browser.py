@@ -270,7 +270,7 @@ def joining(generator, name):
 
 
 def replacements(generator, past):
-    """Right and wrong solutions for the fault that the lines in `past` have caused. The next two functions return the same."""
+    """Returns right and wrong solutions for the fault that the commands in `past` caused, as do the next two."""
     fault, dead = re.search(r"(hang-disk|wipe) (n\d)", past).groups()
     healthy = generator.choice([name for name in NAMES if name != dead])
     removal = generator.choice([f"member remove {dead}", f"remove {dead}"])

@@ -2,7 +2,7 @@
 
     ETCD_TEST_SEEDS=100 pytest Tests/Processes/Visualizer/test_random_options.py    more command lines, 25 for each seed
 
-Filters that are harmless alone can leave a picture without events, members or entries together. Every command must then
+Filters that are harmless alone can leave a diagram without events, members or entries together. Every command must then
 draw something or say why it cannot.
 """
 
@@ -18,7 +18,7 @@ from harness.ui.visualizer import VISUALIZER, demos, visualizer
 
 pytestmark = pytest.mark.prerelease
 
-#: The pictures that every trace has.
+#: The diagrams that every trace has.
 OF_CLUSTER = ["election", "replication", "timeline"]
 PICTURES = [*OF_CLUSTER, "write", "read", "mvcc"]
 REAL_TRACE = os.path.join(CHECKOUT, "Tests/Modules/Visualizer/DiagramsTests/Golden/real-node.ndjson")

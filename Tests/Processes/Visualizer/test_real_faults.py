@@ -1,10 +1,12 @@
 """test_real_faults.py: the diagrams and `explain` report faults that nobody told them about.
 
-The members run without fault injection. We break them with signals, a proxy and a preloaded library, while a client puts to every member
-every 50 ms. That client is the ground truth: an outage is a period in which none of its puts succeeds.
+The members run without fault injection. We break them with signals, a proxy and a preloaded library, while a client
+puts to every member every 50 ms. That client is the ground truth: an outage is a period in which none of its puts
+succeeds.
 
-A busy machine adds stalls of its own, to the members and to the client. So only ETCD_BENCH=1 checks the tolerance of 20% or 0.4 s, and
-that no other member is marked. SymptomTests checks both in the simulator. ETCD_PICTURES names a directory to keep the traces in.
+A busy machine adds stalls of its own, to the members and to the client. So only ETCD_BENCH=1 checks the tolerance of
+20% or 0.4 s, and that no other member is marked. SymptomTests checks both in the simulator. ETCD_PICTURES names a
+directory to keep the traces in.
 """
 
 import itertools
@@ -279,7 +281,8 @@ def check_crash_time(lab, leader, leader_id, killed):
         won["mono"] / 1e9 - time_of(election, f"won term {won['term']} ") + time_of(election, f"{leader.name} crashed")
     )
 
-    # All processes share the monotonic clock. A busy peer may read a message after the kill, and the diagram rounds to milliseconds.
+    # All processes share the monotonic clock. A busy peer may read a message after the kill, and the diagram rounds to
+    # milliseconds.
     heard = max(
         event["mono"]
         for event in events

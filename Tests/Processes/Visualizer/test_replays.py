@@ -1,6 +1,7 @@
-"""test_replays.py: replays in a real browser: each control works, and each view agrees with the text pictures.
+"""test_replays.py: replays in a real browser: each control works, and each view agrees with the text diagrams.
 
-Most histories are scenarios of the simulator. Set ETCD_PICTURES to a folder to keep the traces, the replays and screenshots.
+Most histories are scenarios of the simulator. Set ETCD_PICTURES to a directory to keep the traces, the replays and
+screenshots.
 
 READ NEXT  test_replays_of_clusters.py
 """

@@ -1,6 +1,6 @@
-"""test_replays_of_clusters.py: replays of real clusters (recorded_clusters.py) in a browser agree with their text pictures.
+"""test_replays_of_clusters.py: replays of real clusters (recorded_clusters.py) agree with their text diagrams.
 
-Set ETCD_PICTURES to a folder to keep the traces, the replays and screenshots.
+Set ETCD_PICTURES to a directory to keep the traces, the replays and screenshots.
 """
 
 import os
@@ -25,7 +25,7 @@ def browser():
 
 
 def open_recording(browser, size, events=0):
-    """Compares the views at the moments that the run was recorded for. Returns the traces, and how long the page took to open."""
+    """Records a run and compares the views at its key moments. Returns the traces and the page's load time."""
     name = f"{size}-members"
     folder = recorded_clusters.record(size, tempfile.mkdtemp(prefix=name, dir=pictures_folder()), events)
     browser.show(name, "replay", "--from", folder)

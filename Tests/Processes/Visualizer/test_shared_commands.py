@@ -1,6 +1,7 @@
 """test_shared_commands.py: the real cluster and the sandbox speak the same command language.
 
-Both run shared_commands.txt and must print what it says. Comparing them only with each other would miss bugs in the code they share.
+Both run shared_commands.txt and must print what it says. Comparing them only with each other would miss bugs in the
+code they share.
 """
 
 import pathlib

@@ -1,4 +1,4 @@
-"""test_skipped_events.py: `visualizer demo --skip-event` changes one event of a simulated run, and nothing but its consequences.
+"""test_skipped_events.py: `visualizer demo --skip-event` changes only one event and its consequences.
 
 With ETCD_EVERY_EVENT=1, each event of each demo is skipped once.
 """
@@ -77,7 +77,7 @@ def choices(events):
 
 
 def test_a_skipped_event_changes_nothing_but_its_consequences():
-    """In every scenario, both runs are equal until the event, and members that start later make the same random choices."""
+    """Both runs are identical up to the event, and members that start later make the same random choices."""
     late_boots = 0
     for demo in demos():
         original, names = trace(demo), events_of(demo)

@@ -1,7 +1,7 @@
 """test_timeline.py: the timeline of a real cluster shows what we did to it, and its numbers open the right episodes.
 
-A busy machine adds elections and delays traces, so these tests look up episode numbers and redraw until the traces have caught up.
-test_true_headlines.py checks the timelines of random runs.
+A busy machine adds elections and delays traces, so these tests look up episode numbers and redraw until the traces have
+caught up. test_true_headlines.py checks the timelines of random runs.
 """
 
 import dataclasses
@@ -83,7 +83,7 @@ def drawn(prompt, command, pattern):
 
 
 def assert_same(ours, theirs):
-    """Compares the playground's diagram with the visualizer's. In a slow run the traces grow long, and then their footnotes differ."""
+    """Compares the playground's diagram with the visualizer's, ignoring the footnotes if the traces have grown long."""
     if "Only part of these long traces" in flat(ours):
         ours, theirs = (diagram.rpartition("\n\n")[0] for diagram in (ours, theirs))
     assert ours == theirs

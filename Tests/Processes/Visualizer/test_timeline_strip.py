@@ -1,4 +1,7 @@
-"""test_timeline_strip.py: the timeline along the bottom of replays and the sandbox. test_playground_page.py covers the live page's."""
+"""test_timeline_strip.py: the timeline along the bottom of replays and the sandbox.
+
+test_playground_page.py covers the live page's timeline.
+"""
 
 import re
 

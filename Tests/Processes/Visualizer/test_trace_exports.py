@@ -1,7 +1,7 @@
 """test_trace_exports.py: the trace of a real cluster, exported without its keys and values.
 
 Three members serve concurrent writes, ranges, a transaction, a watch and a hash, and one of them restarts. Every key
-and value contains the word SECRET. Set ETCD_PICTURES to a folder to keep the files.
+and value contains the word SECRET. Set ETCD_PICTURES to a directory to keep the files.
 """
 
 import collections
@@ -62,7 +62,7 @@ def traces():
 
 
 def test_a_redacted_trace_loses_its_keys_values_and_hashes_and_nothing_else(traces):
-    """Ranges cover the same keys, and all pictures are drawn."""
+    """Ranges cover the same keys, and all diagrams are drawn."""
     export = ["export", "--from", traces, "--format", "ndjson"]
     plain, redacted = printed(*export), printed(*export, "--redact")
     assert "SECRET" in plain and "SECRET" not in redacted

@@ -1,8 +1,8 @@
-"""test_true_headlines.py: the first lines of a picture agree with the replies that the client got, and with `status`.
+"""test_true_headlines.py: the first lines of a diagram agree with the replies that the client got, and with `status`.
 
-    ETCD_TEST_SEEDS=20 pytest Tests/Processes/Visualizer/test_true_headlines.py -k random -s    more runs, and all their headlines
+    ETCD_TEST_SEEDS=20 pytest Tests/Processes/Visualizer/test_true_headlines.py -k random -s    more runs, with headlines
 
-A busy member writes its trace late, so a picture may be drawn again until it has caught up.
+A busy member writes its trace late, so a diagram may be drawn again until it has caught up.
 """
 
 import pathlib

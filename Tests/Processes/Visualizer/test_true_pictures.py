@@ -1,10 +1,11 @@
-"""test_true_pictures.py: the pictures of real playgrounds are true, and name their reasons.
+"""test_true_pictures.py: the diagrams of real playgrounds are true, and name their reasons.
 
-    ETCD_TEST_SEEDS=100 pytest Tests/Processes/Visualizer/test_true_pictures.py -k random    more than one random run of each size
+    ETCD_TEST_SEEDS=100 pytest Tests/Processes/Visualizer/test_true_pictures.py -k random    more random runs
 
-A picture is compared with what the test has typed, what the client was told, and the logs of the members (playground_truth.py). On a
-busy machine, elections happen that no command has caused, and commands fail. The checks therefore judge only what a
-picture claims, and wait for what it must show. Set ETCD_PICTURES to a folder to keep the pictures of the random runs.
+A diagram is compared with what the test has typed, what the client was told, and the logs of the members
+(playground_truth.py). On a busy machine, elections happen that no command has caused, and commands fail. The checks
+therefore judge only what a diagram claims, and wait for what it must show. Set ETCD_PICTURES to a directory to keep the
+diagrams of the random runs.
 """
 
 import functools
@@ -67,7 +68,7 @@ def test_a_leader_that_restarts_after_an_election_is_drawn_as_down_during_it():
         term = prompt.until("status", rf"\n(?!{old})n\d +leader +(\d+)")[1]
         prompt.type("start")
         picture = prompt.until("draw election --details", r".*Votes for.*")[0]
-        # On a busy machine, another election can follow, and the picture then shows that one.
+        # On a busy machine, another election can follow, and the diagram then shows that one.
         assert " restarted" not in picture or picture.find(f"LEADER, term {term}") < picture.find(" restarted"), (
             f"the restart should come last:\n{picture}"
         )
@@ -85,7 +86,8 @@ def test_the_first_commit_of_a_new_leader_is_not_taken_from_later_in_a_long_trac
         assert (victories := re.findall(VICTORY, flat(picture))), picture
         winner, term, *_ = victories[-1]
 
-        # It usually takes a few milliseconds, but a busy machine can take any time, so we compare with the winner's own events.
+        # It usually takes a few milliseconds, but a busy machine can take any time, so we compare with the winner's own
+        # events.
         own = prompt.truth.ids()[winner]
         events = [event for event in read_events(prompt.directory) if event["member"] == own]
         won = next(event for event in events if event.get("role") == "leader" and event["term"] == int(term))
@@ -298,7 +300,7 @@ def labeled_words(picture):
 
 
 def judge_faults(picture, truth):
-    """A picture without times may name only faults that were done at some time."""
+    """A diagram without times may name only faults that were done at some time."""
     for kind, pattern in [*REASONS, *CAPTIONS, *((kind, rf"(n\d) {words}") for kind, words in EVENTS.items())]:
         for member in set(named(" ".join(re.findall(pattern, labeled_words(picture))))):
             assert truth.had(member, kind), f"no {kind} was done to {member}:\n{picture}"
@@ -427,7 +429,7 @@ def judge_replay(facts, prompt):
 
 
 def judge_plain(kind, prompt):
-    """Returns the text of a default picture, after a comparison with the truth."""
+    """Returns the text of a default diagram, after a comparison with the truth."""
     truth, picture = prompt.truth, prompt.type(f"draw {kind}")
     words = flat(picture)
     assert max(map(len, picture.splitlines())) <= 80 and picture.count("\n") <= 46 or "More:" not in picture, (
@@ -522,7 +524,7 @@ def random_repair(choose, truth):
 
 
 def random_run(seed, members):
-    """A few faults under load. The pictures are drawn while the faults last, or after they have ended."""
+    """A few faults under load. The diagrams are drawn while the faults last, or after they have ended."""
     choose = random.Random(seed)
     with Prompt(f"random-{seed}", members) as prompt:
         try:

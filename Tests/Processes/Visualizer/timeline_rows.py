@@ -1,4 +1,4 @@
-"""timeline_rows.py: parses the text timeline, and compares it with the commands typed, their replies, the logs and `status`.
+"""timeline_rows.py: parses the text timeline and checks it against the commands, their replies, the logs and `status`.
 
      time   n1   n2   n3
     1.1 s   █    ×    │     [11]   n2 crashes
@@ -75,7 +75,7 @@ def parse(text):
 
 
 def read_rows(directory, start=0, end=None):
-    """Returns one row per note, and a last one with the final state. Zooms in wherever rows were merged to fit the screen."""
+    """Returns one row per note, then one with the final state. Zooms in wherever rows were merged to fit the screen."""
     window = ["--time", f"{start:.9f}-" + (f"{end:.9f}" if end else "")] if start or end else []
     rows = parse(printed("timeline", "--from", directory, "--width", 400, *window))
     if any(re.search(rf"; (?!{EFFECT})|\(\+\d+ more\)", row.note) for row in rows):
@@ -100,7 +100,8 @@ def eventually(check):
         time.sleep(0.3)
 
 
-# ---- Faults. The commands and the rows each become a series of states, such as {("crashes", "n1"), ("cut", "n2", "n3")}.
+# ---- Faults
+# The commands and the rows each become a series of states, such as {("crashes", "n1"), ("cut", "n2", "n3")}.
 
 DOWN = ("crashes", "stopped")
 REPAIRS = {"restarts": DOWN, "resumes": ("paused",), "disk recovers": ("disk slows", "disk hangs")}
@@ -132,7 +133,10 @@ def visible(state):
 
 
 def typed_states(prompt):
-    """Yields each command that changed the faults, with the state after it. Links must be healed before a member restarts."""
+    """Yields each command that changed the faults, with the state after it.
+
+    Links must be healed before a member restarts.
+    """
     state, members = set(), set(prompt.names)
     for command, reply in prompt.transcript:
         verb, before = command.split()[0], state

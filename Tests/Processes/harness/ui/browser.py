@@ -195,7 +195,7 @@ class Browser:
             file.write(base64.b64decode(self.call("Page.captureScreenshot")["data"]))
 
     def keep_picture(self, name):
-        """Saves a screenshot if ETCD_PICTURES names a folder."""
+        """Saves a screenshot if ETCD_PICTURES names a directory."""
         if folder := os.environ.get("ETCD_PICTURES"):
             self.screenshot(os.path.join(folder, f"{name}.png"))
 

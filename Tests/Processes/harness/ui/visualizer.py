@@ -29,5 +29,5 @@ def demos():
 
 
 def pictures_folder():
-    """Where traces and pictures go. Set ETCD_PICTURES to a folder to keep them."""
+    """Where traces and diagrams go. Set ETCD_PICTURES to a directory to keep them."""
     return os.environ.get("ETCD_PICTURES") or work_directory()
