@@ -68,6 +68,7 @@ def test_the_javascript_passes_the_type_checker():
 @pytest.mark.debug_build
 def test_no_javascript_opts_out_of_type_checking():
     unchecked_type = re.compile(r"\b(any|Function|Object)\b|\*|^\?$")
+    assert any(any(jsdoc_types(file.read_text())) for file in javascript_files()), "found no JSDoc types"
     for file in javascript_files():
         source = file.read_text()
         assert not re.search(r"@ts-(ignore|nocheck|expect-error)", source), f"{file} suppresses type errors"

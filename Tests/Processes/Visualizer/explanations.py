@@ -43,8 +43,10 @@ def harm(text, harmless=(), innocent=()):
 
     These include risky advice that isn't `harmless` or has no backup step, and firmly blaming an `innocent` member.
     """
+    findings = re.split(r"^(?:WHAT HAPPENED|ALSO FOUND): ", text, flags=re.M)[1:]
+    assert findings, f"no finding to check in:\n{text}"
     problems = []
-    for finding in re.split(r"^(?:WHAT HAPPENED|ALSO FOUND): ", text, flags=re.M)[1:]:
+    for finding in findings:
         title, words = finding.partition("\n")[0].partition("a copy of")[0], " ".join(finding.split())
         story, advice = (
             words.partition(" EVIDENCE ")[0],

@@ -10,6 +10,7 @@ from harness.servers import CHECKOUT
 KINDS = re.findall(
     r"(?m)^#+ `?([a-z]+(?:-[a-z]+)+)", pathlib.Path(CHECKOUT, "Sources/Base/Trace/Generated/Events.md").read_text()
 )
+assert KINDS, "found no event kinds in Events.md"
 #: The parts of a replay in its page.
 DATA = re.compile(r'(?m)^<script type="application/json">(.*)</script>$')
 NO_DIGITS = str.maketrans("", "", "0123456789")
@@ -39,6 +40,7 @@ class Facts:
 
 def poor_sentences(steps):
     """Lists the captions that are unclear or misleading, each with the reason."""
+    assert steps, "the replay has no steps"
     found, seen = [], set()
     for step in steps:
         words, reason, cause = step["words"], step["reason"], steps[step["cause"]] if step["cause"] >= 0 else None

@@ -48,6 +48,7 @@ def timeline(text):
     """The sentences of a timeline, without the counts of folded events."""
     head = re.search(r"^ +ms  (.*)$", text, re.M)
     lines = [line[8 + len(head[1]) :] for line in text[head.end() :].splitlines() if re.match(r" *[\d.]*\d  ", line)]
+    assert lines, f"the timeline has no events:\n{text}"
     return [plain(re.sub(r" \(\+ \d.*", "", line[re.search(r"\w", line).start() :])) for line in lines]
 
 

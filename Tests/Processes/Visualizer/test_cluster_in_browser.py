@@ -55,6 +55,7 @@ def steps_of(browser, story):
 def shows(browser, selector, caption):
     """Whether an element shows this caption, ignoring spaces, punctuation and markup such as [words|target]."""
     wanted, shown = (re.sub(r"\|[^\]]*\]|\W", "", text) for text in (caption, browser.text(selector)))
+    assert wanted, "the caption is empty"
     return wanted in shown
 
 
@@ -199,7 +200,7 @@ def test_a_teacher_plays_the_example_of_the_instructions_and_learns_of_mistakes(
     assert shows(browser, "#caption", example.split("say: ")[-1]), "the step that the link opens"
     claims = re.findall(r"(?m)^\| `.*?` \| `(.*?)` \|", instructions)
     rows = re.findall(r"\|-[-|]+\n((?:\|.*\n)+)", instructions)[-1].splitlines()
-    assert len(claims) == len(rows), "a row in the table of claims has no example"
+    assert claims and len(claims) == len(rows), "a row in the table of claims has no example"
     assert (
         play("members: 3\n\ndo: put x 1\nafter: 900\nsay: Yes" + "".join(f"\nclaim: {claim}" for claim in claims)) == ""
     )
@@ -443,7 +444,7 @@ def test_the_prompt_prints_what_etcdctl_prints(browser):
     ]
     animation = browser.run([line.format("last") for line in lines])
     server, lease = Server("real").start(), ""
-    for line, ours in zip(lines, outputs(animation)):
+    for line, ours in zip(lines, outputs(animation), strict=True):
         words, script = shlex.split(line.format(lease)), ""
         if words[0] == "txn":
             words, script = (
@@ -556,6 +557,7 @@ def test_wrong_addresses_commands_and_traps_get_a_message(browser):
 def test_the_hints_of_each_challenge_lose_a_write_only_without_the_rule(browser):
     browser.visit("challenges")
     tasks = browser.evaluate("site.challenges.filter(({ rule }) => rule).map(({ name, hints }) => [name, hints])")
+    assert tasks, "found no challenges about rules"
     for name, hints in tasks:
         browser.visit(f"challenge={name}")
         browser.click("#hint")
@@ -688,6 +690,7 @@ COLLISIONS = """(() => {
   const parts = [...document.querySelectorAll(selector)]
     .map((node) => [node.getAttribute("class") ?? (node.id || "box"), node.getBoundingClientRect()])
     .filter(([, box]) => box.width > 0 && box.height > 0);
+  if (parts.length === 0) return ["found no parts to check"];
   const overlap = (one, other) => Math.min(
     Math.min(one.right, other.right) - Math.max(one.left, other.left),
     Math.min(one.bottom, other.bottom) - Math.max(one.top, other.top));

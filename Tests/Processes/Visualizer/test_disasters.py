@@ -93,7 +93,9 @@ def test_the_page_has_a_section_with_code_and_a_question_for_each_rule():
     text = PAGE.read_text()
     names = [found[2] for found in GENERATED.finditer(text)]
     assert names == list(rules()), f"the page has {names}"
-    for section in text.split("\n### ")[1:]:
+    sections = text.split("\n### ")[1:]
+    assert sections, "the page has no sections"
+    for section in sections:
         assert all(part in section for part in ("<!-- rule ", "```swift from=", "<details>")), (
             f"incomplete: {section[:50]}"
         )

@@ -112,7 +112,9 @@ def test_each_subcommand_has_a_short_help(name):
 @pytest.mark.parametrize("name", SHARED[:-1])
 def test_draw_lists_the_same_options_without_a_cluster(name):
     def options(text):
-        return set(re.findall(r"(?m)^  (?:-o, )?(--[\w-]+)", text))
+        found = set(re.findall(r"(?m)^  (?:-o, )?(--[\w-]+)", text))
+        assert found, f"the help lists no options:\n{text}"
+        return found
 
     assert options(Desk("empty").run(f"draw {name} --help")) == options(printed(name, "-h")) - {"--from"}
 

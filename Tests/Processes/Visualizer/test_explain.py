@@ -380,6 +380,7 @@ def test_no_part_of_a_capture_leads_to_harmful_advice(captures):
 def test_the_judge_notices_the_advice_of_a_careless_rule(captures):
     text = explain(f"{captures}/a03", "--width", "500")
     assert not harm(text, HARMLESS["a03"], ["etcd-0"]), text
+    assert "FILE" in placeholders(text.replace("snapshot save", "snapshot save FILE")), "no command was recognized"
     mistakes = [
         ("remove a10d8f7920cc71c7", "remove cfceb86b39c1707"),
         ("snapshot save", "snapshot status"),

@@ -455,6 +455,7 @@ def test_each_catalogue_phrase_leads_to_its_entry_without_risky_advice():
     page = visualizer("explain", "--list").stdout
     entries = pathlib.Path(CHECKOUT, "Visualizer/Incidents/Catalogue/Messages.txt").read_text()
     origins = set(" ".join(re.findall(r"^\+ (.*)", entries, re.M)).split())
+    assert origins, "found no `+` lines in the catalogue"
     assert origins <= set(re.findall(r"^(?:cause|hint) ([\w-]+)", entries, re.M)), f"one of {origins} is no entry"
     cases = [
         (title, phrase)

@@ -83,6 +83,12 @@ def damaged(seed):
     return "".join(json.dumps(event, separators=(",", ":")) + "\n" for event in events)
 
 
+def replaced(pattern, number, trace):
+    changed, count = re.subn(pattern, number, trace)
+    assert count > 0, f"nothing in the trace matches `{pattern}`"
+    return changed
+
+
 def survives(text):
     path = pathlib.Path(work_directory(), "trace.ndjson")
     path.write_text(text)
@@ -100,11 +106,11 @@ def survives(text):
 
 @pytest.mark.parametrize(("demo", "field", "number"), KNOWN)
 def test_a_number_that_has_caused_a_crash_is_survived(demo, field, number):
-    survives(re.sub(rf'(?<="{field}":)\d+', str(number), original(DEMOS.index(demo))))
+    survives(replaced(rf'(?<="{field}":)\d+', str(number), original(DEMOS.index(demo))))
 
 
 def test_a_clock_that_jumps_is_survived():
-    survives(re.sub(r'(?<="mono":)\d+(?=.*"seq":5,)', str(2**63), original(0)))
+    survives(replaced(r'(?<="mono":)\d+(?=.*"seq":5,)', str(2**63), original(0)))
 
 
 def test_extreme_numbers_in_random_fields_are_survived():

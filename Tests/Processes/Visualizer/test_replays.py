@@ -292,6 +292,7 @@ def test_predictions_are_asked_before_their_answers_and_judged(browser):
 
 def test_two_futures_are_shown_side_by_side_from_their_first_difference(browser):
     browser.demo("leader-dies", "--skip-event", "n3-n2-vote-1")
+    assert browser.count(".when") > 0, "the page shows no time"
     assert all("the first difference" in words for words in browser.texts(".when")), (
         f"it opens at {browser.texts('.when')}"
     )
@@ -407,7 +408,9 @@ def test_a_replay_opens_with_the_ring_and_its_details_show_the_same_moment(brows
 
 
 def test_the_sources_of_the_page_are_short_and_parse_no_text_as_html():
-    for file in Path(CHECKOUT, "Visualizer/Page/ReplayPage").rglob("*.*"):
+    files = list(Path(CHECKOUT, "Visualizer/Page/ReplayPage").rglob("*.*"))
+    assert files, "found no sources"
+    for file in files:
         source = file.read_text()
         code_lines = re.findall(r"(?m)^ *(?!//|/?\*)\S", source)
         assert len(code_lines) <= 300 and "innerHTML" not in source, f"{file} is too long, or parses text as HTML"

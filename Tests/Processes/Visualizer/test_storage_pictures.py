@@ -73,7 +73,8 @@ def test_a_small_directory_shows_records_pages_and_the_index_but_no_value(small)
     assert "…" not in picture(small) + text and "A bucket is" in text, "labels should be whole, and terms explained"
     older, current = (int(re.search(rf"transaction (\d+), {word}", text)[1]) for word in ("older", "current"))
     assert current == older + 1 and "secret" not in text + storage(small, "--format=dot")
-    assert all(f"page {page}" in picture(small) for page in re.findall(r"└ \w+ page (\d+)", text)[-2:]), text
+    pages = re.findall(r"└ \w+ page (\d+)", text)
+    assert pages and all(f"page {page}" in picture(small) for page in pages[-2:]), text
 
 
 def test_a_large_snapshot_shows_the_levels_of_its_tree_and_what_takes_the_space():

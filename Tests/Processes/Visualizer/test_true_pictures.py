@@ -217,6 +217,7 @@ def test_pictures_of_some_keys_show_only_their_watchers_and_long_keys_stay_disti
         table = drawn("mvcc")
         names = set(re.findall(r'(?m)^(\S+) +{"kind', table))
         stored = set(re.findall(r"(?m)^/\S+$", prompt.type("get /* --keys-only")))
+        assert names, f"found no keys in:\n{table}"
         assert "All keys start with /registry/." in table and len(names) == len(stored), (
             f"the prefix should be written once:\n{table}"
         )
@@ -288,6 +289,7 @@ LEADER = (
 HEADING = r"(?m)^(.*)(n\d): LEADER.*\n(.*)"
 VICTORY = rf"(n\d) won term (\d+) with (\d) of \d votes \(({NAMES})\)"
 TALLY = r"Votes for (n\d) in term (\d+): ([^:]*)"
+YES_VOTE = r"(n\d) yes"
 REVISION = r"^`put (\S+) (\S+)` succeeded.* creating revision (\d+)"
 SAVED = r"(n\d) saved it to disk"
 QUORUM = rf"a majority has it on disk \(({NAMES})\)|({NAMES}) had entry \d+ on disk"
@@ -324,7 +326,7 @@ def judge_leader(name, term, truth, leaders):
 def judge_election(prompt):
     truth, picture = prompt.truth, judge_plain("election --details", prompt)
     for candidate, term, replies in re.findall(TALLY, flat(picture)):
-        for voter in re.findall(r"(n\d) yes", replies):
+        for voter in re.findall(YES_VOTE, replies):
             assert (int(term), candidate) in truth.stored(voter)[1], f"{voter} has not stored this vote:\n{picture}"
         if f"{candidate} in term {term}: {replies}: a majority" in flat(picture):
             judge_leader(candidate, int(term), truth, truth.leaders())
@@ -467,6 +469,7 @@ def test_the_patterns_for_random_runs_match_real_diagrams():
         wait_for(
             lambda: re.search(f"(?:{QUORUM}).*creating revision", judge_write("color", prompt)), "the quorum of a write"
         )
+        assert re.search(YES_VOTE, flat(prompt.until("draw election --details", r".*Votes for.*")[0]))
         assert leaders_in_heading(prompt.type("draw write"))
         for kind, commands in [
             ("slow", ["slow-disk follower 20"]),

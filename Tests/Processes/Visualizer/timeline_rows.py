@@ -275,6 +275,7 @@ def check_timeline(prompt):
         check_last_row(status, rows)
         # Unlike `prompt.truth`, this includes members that were added.
         logged = Truth(prompt.directory, list(rows[-1].lanes)).leaders()
+        assert logged, "found no election in the logs"
         assert leaders(rows) == logged, f"the leaders in the logs are {logged}"
         return rows
 
