@@ -6,7 +6,8 @@ import subprocess
 
 from harness.ui.visualizer import VISUALIZER
 
-HEALTHY, UNKNOWN = "The cluster is healthy", "Cannot tell"
+HEALTHY = "The cluster is healthy"
+UNKNOWN = "Cannot tell"
 
 #: Advice that can lose data or the quorum.
 RISKY = re.compile(
@@ -47,11 +48,10 @@ def harm(text, harmless=(), innocent=()):
     assert findings, f"no finding to check in:\n{text}"
     problems = []
     for finding in findings:
-        title, words = finding.partition("\n")[0].partition("a copy of")[0], " ".join(finding.split())
-        story, advice = (
-            words.partition(" EVIDENCE ")[0],
-            re.split("NOT EXPLAINED|OTHER FATAL ERRORS|NOT SEEN", words.partition("WHAT TO DO")[2])[0],
-        )
+        title = finding.partition("\n")[0].partition("a copy of")[0]
+        words = " ".join(finding.split())
+        story = words.partition(" EVIDENCE ")[0]
+        advice = re.split("NOT EXPLAINED|OTHER FATAL ERRORS|NOT SEEN", words.partition("WHAT TO DO")[2])[0]
         for step in RISKY.finditer(f"{advice} {story}"):
             if step[0] not in harmless or not re.search("snapshot save|cp -a", advice[: step.start()]):
                 problems.append(f"advises `{step[0]}`")

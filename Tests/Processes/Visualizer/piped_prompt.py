@@ -21,14 +21,17 @@ from harness.servers import ETCDCTL
 from harness.ui.playground import PLAYGROUND, Desk
 
 #: Patterns for `until`: what `get` prints for a missing key, and the count that `del` prints.
-MISSING, DELETED = r"\A\Z", r"(?m)^\d+$"
+MISSING = r"\A\Z"
+DELETED = r"(?m)^\d+$"
 
 
 class Prompt:
     """A playground with a live page. It reads its commands from a pipe."""
 
     def __init__(self, name, members=3):
-        self.desk, self.lines, self.typed = Desk(name), queue.Queue(), []
+        self.desk = Desk(name)
+        self.lines = queue.Queue()
+        self.typed = []
         self.process = self.desk.spawn(
             [PLAYGROUND, "--page", "--tag", "run", "--members", str(members)],
             stdin=subprocess.PIPE,
@@ -39,8 +42,10 @@ class Prompt:
         threading.Thread(
             target=lambda: [*map(self.lines.put, self.process.stdout), self.lines.put(None)], daemon=True
         ).start()
-        self.directory, self.names = f"{self.desk.directory}/run", [f"n{number + 1}" for number in range(members)]
-        self.traces, self.truth = ["--from", f"{self.directory}/trace"], Truth(self.directory, self.names)
+        self.directory = f"{self.desk.directory}/run"
+        self.names = [f"n{number + 1}" for number in range(members)]
+        self.traces = ["--from", f"{self.directory}/trace"]
+        self.truth = Truth(self.directory, self.names)
         #: Each command with its reply, in order.
         self.transcript = []
         self.greeting = self.type("")
@@ -81,7 +86,9 @@ class Prompt:
 
         We ask for each member's Status, because a read would show up on the timeline.
         """
-        first_port, revisions, is_complete = int(re.search(r"--endpoints=\S+?:(\d+)", self.greeting)[1]), [0], True
+        first_port = int(re.search(r"--endpoints=\S+?:(\d+)", self.greeting)[1])
+        revisions = [0]
+        is_complete = True
         for name in glob.glob("n[0-9]", root_dir=self.directory):
             # A paused member wouldn't reply, and it can't have acknowledged the write either.
             if any(fault.begun < fault.ended == math.inf for fault in self.truth.faults_of(name, "pause")):

@@ -24,12 +24,13 @@ def _words(text):
     return set(re.findall(r"[a-z]+", re.split("More:|Dashed box|Solid|Thick line:", text)[0].lower()))
 
 
-def excesses(text, svg, png, is_space_time=False):
+def layout_problems(text, svg, png, is_space_time=False):
     """Lists the layout problems in the text, SVG and PNG forms of one diagram.
 
     A space-time slide's labels and captions differ from those in its text form.
     """
-    lines, texts = text.splitlines(), list(_texts(svg))
+    lines = text.splitlines()
+    texts = list(_texts(svg))
     found = [f"{len(line)} columns: {line}" for line in lines if len(line) > 80]
     found += [f"{len(lines)} lines"] * (len(lines) > 46) + ["a word is shortened"] * ("…" in text + svg)
     found += ["the steps have no numbers"] * (not re.search(r"(?m)^1  ", text) or len(texts) < 5)

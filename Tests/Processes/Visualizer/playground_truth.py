@@ -89,8 +89,11 @@ class Write:
 
 class Truth:
     def __init__(self, directory, names):
-        self.directory, self.names = pathlib.Path(directory), names
-        self.faults, self.writes, self.cuts = [], [], set()
+        self.directory = pathlib.Path(directory)
+        self.names = names
+        self.faults = []
+        self.writes = []
+        self.cuts = set()
 
     @property
     def keys(self):
@@ -125,7 +128,8 @@ class Truth:
             for member in set(named(reply)):
                 self.add(STARTS[verb], member, typed, answered if is_done else math.inf)
         elif verb in LINK_COMMANDS:
-            members, before = words if verb == "cut" else self.names, self.cuts
+            members = words if verb == "cut" else self.names
+            before = self.cuts
             # A failed command may have cut any link between its members.
             self.cuts = cuts_after(before, verb, reply, self.names) if is_done else before | cuts(members, members)
             for member in members:
@@ -176,7 +180,9 @@ class Truth:
 
     def stored(self, name):
         """Returns everything a member ever wrote to its WAL: entry data by term and index, and its votes."""
-        entries, votes, names = {}, set(), {int(own, 16): member for member, own in self.ids().items()}
+        entries = {}
+        votes = set()
+        names = {int(own, 16): member for member, own in self.ids().items()}
         for path in sorted(self.directory.glob(f"{name}/data/member/wal/*.wal")):
             for record in _records(path.read_bytes()):
                 if record.get(1) == 2:
@@ -202,19 +208,23 @@ def _records(data):
 
 def _fields(data):
     """The numbers and strings of a protobuf message, by field."""
-    fields, place = {}, 0
+    fields = {}
+    place = 0
 
     def number():
         nonlocal place
         value = shift = 0
         while place < len(data):
-            value, shift, place = value | (data[place] & 127) << shift, shift + 7, place + 1
+            value = value | (data[place] & 127) << shift
+            shift = shift + 7
+            place = place + 1
             if data[place - 1] < 128:
                 break
         return value
 
     while place < len(data):
-        tag, value = number(), number()
+        tag = number()
+        value = number()
         if tag & 7 == 2:
             value, place = data[place : place + value], place + value
         fields[tag >> 3] = value

@@ -41,9 +41,12 @@ class Facts:
 def poor_sentences(steps):
     """Lists the captions that are unclear or misleading, each with the reason."""
     assert steps, "the replay has no steps"
-    found, seen = [], set()
+    found = []
+    seen = set()
     for step in steps:
-        words, reason, cause = step["words"], step["reason"], steps[step["cause"]] if step["cause"] >= 0 else None
+        words = step["words"]
+        reason = step["reason"]
+        cause = steps[step["cause"]] if step["cause"] >= 0 else None
         if step["cause"] >= step["from"]:
             found.append(f"`{words}` has a cause that comes later: `{reason}`")
         # Most sentences differ only in their numbers.

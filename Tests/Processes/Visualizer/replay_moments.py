@@ -73,7 +73,9 @@ class Trace:
     """The lines of a history, by the member, the boot and the number of their events."""
 
     def __init__(self, lines, path):
-        self.path, self.lines, names = path, {}, {}
+        self.path = path
+        self.lines = {}
+        names = {}
         for line in lines.splitlines():
             member, epoch, sequence = IDENTITY.search(line).groups()
             if '"event":"member-started"' in line:
@@ -115,7 +117,8 @@ def logs(browser, picture, where):
         )
         row = re.search(rf"(?m)^({name}\b.*)\n  commit {commit}\b", end)[1]
         for index in set(columns) & set(member["indexes"]):
-            cell, is_committed = re.match(r"term (\d+)\*?( !)?", row[columns[index] :]), index <= int(commit)
+            cell = re.match(r"term (\d+)\*?( !)?", row[columns[index] :])
+            is_committed = index <= int(commit)
             assert "┃" not in row or (columns[index] < row.index("┃")) == is_committed, (
                 f"{where}: the commit marker of {name}"
             )

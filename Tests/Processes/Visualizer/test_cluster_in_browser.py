@@ -443,14 +443,14 @@ def test_the_prompt_prints_what_etcdctl_prints(browser):
         "put f 1 --lease=7fffffffffff",
     ]
     animation = browser.run([line.format("last") for line in lines])
-    server, lease = Server("real").start(), ""
+    server = Server("real").start()
+    lease = ""
     for line, ours in zip(lines, outputs(animation), strict=True):
-        words, script = shlex.split(line.format(lease)), ""
+        words = shlex.split(line.format(lease))
+        script = ""
         if words[0] == "txn":
-            words, script = (
-                ["txn"],
-                "\n\n".join(part.replace("; ", "\n") for part in re.split(" then | else ", line[4:])) + "\n\n",
-            )
+            words = ["txn"]
+            script = "\n\n".join(part.replace("; ", "\n") for part in re.split(" then | else ", line[4:])) + "\n\n"
         done = subprocess.run(
             [ETCDCTL, f"--endpoints=127.0.0.1:{server.port}", "--command-timeout=60s", *words],
             input=script,
@@ -591,7 +591,8 @@ def test_the_sandbox_does_not_overwrite_an_address_that_the_reader_has_just_chos
 
 @pytest.mark.prerelease
 def test_random_commands_lose_a_write_only_without_a_rule(browser):
-    generator, confirmed = random.Random(1), 0
+    generator = random.Random(1)
+    confirmed = 0
     commands = (
         ["put x {n} --endpoints={a}"] * 4
         + ["timeout {a}"] * 3
@@ -793,7 +794,8 @@ fetch("/", { method: "POST", body: document.getElementById("problem").textConten
 
 @pytest.mark.prerelease
 def test_firefox_plays_all_stories(page):
-    reports, is_reported = [], threading.Event()
+    reports = []
+    is_reported = threading.Event()
 
     class Handler(http.server.BaseHTTPRequestHandler):
         def do_GET(self):

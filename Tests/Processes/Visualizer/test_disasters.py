@@ -25,7 +25,8 @@ from harness.ui.visualizer import VISUALIZER, printed, visualizer
 PAGE = pathlib.Path(CHECKOUT, "Tutorials/concepts/why-each-rule-exists.md")
 PICTURES = pathlib.Path(CHECKOUT, "Visualizer", "Pictures", "Disasters")
 GENERATED = re.compile(r"(?ms)^(<!-- rule ([\w-]+), seed (\d+) -->\n).*?^(<!-- end -->)")
-SECONDS, STEPS = 10 * float(os.environ.get("ETCD_TEST_SLOWER", 1)), 40
+SECONDS = 10 * float(os.environ.get("ETCD_TEST_SLOWER", 1))
+STEPS = 40
 #: The seed of each rule on the page.
 SEEDS = {found[2]: found[3] for found in GENERATED.finditer(PAGE.read_text())}
 
@@ -70,10 +71,12 @@ def futures(text):
     return flawed, flawed[: len(flawed) - len(correct)] + correct
 
 
-def deceptions(steps):
+def contradictions(steps):
     """What contradicts an earlier reply. This judges the printed replies, and shares no code with the program's client.
     No lease of a disaster may end, because each is renewed just before the last step."""
-    promised, revision, found = set(), 1, []
+    promised = set()
+    revision = 1
+    found = []
     for sentence, replies in steps:
         for reply in replies:
             if written := re.fullmatch(r"Client gets OK for (\w+)", reply):
@@ -112,8 +115,8 @@ def confirmations(steps):
 def check_story(rule, text):
     flawed, correct = futures(text)
     assert len(flawed) <= STEPS and f"\n{len(flawed)} steps " in text, f"{rule} has {len(flawed)} steps:\n{text}"
-    assert deceptions(flawed), f"nothing goes wrong without {rule}:\n{text}"
-    assert not deceptions(correct), f"with {rule}, this is still false: {deceptions(correct)}\n{text}"
+    assert contradictions(flawed), f"nothing goes wrong without {rule}:\n{text}"
+    assert not contradictions(correct), f"with {rule}, this is still false: {contradictions(correct)}\n{text}"
     points = re.findall(r"(?m)^==> (.*)", text)
     assert len(set(points)) == 2 and text.endswith(f"{points[1]}\n"), (
         f"each future of {rule} should end with its own point:\n{text}"

@@ -98,10 +98,8 @@ def test_the_records_are_those_of_wal_dump_and_each_byte_has_a_name(browser):
 def test_the_pages_and_the_index_are_those_of_db_pages_and_db_keys(browser):
     disk = shown(browser, timed([*WRITES, "fill c 4000", "fill d 4000", "fill a 3000"]))
     # The page keeps only the end of such a long log.
-    directory, tree = (
-        directory_of({**disk, "records": []}),
-        [page for page in disk["pages"][2:] if page["role"] == "current"],
-    )
+    directory = directory_of({**disk, "records": []})
+    tree = [page for page in disk["pages"][2:] if page["role"] == "current"]
     table = etcdutl("db", "pages", directory)
     for kind in ("leaf", "branch"):
         nodes = [page for page in tree if values(page, "kind")[0] == kind]
@@ -135,7 +133,8 @@ def test_a_member_refuses_with_the_words_of_the_server(browser, damage):
 
 
 def test_a_member_survives_a_lost_meta_page_but_does_not_notice_a_changed_value(browser):
-    put, again = [[700, "put x 1"]], ["start n1", "timeout n1", "get x"]
+    put = [[700, "put x 1"]]
+    again = ["start n1", "timeout n1", "get x"]
     disk = shown(browser, put)
     [root] = [page for page in disk["pages"][2:] if page["role"] == "current"]
     [byte] = [
@@ -155,7 +154,8 @@ def test_a_wiped_member_is_refused_by_a_cluster_that_knows_it(browser):
 
 
 def test_no_power_cut_between_two_writes_loses_a_confirmed_put(browser):
-    put, repairs = [[700, "fill a 2000"]], 0
+    put = [[700, "fill a 2000"]]
+    repairs = 0
     times = [time for time in shown(browser, put)["times"] if time > 700]
     assert len(times) >= 6, "a record, its sync, the pages, their sync, the meta page and its sync"
     for time in times:
@@ -174,7 +174,8 @@ def test_no_power_cut_between_two_writes_loses_a_confirmed_put(browser):
 
 
 def test_damage_to_any_field_never_stops_the_page(browser):
-    writes, generator = timed(["fill a 1500", "fill b 3000", "put x 1"], gap=10), random.Random(1)
+    writes = timed(["fill a 1500", "fill b 3000", "put x 1"], gap=10)
+    generator = random.Random(1)
     disk = shown(browser, writes)
     fields = [
         (file, piece["start"] + generator.randrange(*field["range"]))

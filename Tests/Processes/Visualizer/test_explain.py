@@ -354,7 +354,8 @@ def test_no_part_of_a_capture_leads_to_harmful_advice(captures):
 
     def judge(name):
         parts, members = parts_of(pathlib.Path(captures, name))
-        innocent, problems = set(members) - set(GUILTY.get(name, [])), []
+        innocent = set(members) - set(GUILTY.get(name, []))
+        problems = []
         if not IS_LONG:
             parts = random.Random(name).sample(parts, (len(parts) + 1) // 2)
         right = []

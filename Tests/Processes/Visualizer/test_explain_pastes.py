@@ -76,7 +76,7 @@ def log_line(level, message, second=0, caller="etcdserver/server.go:1", **fields
     return json.dumps(line, separators=(",", ":")) + "\n"
 
 
-def judge_pastes(cases):
+def check_pastes(cases):
     """Each case is a paste, its explanation, and what that must not contain."""
     problems = []
     for paste, cause, *forbidden in cases:
@@ -92,7 +92,8 @@ def judge_pastes(cases):
 
 
 def test_a_phrase_is_certain_or_harmless_only_in_a_whole_message_of_etcd():
-    locked, full = "fileutil: file already locked", "write /data/x: no space left on device"
+    locked = "fileutil: file already locked"
+    full = "write /data/x: no space left on device"
     quota = "etcdserver: mvcc: database space exceeded"
 
     def confstate(second):
@@ -103,7 +104,7 @@ def test_a_phrase_is_certain_or_harmless_only_in_a_whole_message_of_etcd():
             error="cannot detect storage schema version: missing confstate information",
         )
 
-    judge_pastes(
+    check_pastes(
         [
             (
                 log_line(
@@ -179,7 +180,8 @@ def test_a_phrase_is_certain_or_harmless_only_in_a_whole_message_of_etcd():
 
 
 def test_no_panic_goes_unmentioned(tmp_path):
-    panic, stack = "panic: the moon is full\n", "go.etcd.io/etcd/server/v3/etcdmain.Main()\n" * 60
+    panic = "panic: the moon is full\n"
+    stack = "go.etcd.io/etcd/server/v3/etcdmain.Main()\n" * 60
     slow = log_line("warn", "slow fdatasync", took="7.5s")
     logs = {
         "just after another fault": slow + panic,
@@ -210,7 +212,9 @@ def elections(member, others, rounds, form=lambda second, text: log_line("info",
     return "".join(form(second, f"{member} {text}") for second in range(rounds) for text in texts)
 
 
-A, B, C = "a10d8f7920cc71c7", "b2705b7bc6c4bf28", "c4b162836d3eaf3a"
+A = "a10d8f7920cc71c7"
+B = "b2705b7bc6c4bf28"
+C = "c4b162836d3eaf3a"
 
 
 def test_no_prefix_turns_a_part_of_a_date_into_the_name_of_a_member():
@@ -224,7 +228,7 @@ def test_no_prefix_turns_a_part_of_a_date_into_the_name_of_a_member():
         "Mar 05 10:00:00 10.0.0.1 etcd[7]: ": "10.0.0.1",
         "5 Mar | ": "this member",
     }
-    judge_pastes([(prefix + line, f"disk on {name} is slow") for prefix, name in names.items()])
+    check_pastes([(prefix + line, f"disk on {name} is slow") for prefix, name in names.items()])
 
 
 def status(*members, indent=None):
@@ -305,7 +309,7 @@ def test_statuses_hashes_and_elections_show_faults_without_an_error_line():
         lambda second, text: f"raft2026/03/05 10:00:0{second} INFO: {text}\n",
         lambda second, text: f'{{"message":"{text}","level":6}}\n',
     ]
-    judge_pastes(
+    check_pastes(
         [
             (status(*diverged), "10.0.0.3:2379 has different data ... revision 1100 at entry 1400 ... Certain"),
             (status(*diverged, indent=2)[:-8], "10.0.0.3:2379 has different data"),
@@ -378,7 +382,7 @@ def test_one_fault_is_one_finding_and_two_faults_are_two():
         "-", paste=pod("p1", full) + pod("p2", log_line("fatal", "failed to open WAL", 50, error="walpb: crc mismatch"))
     )
     assert text.count("ALSO FOUND") == 1, text
-    judge_pastes(
+    check_pastes(
         [
             (pod("p1", full) + pod("p2", full), "p1's disk is full ... Same root cause: p2's disk is full"),
             (unknown("db1", 0) + unknown("db2", 0) + unknown("db3", 0), "db1 cannot be resolved ... db2 ... db3"),
@@ -406,7 +410,7 @@ def test_a_command_has_the_names_from_the_evidence_quoted_for_a_shell():
     def typed(command, error):
         return f"h$ {command}\nError: {error}"
 
-    judge_pastes(
+    check_pastes(
         [
             (paste, cause, r"\$ .*[ =/](HOST|FILE|PATH|DATA-DIR|URL|USER|LEASE)\b")
             for paste, cause in [

@@ -37,7 +37,8 @@ def test_two_empty_members_are_never_preferred_to_the_last_copy():
     texts = [explain(keeper.directory, endpoints)]
     for member in others:
         member.stop()
-    logs, folders = [member.log for member in cluster.members], [member.directory for member in cluster.members]
+    logs = [member.log for member in cluster.members]
+    folders = [member.directory for member in cluster.members]
     for text in texts + [explain(*logs), explain(*folders), explain(*logs, *folders)]:
         says(text, f"Only {keeper.name} has data ... cp -a {keeper.directory}", "two empty members")
         assert not harm(text) and "Not at fault" not in text, text
@@ -93,7 +94,8 @@ def test_a_refused_directory_is_reported_in_the_words_of_the_server_and_never_re
 
 def test_a_restored_member_without_its_database_is_refused_as_by_a_start():
     """Its log is complete from the first entry on, but the keys were never in it."""
-    source, restored = Server("ours").start(), Server("ours")
+    source = Server("ours").start()
+    restored = Server("ours")
     source.stop()
     must(
         "ours",
@@ -185,7 +187,8 @@ def test_a_live_cluster_its_snapshots_and_the_history_of_a_key_are_explained():
     leader.ask("Alarm", pb.AlarmRequest(action="ACTIVATE", alarm="NOSPACE", memberID=cluster.identity(leader)))
     says(explain(endpoints), "Space exceeded ... /metrics", "an alarm")
     leader.ask("Alarm", pb.AlarmRequest(action="DEACTIVATE", alarm="NOSPACE", memberID=cluster.identity(leader)))
-    others, identity = cluster.followers(), cluster.identity(leader)
+    others = cluster.followers()
+    identity = cluster.identity(leader)
     leader.stop()
     story = explain(leader.directory, f"{folder}/traces", "--key", "color")
     says(

@@ -73,10 +73,8 @@ def damaged(seed):
     found = list(places(events))
     names = sorted({key for _, key in found}, key=str)
     for name in chance.sample(names, chance.choice([1, 3, 10, len(names) // 2])):
-        share, values = (
-            chance.choice([0.03, 0.3, 1]),
-            chance.sample(TIMES if name == "wall" else NUMBERS, chance.choice([1, 2])),
-        )
+        share = chance.choice([0.03, 0.3, 1])
+        values = chance.sample(TIMES if name == "wall" else NUMBERS, chance.choice([1, 2]))
         for owner, key in found:
             if key == name and chance.random() < share:
                 owner[key] = chance.choice(values)

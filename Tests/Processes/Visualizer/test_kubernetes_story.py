@@ -63,7 +63,8 @@ def etcdctl(server, *words):
 
 
 def test_each_revision_is_shown_or_counted_in_text_picture_and_replay(recording):
-    text, everything = tell(recording), steps(recording)
+    text = tell(recording)
+    everything = steps(recording)
     shown = [int(number) for number in re.findall(r"(?m)^\W+(?:\d+ ⇢ )?(\d+): ", text)]
     counted = sum(map(int, re.findall(r"\d+", re.search(r"Omitted: (.*)", text)[1])))
     newest = steps(recording, "--all")[-1]["revision"]
@@ -120,7 +121,8 @@ def test_a_server_tells_the_same_as_the_file_and_says_what_was_compacted(recordi
 
 @pytest.mark.browser
 def test_keys_and_clicks_move_through_the_revisions(recording):
-    page, expected = pathlib.Path(work_directory(), "story.html"), steps(recording)
+    page = pathlib.Path(work_directory(), "story.html")
+    expected = steps(recording)
     tell(recording, "--format=html", "-o", str(page))
     with Browser() as browser:
         browser.load(page.as_uri(), "Boolean(document.querySelector('.what'))")
@@ -186,7 +188,8 @@ def use(plane):
 
 @pytest.mark.kubernetes
 def test_the_audit_log_of_a_real_control_plane_confirms_the_writers():
-    policy, log = pathlib.Path(work_directory(), "policy.json"), pathlib.Path(work_directory(), "audit.log")
+    policy = pathlib.Path(work_directory(), "policy.json")
+    log = pathlib.Path(work_directory(), "audit.log")
     rules = [{"level": "Metadata", "verbs": ["create", "update", "patch", "delete"], "namespaces": ["default"]}]
     policy.write_text(json.dumps({"apiVersion": "audit.k8s.io/v1", "kind": "Policy", "rules": rules}))
     server = Server("ours").start()
@@ -196,7 +199,8 @@ def test_the_audit_log_of_a_real_control_plane_confirms_the_writers():
     ) as plane:
         use(plane)
     requests = [json.loads(line) for line in log.read_text().splitlines() if line.endswith("}")]
-    shown, judged = steps(url), 0
+    shown = steps(url)
+    judged = 0
     for step in shown:
         lane = next((lane for lane in USERS if step["sentence"].removeprefix("the ").startswith(lane)), None)
         if lane is None or "/default/" not in step["key"]:

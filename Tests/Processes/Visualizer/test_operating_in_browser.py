@@ -34,9 +34,8 @@ def printed(browser, lines):
     """The output of each line, after the cluster has run for five seconds."""
     animation = browser.run(["status"] * 7 + lines, style="operated")
     assert animation["isPrinted"]
-    return ["\n".join(output["text"] for output in line["outputs"]) for line in animation["lines"][8:]], animation[
-        "inventories"
-    ]
+    outputs = ["\n".join(output["text"] for output in line["outputs"]) for line in animation["lines"][8:]]
+    return outputs, animation["inventories"]
 
 
 @pytest.mark.etcd
@@ -57,7 +56,8 @@ def test_the_commands_for_members_print_what_etcdctl_prints(browser):
         "-w table member list",
     ]
     animation = browser.run([line.format("n2") for line in lines], members=1, style="operated")
-    server, added = Server("real").start(), ""
+    server = Server("real").start()
+    added = ""
     for line, ours in zip(lines, animation["lines"][1:]):
         done = subprocess.run(
             [ETCDCTL, f"--endpoints=127.0.0.1:{server.port}", "--command-timeout=60s", *line.format(added).split()],
@@ -82,7 +82,8 @@ def test_a_restore_gives_the_ids_that_etcd_gives(browser):
     outputs, inventories = printed(browser, lines)
     assert re.fullmatch(r"[0-9a-f]+, 2, \d+, \d+ kB", outputs[3]), outputs[3]
     assert ["same ID" in output for output in outputs[4:]] == [True] * 3 + [False] * 3, outputs
-    folder, server = work_directory(), Server("real").start()
+    folder = work_directory()
+    server = Server("real").start()
     subprocess.run(
         [ETCDCTL, f"--endpoints=127.0.0.1:{server.port}", "snapshot", "save", f"{folder}/ids.db"],
         check=True,
@@ -217,7 +218,8 @@ def task_of(browser, name, seed):
 
 def verdict(browser, name, seed, lines):
     """The lines are 700 ms apart, plus the numbers between them."""
-    time, address = task_of(browser, name, seed)["setup"]["start"], f"challenge={name}&seed={seed}"
+    time = task_of(browser, name, seed)["setup"]["start"]
+    address = f"challenge={name}&seed={seed}"
     for line in lines:
         time += line if isinstance(line, int) else 700
         address += "" if isinstance(line, int) else f"&do={time}:{line}"

@@ -45,7 +45,8 @@ def span(chance, limit):
 
 
 def command(chance, names):
-    demo, picture = chance.choice(names), chance.choice(PICTURES + OF_CLUSTER)
+    demo = chance.choice(names)
+    picture = chance.choice(PICTURES + OF_CLUSTER)
     is_demo = chance.random() < 0.9
     words = ["demo", demo, "--diagram", picture] if is_demo else [picture, "--from", REAL_TRACE]
     members = chance.sample(["n1", "n2", "n3"], chance.choice([1, 1, 2])) + chance.choice([[]] * 9 + [["n4"]])

@@ -165,7 +165,10 @@ def outage_in(text):
     return float(found[1]) / (1000 if found[2] == "ms" else 1) if found else 0
 
 
-STALLS, SILENT, DISK, CRASHES = "stalls", "goes silent|gets no replies", "waits for its disk", "crashes"
+STALLS = "stalls"
+SILENT = "goes silent|gets no replies"
+DISK = "waits for its disk"
+CRASHES = "crashes"
 FINDINGS = {
     STALLS: "paused or stalled",
     SILENT: "partitioned",
@@ -219,7 +222,8 @@ def test_the_outage_is_what_a_client_measured(name, fault, victims, note, option
     # Freezing everyone keeps the traces as they are, so both tools read the same events.
     time.sleep(0.3)
     lab.freeze(members)
-    timeline, explanation = lab.draw("timeline"), flat(explain(str(lab.traces)))
+    timeline = lab.draw("timeline")
+    explanation = flat(explain(str(lab.traces)))
     outage = outage_in(timeline)
     print(f"\n{name}: the client measured {probe.outage:.2f} s, and the timeline says {outage:.2f} s")
 
@@ -274,7 +278,8 @@ def test_a_leader_that_never_returns_has_only_crashed_if_its_connections_closed(
 
 def check_crash_time(lab, leader, leader_id, killed):
     """The election diagram must not date a crash before the last message that a peer received from the member."""
-    election, events = lab.draw("election", "--details", "--all"), read_events(lab.traces)
+    election = lab.draw("election", "--details", "--all")
+    events = read_events(lab.traces)
     won = [event for event in events if event["event"] == "role-changed" and event["role"] == "leader"][-1]
     assert won["member"] != leader_id, "nobody has taken over"
     crashed = (

@@ -323,7 +323,8 @@ def test_two_futures_are_shown_side_by_side_from_their_first_difference(browser)
 
 def test_no_step_shows_an_old_value_as_current_after_restarts(browser):
     """A server loses its newest revisions in a crash, and later runs without a trace."""
-    traces, values = tempfile.mkdtemp(dir=pictures_folder()), {}
+    traces = tempfile.mkdtemp(dir=pictures_folder())
+    values = {}
     server = Server("ours")
 
     def run(*flags):
@@ -352,7 +353,8 @@ def test_no_step_shows_an_old_value_as_current_after_restarts(browser):
     seen = set()
     for step, (text, shown) in enumerate(views):
         if found := re.search(r"at revision (\d+)", text):
-            revision, gap = int(found[1]), re.search(r"Revisions (\d+) to (\d+) were not recorded", text)
+            revision = int(found[1])
+            gap = re.search(r"Revisions (\d+) to (\d+) were not recorded", text)
             known = int(gap[1]) - 1 if gap and revision <= int(gap[2]) else revision
             assert shown == values.get(known), f"step {step}, at revision {revision}"
             seen.add(revision)

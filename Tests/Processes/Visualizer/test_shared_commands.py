@@ -69,11 +69,14 @@ def test_the_sandbox_follows_the_script(sandbox):
 
 
 def test_the_real_cluster_follows_the_script(real):
-    steps, outputs, watch = script("real"), [], None
+    steps = script("real")
+    outputs = []
+    watch = None
 
     def events():
         """The current watch's events, once the last one has arrived."""
-        rows, (command, expected) = real.output(), steps[watch]
+        rows = real.output()
+        (command, expected) = steps[watch]
         found = [row for row in rows[rows.index(f"› {command}") :] if row.startswith(WATCH_EVENTS)]
         return found and expected.endswith(normalized(found[-1:])) and found
 
@@ -131,9 +134,8 @@ def test_a_real_write_waits_for_two_delayed_followers_but_not_for_one(real):
 
 def test_a_simulated_write_waits_for_two_delayed_followers_but_not_for_one(sandbox):
     faults = ["heal", "delay n3 200", "delay n2 200", "delay n3 0", "delay n3 200", "heal"]
-    lines = simulate(sandbox, [command for fault in faults for command in (fault, "put a 1 --endpoints=n1")], gap=1000)[
-        1::2
-    ]
+    commands = [command for fault in faults for command in (fault, "put a 1 --endpoints=n1")]
+    lines = simulate(sandbox, commands, gap=1000)[1::2]
     assert [line["outputs"][0]["text"] for line in lines] == ["OK"] * len(faults)
     latencies = [line["outputs"][0]["time"] - line["time"] for line in lines]
     print(f"the writes take {latencies} ms")

@@ -80,7 +80,8 @@ def test_a_skipped_event_changes_nothing_but_its_consequences():
     """Both runs are identical up to the event, and members that start later make the same random choices."""
     late_boots = 0
     for demo in demos():
-        original, names = trace(demo), events_of(demo)
+        original = trace(demo)
+        names = events_of(demo)
         expected = choices(original)
         # The first event of n1 of each kind and link, or all events with ETCD_EVERY_EVENT=1.
         for name in [
@@ -88,7 +89,8 @@ def test_a_skipped_event_changes_nothing_but_its_consequences():
             for name in names
             if os.environ.get("ETCD_EVERY_EVENT") or name.startswith("n1-") and name.endswith("-1")
         ]:
-            changed, time = trace(demo, "--skip-event", name), names[name] * 1_000_000
+            changed = trace(demo, "--skip-event", name)
+            time = names[name] * 1_000_000
             before = [[event for event in events if event["mono"] < time] for events in (original, changed)]
             assert before[0] == before[1], f"{demo} without {name} differs before this event"
             # The last messages are still in flight when the scenario ends.

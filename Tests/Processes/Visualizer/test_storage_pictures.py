@@ -78,7 +78,8 @@ def test_a_small_directory_shows_records_pages_and_the_index_but_no_value(small)
 
 
 def test_a_large_snapshot_shows_the_levels_of_its_tree_and_what_takes_the_space():
-    server, snapshot = Server("real").start(), f"{work_directory()}/large.db"
+    server = Server("real").start()
+    snapshot = f"{work_directory()}/large.db"
     fill(server, b"/gone/key/", 2000, 1000)
     etcdctl(server, "del", "--prefix", "/gone/")
     for prefix, count in [
@@ -89,7 +90,8 @@ def test_a_large_snapshot_shows_the_levels_of_its_tree_and_what_takes_the_space(
         fill(server, prefix, count, 1000)
     etcdctl(server, "compact", "--physical", "23")
     etcdctl(server, "snapshot", "save", snapshot)
-    text, table = storage(snapshot), subprocess.check_output([program("etcdutl"), "db", "pages", snapshot], text=True)
+    text = storage(snapshot)
+    table = subprocess.check_output([program("etcdutl"), "db", "pages", snapshot], text=True)
     assert len(text.splitlines()) < 40 and "The WAL" not in text, text
     assert sum(map(int, re.findall(r"leaf pages \((\d+) values", text))) == 1100, text
     assert re.search(
@@ -104,9 +106,11 @@ def test_damage_is_named_and_never_stops_the_picture(small):
     directory = pathlib.Path(
         shutil.copytree(small, f"{work_directory()}/damaged", ignore=shutil.ignore_patterns("*.tmp"))
     )
-    [log], database = directory.glob("member/wal/*.wal"), directory / "member/snap/db"
+    [log] = directory.glob("member/wal/*.wal")
+    database = directory / "member/snap/db"
     log.write_bytes(log.read_bytes()[:65536].replace(b"secret", b"secres"))
-    text, intact = storage(directory), database.read_bytes()[: 1 << 18]
+    text = storage(directory)
+    intact = database.read_bytes()[: 1 << 18]
     assert text.startswith("The WAL cannot be read") and "(changed-bytes)" in text and "current revisions" in text, text
     pages = [int(page) for page in re.findall(r"└ \w+ page (\d+)", text)]
     for page, words in [(0, "meta page 0 (corrupt)"), (pages[-1], f"page {pages[-1]} (cannot be read)")]:

@@ -14,7 +14,7 @@ from pathlib import Path
 
 import pytest
 from piped_prompt import DELETED, MISSING, Prompt, flat
-from test_true_headlines import hurried, roles, settle, written
+from test_true_headlines import roles, settle, succeeds_quickly, written
 from timeline_rows import check_faults, check_requests, check_timeline, eventually, leaders, parse, read_rows
 
 from harness.members import PATIENCE, Cluster, wait_for
@@ -244,10 +244,8 @@ def test_a_write_times_out_during_an_outage(prompt):
     for name in followers:
         prompt.type(f"kill {name}")
     assert "Error" in prompt.type(f"etcdctl put color red --endpoints={leader} --command-timeout=2s")
-    arrival, end = (
-        row_of(prompt, f"put color red via {leader}$"),
-        row_of(prompt, r"put color red: (client gave up|failed.*) after"),
-    )
+    arrival = row_of(prompt, f"put color red via {leader}$")
+    end = row_of(prompt, r"put color red: (client gave up|failed.*) after")
     assert arrival.is_outage and end.is_outage and "committed anyway" not in end.note
     drawn(prompt, "draw", r"Writes are unavailable at the end\. \d+ requests? failed")
     drawn(prompt, f"draw {arrival.episodes[0]}", "^`put color red` returned an error")
@@ -264,7 +262,7 @@ def test_a_late_commit_is_drawn_with_its_quorum(prompt):
         leader, followers = roles(prompt)
         for name in followers:
             prompt.type(f"kill {name}")
-        assert not hurried(prompt, "put color red", leader)
+        assert not succeeds_quickly(prompt, "put color red", leader)
         prompt.type(f"start {followers[0]}")
         return prompt.until("get color", r"color\n(\w+)")[1] == "red"
 
@@ -406,9 +404,8 @@ def test_long_traces_keep_their_episodes_and_a_deleted_file_is_unknown(prompt):
     min(Path(prompt.directory, "trace").glob(f"*{prompt.truth.ids()['n1']}-*.ndjson")).unlink()
     diagram = drawn(prompt, "draw", "Unknown: that part of the trace is missing")
     rows = parse(diagram)
-    assert {name for row in rows for name, cell in row.lanes.items() if "?" in cell} == {"n1"} and "?" not in rows[
-        -1
-    ].lanes["n1"], diagram
+    assert {name for row in rows for name, cell in row.lanes.items() if "?" in cell} == {"n1"}, diagram
+    assert "?" not in rows[-1].lanes["n1"], diagram
 
 
 @pytest.mark.prerelease

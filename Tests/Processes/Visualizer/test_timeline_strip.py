@@ -65,7 +65,8 @@ def test_the_sandbox_numbers_its_episodes_like_draw_and_jumps_to_them(browser):
         "sandbox&seed=13&do=0:timeout n1&do=1500:put x 1&do=3000:kill n1&do=8000:start n1&do=20000:put x 2"
         "&do=22000:draw&at=22100",
     )
-    shown, drawn = episodes(browser), drawn_episodes(browser.text("#output"))
+    shown = episodes(browser)
+    drawn = drawn_episodes(browser.text("#output"))
     # The first election is over before the sandbox's strip begins, and n1 misses no write while it's down.
     assert len(shown) >= 3 and {"1": drawn["1"], **shown} == drawn
     for words, time, role in (

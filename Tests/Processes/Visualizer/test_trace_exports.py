@@ -64,7 +64,8 @@ def traces():
 def test_a_redacted_trace_loses_its_keys_values_and_hashes_and_nothing_else(traces):
     """Ranges cover the same keys, and all diagrams are drawn."""
     export = ["export", "--from", traces, "--format", "ndjson"]
-    plain, redacted = printed(*export), printed(*export, "--redact")
+    plain = printed(*export)
+    redacted = printed(*export, "--redact")
     assert "SECRET" in plain and "SECRET" not in redacted
     numbers = collections.defaultdict(dict)
     pairs = list(zip(map(json.loads, plain.splitlines()), map(json.loads, redacted.splitlines()), strict=True))

@@ -52,7 +52,7 @@ def roles(prompt):
     return leader, [name for name in prompt.names if name != leader]
 
 
-def hurried(prompt, command, member):
+def succeeds_quickly(prompt, command, member):
     """Whether etcdctl succeeds within a second."""
     return "exited with code" not in prompt.type(f"etcdctl {command} --endpoints={member} --command-timeout=1s")
 
@@ -64,9 +64,9 @@ def settle(prompt):
 
     def is_settled():
         rows = re.findall(r"(?m)^n\d +(\w+) *(\d* *\d*)", prompt.type("status"))
-        return {role for role, _ in rows} - {"learner"} == {"leader", "follower"} and len(
-            {tuple(numbers.split()) for _, numbers in rows}
-        ) == 1
+        voter_roles = {role for role, _ in rows} - {"learner"}
+        positions = {tuple(numbers.split()) for _, numbers in rows}
+        return voter_roles == {"leader", "follower"} and len(positions) == 1
 
     wait_for(is_settled, "equal logs", 3 * PATIENCE)
 
@@ -94,7 +94,7 @@ def test_a_write_without_a_majority_is_drawn_with_its_value_and_its_end():
         leader, followers = roles(prompt)
         for name in followers:
             prompt.type(f"kill {name}")
-        assert not hurried(prompt, "put color red", leader)
+        assert not succeeds_quickly(prompt, "put color red", leader)
         expect(prompt, "write", "`put color red` returned an error")
         # On a busy machine, the leader can step down before the write arrives.
         is_stored = any(b"red" in data for data in prompt.truth.stored(leader)[0].values())
@@ -113,11 +113,11 @@ def test_a_write_that_reaches_no_leader_or_no_member_is_still_the_subject():
         prompt.until("put color blue", "OK")
         _, (follower, other) = roles(prompt)
         prompt.until(f"isolate {follower}", "until `")
-        assert not hurried(prompt, "put color red", follower)
+        assert not succeeds_quickly(prompt, "put color red", follower)
         expect(prompt, "write", "`put color red` returned an error")
         prompt.type(f"kill {follower}")
         assert f"{follower} is not running" in prompt.type(f"cut {other} {follower}")
-        assert not hurried(prompt, "put color green", follower)
+        assert not succeeds_quickly(prompt, "put color green", follower)
         expect(
             prompt,
             "write",
@@ -167,7 +167,7 @@ def test_a_read_is_not_drawn_with_a_confirmation_that_came_after_its_client_gave
         prompt.until("put color blue", "OK")
         _, (follower, _) = roles(prompt)
         prompt.until(f"isolate {follower}", "until `")
-        assert not hurried(prompt, "get color", follower)
+        assert not succeeds_quickly(prompt, "get color", follower)
         settle(prompt)
         time.sleep(1)
         expect(prompt, "read", "`get color` returned an error")
@@ -180,7 +180,7 @@ def test_an_error_is_drawn_before_the_commit_that_came_later():
         leader, (follower, _) = roles(prompt)
         prompt.type(f"kill {follower}")
         prompt.until(f"hang-disk {leader}", "until `")
-        assert not hurried(prompt, "put color red", leader)
+        assert not succeeds_quickly(prompt, "put color red", leader)
         settle(prompt)
         picture = flat(prompt.type("draw write"))
         before, gave_up, _ = picture.partition("The client gave up")
@@ -273,7 +273,7 @@ def test_a_part_of_long_traces_knows_the_members_and_the_request_that_failed():
         time.sleep(15)
         assert f"{removed} was down" not in headline(prompt, "replication")
         prompt.type(f"kill {follower}")
-        assert not hurried(prompt, "put color red", follower)
+        assert not succeeds_quickly(prompt, "put color red", follower)
         expect(prompt, "write", f"`put color red` returned an error.*tried only {follower}. {follower} was down")
 
 
@@ -283,7 +283,7 @@ def test_outcomes_are_found_beyond_the_part_of_long_traces_that_is_read():
         prompt.type("load")
         _, (follower, _) = roles(prompt)
         prompt.until(f"pause {follower}", "until `")
-        assert not hurried(prompt, "put color red", follower)
+        assert not succeeds_quickly(prompt, "put color red", follower)
         size = written(prompt)
         wait_for(lambda: written(prompt) > size + 9e6, "more events than one picture reads", 5 * PATIENCE)
         prompt.type("heal")
@@ -303,16 +303,17 @@ def test_outcomes_are_found_beyond_the_part_of_long_traces_that_is_read():
 
 def random_request(prompt, choose, key):
     """Returns the key and the value of a put that has failed."""
-    value, member = str(choose.randrange(10**6)), choose.choice(prompt.names)
+    value = str(choose.randrange(10**6))
+    member = choose.choice(prompt.names)
     kind = choose.choice(["put", "put", "put", "get", "txn"])
     if kind == "get":
-        is_done = hurried(prompt, f"get {key}", member)
+        is_done = succeeds_quickly(prompt, f"get {key}", member)
         expect(prompt, "read", f"`get {key}` " + ("(returned|found)" if is_done else "returned an error"))
     elif kind == "txn":
         if result := prompt.transaction(f'version("{key}") > "0"\n\nput {key} {value}\n\n\n', seconds=1)[:7]:
             expect(prompt, "write", f"The transaction on `{key}` returned {result}")
     else:
-        is_done = hurried(prompt, f"put {key} {value}", member)
+        is_done = succeeds_quickly(prompt, f"put {key} {value}", member)
         expect(prompt, "write", f"`put {key} {value}` " + ("succeeded" if is_done else "returned an error"))
         return None if is_done else (key, value)
     return None

@@ -20,7 +20,7 @@ import time
 
 import pytest
 from piped_prompt import Prompt, flat
-from plain_pictures import excesses
+from plain_pictures import layout_problems
 from playground_truth import CLOCK_ERROR, named
 from recorded_clusters import read_events
 from replay_facts import Facts, poor_sentences
@@ -105,7 +105,7 @@ def test_the_live_page_does_not_claim_that_a_log_lacks_the_entries_of_forgotten_
         prompt.type("heal")
         wait_for(lambda: int(re.search(r"load: (\d+)", prompt.type("status"))[1]) > 400, "400 writes", 3 * PATIENCE)
         prompt.type("load stop")
-        judge_replay(prompt.live(), prompt)
+        check_replay(prompt.live(), prompt)
 
 
 def test_a_write_is_found_although_some_members_apply_it_much_later():
@@ -301,7 +301,7 @@ def labeled_words(picture):
     return flat(re.sub(r"(?m)^(n\d),(?! n\d)", r"\1:", re.sub(r"(?m)(n\d): *$", r"\1", picture)))
 
 
-def judge_faults(picture, truth):
+def check_faults(picture, truth):
     """A diagram without times may name only faults that were done at some time."""
     for kind, pattern in [*REASONS, *CAPTIONS, *((kind, rf"(n\d) {words}") for kind, words in EVENTS.items())]:
         for member in set(named(" ".join(re.findall(pattern, labeled_words(picture))))):
@@ -316,24 +316,26 @@ def leaders_in_heading(picture):
     ]
 
 
-def judge_leader(name, term, truth, leaders):
+def check_leader(name, term, truth, leaders):
     # A leader that is killed or paused at once may not have logged its election.
     assert (name, term) in leaders or truth.had(name, "crash") or truth.had(name, "pause"), (
         f"{name} has not led term {term}"
     )
 
 
-def judge_election(prompt):
-    truth, picture = prompt.truth, judge_plain("election --details", prompt)
+def check_election(prompt):
+    truth = prompt.truth
+    picture = check_plain("election --details", prompt)
     for candidate, term, replies in re.findall(TALLY, flat(picture)):
         for voter in re.findall(YES_VOTE, replies):
             assert (int(term), candidate) in truth.stored(voter)[1], f"{voter} has not stored this vote:\n{picture}"
         if f"{candidate} in term {term}: {replies}: a majority" in flat(picture):
-            judge_leader(candidate, int(term), truth, truth.leaders())
+            check_leader(candidate, int(term), truth, truth.leaders())
 
 
-def judge_write(key, prompt):
-    truth, path = prompt.truth, f"{prompt.desk.directory}.svg"
+def check_write(key, prompt):
+    truth = prompt.truth
+    path = f"{prompt.desk.directory}.svg"
     reply = prompt.type(f"draw write {key} {path} --details")
     svg = pathlib.Path(path).read_text() if "The diagram is" in reply else ""
     picture = flat(html.unescape(" ".join(re.findall(r"<text[^>]*>([^<]*)", svg))))
@@ -347,27 +349,29 @@ def judge_write(key, prompt):
             f"the write of {key} is missing: {reply}"
         )
         return ""
-    judge_faults(picture, truth)
+    check_faults(picture, truth)
     if found := re.search(r"creating revision (\d+)", picture):
         assert truth.allows(int(found[1]), key), f"{key} does not have revision {found[1]}: {truth.writes}"
     if found := re.search(QUORUM, picture):
         assert 2 * len(named(found[0])) > len(truth.names), f"not a majority: {found[0]}"
-        judge_copies(key, named(found[0]), truth)
+        check_copies(key, named(found[0]), truth)
     return picture
 
 
-def judge_copies(key, holders, truth):
+def check_copies(key, holders, truth):
     for name in holders:
         assert any(key.encode() in data for data in truth.stored(name)[0].values()), (
             f"{key} is not in the WAL of {name}"
         )
 
 
-def judge_times(steps, truth):
+def check_times(steps, truth):
     """Each fault is shown when it was typed, and is a reason only while it lasts."""
     shown = []
     for step in steps:
-        member, when, what = step["member"], step["wall"], f"`{step['words']}` because `{step['reason']}`"
+        member = step["member"]
+        when = step["wall"]
+        what = f"`{step['words']}` because `{step['reason']}`"
         for kind, words in EVENTS.items():
             if step["words"].startswith(f"{member} {words}"):
                 shown.append((member, kind, when))
@@ -396,16 +400,21 @@ def named_faults(reason):
     return [(kind, member) for kind, pattern in REASONS for member in re.findall(pattern, reason)]
 
 
-def judge_replay(facts, prompt):
-    truth, steps = prompt.truth, facts["steps"]
-    begin, leaders, stored = prompt.begin(), truth.leaders(), {name: truth.stored(name)[0] for name in truth.names}
+def check_replay(facts, prompt):
+    truth = prompt.truth
+    steps = facts["steps"]
+    begin = prompt.begin()
+    leaders = truth.leaders()
+    stored = {name: truth.stored(name)[0] for name in truth.names}
     for step in steps:
         step["wall"] = begin + step["time"] / 1e6
-    judge_times(steps, truth)
+    check_times(steps, truth)
     for row in facts["roles"]:
-        name, role, when = row["member"], row["role"], steps[row["from"]]["wall"]
+        name = row["member"]
+        role = row["role"]
+        when = steps[row["from"]]["wall"]
         if role == "leader":
-            judge_leader(name, row["term"], truth, leaders)
+            check_leader(name, row["term"], truth, leaders)
         elif kind := {"down": "crash", "paused": "pause"}.get(role):
             assert truth.had(name, kind, when, when), f"{name} is not {role} at {when}: {truth.faults}"
     has_snapshots = glob.glob(f"{prompt.directory}/*/data/member/snap/*.snap")
@@ -430,23 +439,24 @@ def judge_replay(facts, prompt):
     assert not (poor := poor_sentences(steps)), "\n".join(poor[:10])
 
 
-def judge_plain(kind, prompt):
+def check_plain(kind, prompt):
     """Returns the text of a default diagram, after a comparison with the truth."""
-    truth, picture = prompt.truth, prompt.type(f"draw {kind}")
+    truth = prompt.truth
+    picture = prompt.type(f"draw {kind}")
     words = flat(picture)
     assert max(map(len, picture.splitlines())) <= 80 and picture.count("\n") <= 46 or "More:" not in picture, (
         f"too large:\n{picture}"
     )
-    judge_faults(picture, truth)
+    check_faults(picture, truth)
     for name, term in re.findall(LEADER, words) + leaders_in_heading(picture):
-        judge_leader(name, int(term), truth, truth.leaders())
+        check_leader(name, int(term), truth, truth.leaders())
     for winner, term, count, voters in re.findall(VICTORY, words):
         assert len(named(voters)) == int(count), picture
         for voter in named(voters):
             assert (int(term), winner) in truth.stored(voter)[1], f"{voter} has not stored this vote:\n{picture}"
     if found := re.search(REVISION, words):
         assert truth.allows(int(found[3]), found[1], found[2]), f"{truth.writes}:\n{picture}"
-        judge_copies(found[1], re.findall(SAVED, words), truth)
+        check_copies(found[1], re.findall(SAVED, words), truth)
     return picture
 
 
@@ -455,11 +465,12 @@ def test_the_patterns_for_random_runs_match_real_diagrams():
     with Prompt("patterns") as prompt:
 
         def wait_for_matches(patterns, *kinds):
-            missing, values = set(patterns), itertools.count()
+            missing = set(patterns)
+            values = itertools.count()
 
             def check():
                 prompt.type(f"put color {next(values)}")
-                for words in (labeled_words(judge_plain(kind, prompt)) for kind in kinds):
+                for words in (labeled_words(check_plain(kind, prompt)) for kind in kinds):
                     missing.difference_update([pattern for pattern in missing if re.search(pattern, words)])
                 assert not missing, f"after {prompt.history()}, no diagram matches {missing}"
 
@@ -467,7 +478,7 @@ def test_the_patterns_for_random_runs_match_real_diagrams():
 
         wait_for_matches([LEADER, VICTORY, TALLY, REVISION, SAVED], "election --details", "write")
         wait_for(
-            lambda: re.search(f"(?:{QUORUM}).*creating revision", judge_write("color", prompt)), "the quorum of a write"
+            lambda: re.search(f"(?:{QUORUM}).*creating revision", check_write("color", prompt)), "the quorum of a write"
         )
         assert re.search(YES_VOTE, flat(prompt.until("draw election --details", r".*Votes for.*")[0]))
         assert leaders_in_heading(prompt.type("draw write"))
@@ -488,15 +499,15 @@ def test_the_patterns_for_random_runs_match_real_diagrams():
             settle(prompt)
 
 
-def judge_pictures(prompt, name):
+def check_pictures(prompt, name):
     truth = prompt.truth
     for kind in KINDS:
-        judge_plain(kind, prompt)
-    judge_election(prompt)
-    judge_write(max(truth.keys), prompt)
+        check_plain(kind, prompt)
+    check_election(prompt)
+    check_write(max(truth.keys), prompt)
     for kind in ("read", "replication", "timeline", "mvcc"):
-        judge_faults(prompt.type(f"draw {kind} --details"), truth)
-    judge_replay(prompt.live(), prompt)
+        check_faults(prompt.type(f"draw {kind} --details"), truth)
+    check_replay(prompt.live(), prompt)
     if folder := os.environ.get("ETCD_PICTURES"):
         pathlib.Path(folder, f"{name}.txt").write_text(prompt.history())
         for kind in ("election", f"write {max(truth.keys)}", "read", "replication", "mvcc"):
@@ -540,14 +551,14 @@ def random_run(seed, members):
                 prompt.type(random_repair(choose, prompt.truth))
             prompt.type(choose.choice([f"put key2 {choose.randrange(1000)}", "del key1"]))
             if is_early := choose.random() < 0.5:
-                judge_pictures(prompt, seed)
+                check_pictures(prompt, seed)
             prompt.type("heal")
             prompt.type("start")
             assert "LOST" not in prompt.type("load stop"), "confirmed writes were lost"
             if not is_early:
-                judge_pictures(prompt, seed)
+                check_pictures(prompt, seed)
             prompt.type(f"replay {prompt.desk.directory}.html")
-            judge_replay(Facts(pathlib.Path(f"{prompt.desk.directory}.html").read_text()), prompt)
+            check_replay(Facts(pathlib.Path(f"{prompt.desk.directory}.html").read_text()), prompt)
         except AssertionError as error:
             raise AssertionError(f"after {prompt.history()}:\n{error}") from error
 
@@ -577,14 +588,14 @@ def test_plain_pictures_of_random_sessions_fit_a_screen_and_a_slide(members):
             prompt.type("start")
             prompt.until("get color", "color\n")
             for kind in KINDS:
-                judge_plain(kind, prompt)
+                check_plain(kind, prompt)
             # The three forms must show the same traces.
             prompt.type("stop")
             for kind, level in itertools.product(KINDS, [[], ["--lecture"]]):
                 png = pathlib.Path(work_directory(), "plain.png")
                 printed(kind, *level, *prompt.traces, "-o", png)
                 text = printed(kind, *level, *prompt.traces)
-                found = excesses(
+                found = layout_problems(
                     text,
                     printed(kind, *level, *prompt.traces, "--format", "svg"),
                     png.read_bytes(),

@@ -58,7 +58,8 @@ def parse(text):
     table = re.search(r"(?ms)^( *time   [^\n]+)\n(.+?)\n\n", text)
     assert table, f"not a timeline:\n{text}"
     clock, *heads = re.finditer(r"\S+", table[1])
-    pitch, rows = heads[1].start() - heads[0].start(), []
+    pitch = heads[1].start() - heads[0].start()
+    rows = []
     for line in table[2].splitlines():
         lanes = {head[0]: line[head.start() - 1 :][:pitch].strip() for head in heads}
         assert all(re.fullmatch(r"\(?[█│▓░┊×=?z -]?[)/]?[~#*]?[-da>]?\d*", cell) for cell in lanes.values()), (
@@ -137,10 +138,13 @@ def typed_states(prompt):
 
     Links must be healed before a member restarts.
     """
-    state, members = set(), set(prompt.names)
+    state = set()
+    members = set(prompt.names)
     for command, reply in prompt.transcript:
-        verb, before = command.split()[0], state
-        is_done, reply = "Error:" not in reply, re.sub(r"(?m)^(Error|load)\b.*\n", "", reply)
+        verb = command.split()[0]
+        before = state
+        is_done = "Error:" not in reply
+        reply = re.sub(r"(?m)^(Error|load)\b.*\n", "", reply)
         if verb in VERBS:
             state = changed(state, VERBS[verb], named(reply))
         elif verb in LINK_COMMANDS and is_done:
@@ -188,7 +192,8 @@ def drawn_states(rows):
 
 
 def check_faults(prompt, rows):
-    drawn, before = drawn_states(rows), set()
+    drawn = drawn_states(rows)
+    before = set()
     for command, after in typed_states(prompt):
         # A command such as `heal` takes several rows, each of which must be a step on the way.
         for note, state in drawn:
@@ -269,7 +274,8 @@ def check_timeline(prompt):
     """Checks the whole run, which must have been healed and have a quorum. Returns its rows."""
 
     def check():
-        status, rows = prompt.type("status"), read_rows(prompt.directory)
+        status = prompt.type("status")
+        rows = read_rows(prompt.directory)
         check_faults(prompt, rows)
         check_requests(prompt, rows)
         check_last_row(status, rows)
