@@ -1,4 +1,4 @@
-"""test_explain_servers.py: runs `visualizer explain` on our servers' endpoints, data directories, snapshots and logs."""
+"""test_explain_servers.py: runs `visualizer explain` on our own endpoints, data directories, snapshots and logs."""
 
 import os
 import pathlib

@@ -1,4 +1,4 @@
-"""test_faulty_servers.py: when a server violates a safety rule, the diagram mustn't claim that its result is correct."""
+"""test_faulty_servers.py: when a server violates a safety rule, the diagram mustn't claim its result is correct."""
 
 import json
 import pathlib

@@ -1,6 +1,6 @@
 """test_true_headlines.py: the first lines of a diagram agree with the replies that the client got, and with `status`.
 
-    ETCD_TEST_SEEDS=20 pytest Tests/Processes/Visualizer/test_true_headlines.py -k random -s    more runs, with headlines
+    ETCD_TEST_SEEDS=20 pytest Tests/Processes/Visualizer/test_true_headlines.py -k random -s    more runs and headlines
 
 A busy member writes its trace late, so a diagram may be drawn again until it has caught up.
 """
