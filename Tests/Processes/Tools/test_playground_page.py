@@ -401,7 +401,7 @@ def bounds(browser, selector):
 def enter_and_wait(browser, line):
     browser.enter(line)
     browser.expect("#output .is-typed:not(.is-pending):has(+ div)", f"› {line}$")
-    browser.evaluate("live.queue")
+    browser.evaluate("live.commandQueue")
 
 
 #: The edges of the output window that cut off part of the latest command's output.

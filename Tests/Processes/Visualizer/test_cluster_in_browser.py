@@ -280,7 +280,7 @@ def test_a_story_moves_goes_back_shows_details_and_can_be_taken_over(browser):
     browser.visit("story=write&step=2")
     browser.evaluate("""window.places = new Set();
         new MutationObserver(() => places.add(document.querySelector(".packet.is-entry")?.getAttribute("transform")))
-            .observe(document.querySelector(".ring-flights"), { subtree: true, attributes: true })""")
+            .observe(document.querySelector(".ring-packets"), { subtree: true, attributes: true })""")
     browser.press("ArrowRight")
     browser.wait_for("document.body.dataset.step === '3' && document.body.dataset.state === 'ready'")
     assert browser.evaluate("places.size") > 2, "the entry does not move"
