@@ -177,7 +177,6 @@ struct Listeners {
         let hosts = urls.filter { $0.scheme == .https && !$0.host.isEmpty }.map(\.host)
         for warning in CertificateWarnings.about(tls, advertising: hosts, to: audience) { log.warn(warning) }
     }
-
 }
 
 extension HTTPLimits {

@@ -18,6 +18,8 @@ internal import ServerSettings
 
 /// Wakes the member periodically and at its deadlines.
 final class Timers {
+    private static let purgeIntervalNanoseconds: UInt64 = 30_000_000_000
+
     private unowned let server: EtcdServer
     /// The number of consecutive ticks without a leader.
     private(set) var leaderlessTicks = 0
@@ -32,7 +34,7 @@ final class Timers {
     func start() {
         let interval = server.settings.heartbeatMilliseconds * 1_000_000
         tickTimer.start(after: interval, repeating: interval)
-        purgeTimer.start(after: 30_000_000_000, repeating: 30_000_000_000)
+        purgeTimer.start(after: Self.purgeIntervalNanoseconds, repeating: Self.purgeIntervalNanoseconds)
     }
 
     private func tick() {
