@@ -34,7 +34,7 @@ struct FileDescriptorBudget {
     /// Divides up `limit`, the process's open-file limit. If that's very low, a share can be zero or negative, and
     /// `Listeners` then allows the port one connection.
     init(limit: Int, _ settings: Settings) {
-        // The fractions are a judgment call: whatever they set aside is unavailable to ordinary clients.
+        // Everything but the main client port gets a fixed fraction. A port that isn't configured gets none.
         let available = limit - Self.reserved
         peers = max(Self.minPeerConnections, available / 4)
         monitoring = settings.listenMetrics.isEmpty ? 0 : available / 16

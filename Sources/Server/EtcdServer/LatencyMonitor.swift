@@ -115,7 +115,7 @@ final class LatencyMonitor {
         server.loop.reportTurns(every: interval) { [unowned self] in
             reportIfLong($0)
 
-            // The allocator also needs regular upkeep while the loop is busy, so it shares this callback.
+            // Merge freed heap blocks regularly, or the allocator would merge them all at once and stall a later turn.
             FreeMemory.mergeSmallBlocks()
         }
     }

@@ -10,7 +10,7 @@
 // We open them all before reading any data, so a server whose address is in use exits without having changed it. That
 // means the ports are open before there's a member to answer. Until the member is ready, client connections wait in the
 // kernel's backlog (`HTTPServer.isAcceptPaused`) instead of failing. The metrics port answers as soon as the member has
-// started, even without a leader, and the peer port rejects requests until then.
+// started, even without a leader, and the peer port rejects requests until the member has started.
 //
 // READ NEXT  ListenerTLS.swift
 

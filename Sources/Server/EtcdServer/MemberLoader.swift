@@ -12,6 +12,7 @@
 //
 //   - A hole in the fsynced part of the WAL. Acknowledged entries may be missing (WriteAheadLog/Recovery.swift).
 //   - A database without its WAL. The member has forgotten its vote, so it could vote twice in one term.
+//     `--force-new-cluster` overrides this.
 //   - A cluster version newer than this binary or `--cluster-version` allows. The cluster may rely on its features.
 //   - Data that differs from the majority's, if that check's feature gate is on (InitialCorruptionCheck.swift).
 //

@@ -27,7 +27,7 @@ func wrapParseErrors<Value>(_ body: () throws(PromptError) -> Value) throws(Play
 }
 
 extension FileSystem {
-    /// Runs `body`, converting a failed system call to a `PlaygroundError`.
+    /// Runs `body`, converting a file or process error to a `PlaygroundError`.
     @discardableResult
     func wrapDiskErrors<Result>(_ body: () throws(DiskError) -> Result) throws(PlaygroundError) -> Result {
         do throws(DiskError) { return try body() } catch { throw PlaygroundError("\(error)") }

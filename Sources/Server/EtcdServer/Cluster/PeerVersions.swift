@@ -125,8 +125,8 @@ final class PeerVersions {
     private func risksUnreadableEntries(_ message: Message, from peerVersion: ClusterVersion, _ versions: Versions)
         -> Bool
     {
-        // If the peer can't read the entries that this member proposes, no message is safe. We mustn't even follow it,
-        // because as our leader it would commit them.
+        // `--cluster-version` can make this member propose entries that the peer can't read. Then no message is safe.
+        // We mustn't even follow that peer, because as our leader it would commit them.
         if versions.excludes(peerVersion) { return true }
 
         // Otherwise, it's enough to drop the replies that prompt a leader to send more of its Raft log.

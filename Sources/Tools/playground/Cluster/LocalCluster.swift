@@ -122,15 +122,14 @@ struct LocalCluster: Sendable {
         return name.allSatisfy { $0.isASCII && ($0.isLetter || $0.isNumber || "-_.".contains($0)) }
     }
 
-    /// Returns the server flags that are the same for every member. With TLS, it also creates the certificate they
-    /// name.
+    /// Returns the server flags that all members share. With TLS, it also creates their certificate.
     private static func sharedFlags(for name: String, _ options: Options) throws(PlaygroundError) -> [String] {
         let directory = Self.directory(of: name)
         var flags = ["--initial-cluster-token", name, "--trace-dir", joinPath(directory, "trace")]
 
-        // Cap the traces at 200 MB, in 2 MB files, so that a forgotten `load` can't fill the disk.
+        // Cap each member's traces at 200 MB, in 2 MB files, so that a forgotten `load` can't fill the disk.
         flags += ["--trace-total-bytes", "200000000", "--trace-file-bytes", "2000000"]
-        // Trace less while nothing is happening, so that thirty idle playgrounds fit on one server.
+        // Strip heartbeats from old trace files that hold little else, so thirty idle playgrounds fit on one server.
         flags += ["--trace-thin-idle"]
         // Use 1 MiB WAL segments. A member preallocates two, which would take 128 MB at the default size.
         flags += ["--wal-file-bytes", "1048576"]
@@ -141,8 +140,7 @@ struct LocalCluster: Sendable {
         return flags
     }
 
-    /// Creates one self-signed certificate that all members share and clients trust. Returns the server flags to use
-    /// it.
+    /// Creates one self-signed certificate that all members share and clients trust. Returns its server flags.
     private static func createCertificate(in directory: String) throws(PlaygroundError) -> [String] {
         let certificate = joinPath(directory, "certificate.pem")
         let key = joinPath(directory, "key.pem")
@@ -181,8 +179,8 @@ struct LocalCluster: Sendable {
 
     var runningMemberNames: Set<String> { Set(members.filter { $0.processID != nil }.map(\.name)) }
 
-    /// The number for the next member to be added. We don't reuse a removed member's number, because its log is still
-    /// there.
+    /// The number for the next member to be added. We don't reuse a removed member's number, because its directory
+    /// still holds the server's logs.
     var nextMemberNumber: Int { (usedMemberNumbers.max() ?? 0) + 1 }
 
     // MARK: Connecting

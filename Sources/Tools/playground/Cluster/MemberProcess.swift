@@ -68,8 +68,8 @@ struct MemberProcess: Sendable {
 
     // MARK: The process
 
-    /// The server's process ID, or nil if it isn't running. It's looked up each time, so it doesn't matter who started
-    /// it.
+    /// The server's process ID, or nil if it isn't running. We search the running processes each time, so this also
+    /// finds a server that someone else started.
     var processID: Int32? { ChildProcess.find(["--data-dir", dataDirectory]) }
 
     /// Launches the server without waiting for it to be ready. With `endsWithCaller`, it's killed when the playground

@@ -1,4 +1,4 @@
-// StatusTable.swift: asks each member for its status, and formats the resultsByNumber as an 80-column table.
+// StatusTable.swift: asks each member for its status, and formats the results as an 80-column table.
 //
 //     MEMBER  ROLE      TERM  REVISION  DATABASE  HEALTH     CLIENTS CONNECT TO
 //     n1      leader       2        14     33 kB  ok         http://127.0.0.1:23701

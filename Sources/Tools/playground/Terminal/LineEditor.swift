@@ -28,7 +28,7 @@ struct LineEditor {
         case choices([String])
         /// Ctrl-C on an empty line.
         case interrupted
-        /// Ctrl-D on an empty line.
+        /// Ctrl-D or Delete on an empty line.
         case endOfInput
     }
 
