@@ -281,7 +281,7 @@ final class SalvageFiles {
         return try restore.run(reserving: roomBytes) { path in
             let database = try DatabaseFile.open(path, on: FileSystem(), reserving: roomBytes).get()
             let revision = try salvaged.write(to: database, raise: raise)
-            for (number, key) in zip(1..., salvaged.findings.wrongValues) {
+            for (number, key) in zip(1..., salvaged.findings.corruptValues) {
                 try FileSystem().createDirectories(restore.wrongValuesDirectory)
                 try FileSystem().replace(
                     joinPath(restore.wrongValuesDirectory, "\(number)"), with: key.value ?? ByteView())

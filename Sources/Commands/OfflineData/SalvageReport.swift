@@ -33,7 +33,7 @@ struct SalvageReport {
     var findingsText: String {
         let corruption = files.remarks + findings.corruption
         let ending =
-            findings.end == .interrupted
+            findings.logTail == .interrupted
             ? " A WAL ends in an incomplete write, which means data loss unless a power failure caused it." : ""
         var paragraphs = [[headline + ending], losses]
         paragraphs += KeyWarning.allCases.filter(\.hasEvidence).map(list)
@@ -65,7 +65,7 @@ struct SalvageReport {
         if wrong > 0 { problems.append("corruption affects \(counted(wrong))") }
         if present > 0 { problems.append("\(counted(present)) cannot be checked") }
         if unchecked.count > present, findings.losses.isEmpty { problems.append("keys may be missing") }
-        switch findings.end {
+        switch findings.logTail {
         case .lost: problems.append("later entries in the WAL are lost")
         case .torn, .unknown: problems.append("later writes may be lost")
         case .intact, .interrupted, .chosen: break
@@ -112,7 +112,7 @@ struct SalvageReport {
         if !listsAll, lines.count > Self.longestList {
             lines = lines.prefix(Self.longestList) + ["Lost: \(lines.count - Self.longestList) more such ranges."]
         }
-        switch findings.end {
+        switch findings.logTail {
         case .lost(let entries):
             lines.append("Lost: \(Self.entries(entries)) at the end of the WAL, which may have changed any key.")
         case .interrupted:
@@ -148,7 +148,7 @@ struct SalvageReport {
 
     private var accounts: [String] {
         var lines: [String] = []
-        if findings.end == .chosen {
+        if findings.logTail == .chosen {
             lines.append("Leases, users and roles have no revisions, so they come from the newest source.")
         }
         if findings.hasUnverifiedLeasesOrAuth {
@@ -166,7 +166,7 @@ struct SalvageReport {
     }
 
     private var limits: [String] {
-        guard findings.end != .chosen else { return [] }
+        guard findings.logTail != .chosen else { return [] }
         var lines = ["A WAL that has lost its last records looks complete, so such a loss would leave no trace here."]
         if !findings.unverified.isEmpty {
             lines.append(
@@ -283,8 +283,8 @@ struct SalvageReport {
 
     /// Says which version has replaced a wrong value, and where the wrong bytes are saved.
     private func replacement(of key: SalvageFindings.Key) -> String? {
-        guard let index = findings.wrongValues.firstIndex(where: { $0.name == key.name }) else { return nil }
-        var text = "wrong at revision \(findings.wrongValues[index].revision)"
+        guard let index = findings.corruptValues.firstIndex(where: { $0.name == key.name }) else { return nil }
+        var text = "wrong at revision \(findings.corruptValues[index].revision)"
         if key.exists { text += "; now as at revision \(key.revision)" }
         if let directoryPath = restored?.settings.wrongValuesDirectory {
             text += "; the wrong bytes are in \(joinPath(directoryPath, "\(index + 1)"))"

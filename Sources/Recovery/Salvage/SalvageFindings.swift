@@ -42,7 +42,7 @@ package struct SalvageFindings {
 
     /// The revision that was recovered, before any revision bump.
     package var revision = Revision.zero
-    package var end = LogTail.intact
+    package var logTail = LogTail.intact
     package var keyCount = 0
     package var losses: [LostRevisions] = []
 
@@ -53,7 +53,7 @@ package struct SalvageFindings {
     /// The keys that are corrupt in a database, but that we recovered from another source.
     package var corrected: [Key] = []
     /// The values that were proven corrupt and left out of the result, sorted by key.
-    package var wrongValues: [Key] = []
+    package var corruptValues: [Key] = []
     /// The keys that are still readable in an incomplete write that we dropped.
     package var interruptedKeys: [ByteSlice] = []
     /// The log entries that we applied without knowing whether they were committed.
@@ -85,7 +85,7 @@ package struct SalvageFindings {
 
     /// Whether we found no sign of lost or uncertain data. Some values may still be unverified.
     package var isLossless: Bool {
-        let endsCleanly = [.intact, .interrupted, .chosen].contains(end)
+        let endsCleanly = [.intact, .interrupted, .chosen].contains(logTail)
         let areKeysCertain = losses.isEmpty && keyWarnings.isEmpty
         let isHistoryCertain = uncommitted == nil && renumberedAfter == nil && unmatchedBackups.isEmpty
         let areLeasesAndAuthCertain = !hasLostLeases && !hasLostUsers && !hasDisabledAuth

@@ -46,9 +46,9 @@ package struct SalvageResult {
         disableAuthIfLost()
 
         findings.revision = Revision(rawValue: image.revision)
-        findings.end = tail
+        findings.logTail = tail
         findings.keyCount = liveRows.count
-        findings.wrongValues = corruptRows.map { SalvageFindings.Key($0) }.sorted { $0.name < $1.name }
+        findings.corruptValues = corruptRows.map { SalvageFindings.Key($0) }.sorted { $0.name < $1.name }
         findings.unmatchedBackups = unmatchedBackups
         listLosses()
         listMembers()

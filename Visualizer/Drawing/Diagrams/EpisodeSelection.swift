@@ -63,8 +63,8 @@ extension DiagramRequest {
     // MARK: - Elections and log repairs
 
     /// Returns the election to draw, or nil if none matches.
-    func chosen(among elections: [ElectionEpisode]) -> ElectionEpisode? {
-        if let episode { return elections.containing(episode, in: history) }
+    func chosenElection(among elections: [ElectionEpisode]) -> ElectionEpisode? {
+        if let episode { return elections.matching(episode, in: history) }
         let candidates = elections.filter { includesSubject($0.episode.members) }
         return candidates.last { !$0.isShutdown } ?? candidates.last
     }
@@ -109,16 +109,16 @@ extension DiagramRequest {
         // At a prompt, show the request that the user just entered, unless another client has sent one since.
         if let entered = lastPromptRequest(allMethods), isAtPrompt, subjects.isEmpty {
             let enteredArrivals = history.requests([entered.method]).filter { history.promptRequest(at: $0) == entered }
-            let laterArrivals = newest(keyMethods).filter { arrival in
+            let laterArrivals = newestArrivals(keyMethods).filter { arrival in
                 let arrivalTime = history.time(of: arrival)?.wall ?? 0
                 return arrivalTime > entered.time.upperBound && history.promptRequest(at: arrival) == nil
             }
             return (latestEvent(among: enteredArrivals + laterArrivals), entered)
         }
 
-        if let arrival = latestEvent(among: newest(keyMethods)) { return (arrival, nil) }
+        if let arrival = latestEvent(among: newestArrivals(keyMethods)) { return (arrival, nil) }
         if let arrival = recentLoadArrival(keyMethods) { return (arrival, nil) }
-        return (latestEvent(among: newest(allMethods)), nil)
+        return (latestEvent(among: newestArrivals(allMethods)), nil)
     }
 
     /// Returns the last request entered at a prompt that uses one of `methods` and matches the filter's keys.
@@ -134,7 +134,7 @@ extension DiagramRequest {
     private func recentLoadArrival(_ methods: Set<TraceMethod>) -> Int? {
         var includingLoad = self
         includingLoad.filter.hiddenKeys = []
-        return includingLoad.newest(methods).prefix(Self.loadLookback).last
+        return includingLoad.newestArrivals(methods).prefix(Self.loadLookback).last
     }
 
     /// Returns the event that was recorded last. Ties go to the higher event index.
@@ -149,7 +149,7 @@ extension DiagramRequest {
     package func focus(of kind: DiagramKind) -> (time: ClosedRange<Int64>, episode: Episode?) {
         let run = RunSummary(history)
         var target = episode
-        if target == nil, kind == .election { target = chosen(among: run.elections)?.episode }
+        if target == nil, kind == .election { target = chosenElection(among: run.elections)?.episode }
         if target == nil, kind == .replication { target = run.repairs.last { includesSubject($0.members) } }
 
         // If no member ever had to catch up, the replication diagram follows the last write instead.
@@ -182,7 +182,7 @@ extension DiagramRequest {
 
 extension [ElectionEpisode] {
     /// Returns the election that starts with the same event as `episode`, or failing that, at the closest time.
-    func containing(_ episode: Episode, in history: CausalHistory) -> ElectionEpisode? {
+    func matching(_ episode: Episode, in history: CausalHistory) -> ElectionEpisode? {
         let firstEvent = episode.firstEvent(in: history)
         if let exactMatch = first(where: { $0.stages[0].events[0] == firstEvent }) { return exactMatch }
         return self.min { abs($0.start - episode.start) < abs($1.start - episode.start) }

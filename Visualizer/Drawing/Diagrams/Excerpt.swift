@@ -77,7 +77,7 @@ extension DiagramRequest {
     }
 
     /// Returns the arrival events of the requests that use one of `methods` and match the filter, newest first.
-    func newest(_ methods: Set<TraceMethod>) -> [Int] {
+    func newestArrivals(_ methods: Set<TraceMethod>) -> [Int] {
         let members = filter.members.isEmpty ? names.members : filter.members.flatMap { names.members(called: $0) }
         return history.newestRequests(methods, filter, at: subjects.isEmpty ? members : subjects)
     }

@@ -46,7 +46,7 @@ package struct AnnotatedBytes {
     private var unsortedFields: [Field] = []
 
     /// The fields, in the order they appear in the bytes.
-    package var all: [Field] { unsortedFields.sorted { $0.range.lowerBound < $1.range.lowerBound } }
+    package var fields: [Field] { unsortedFields.sorted { $0.range.lowerBound < $1.range.lowerBound } }
 
     /// Labels `bytes`, which must be a view into `source`. Empty fields are ignored.
     private mutating func add(

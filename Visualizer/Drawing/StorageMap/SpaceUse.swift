@@ -84,7 +84,7 @@ struct SpaceUse {
         // Every page is either a meta page, part of the tree, or free. In a corrupt file, we can't tell the free pages
         // from those that we failed to reach.
         let metaBytes = min(PageFormat.metaPageCount * tree.pageSize, tree.sizeBytes)
-        let treeBytes = tree.nodes.values.reduce(0) { $0 + $1.pages } * tree.pageSize
+        let treeBytes = tree.nodes.values.reduce(0) { $0 + $1.pageCount } * tree.pageSize
         let freeBytes = max(0, tree.sizeBytes - metaBytes - treeBytes)
         let freeName = tree.problems.isEmpty ? "free pages" : "free or unreachable pages"
 

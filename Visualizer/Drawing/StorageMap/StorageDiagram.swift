@@ -87,7 +87,7 @@ private struct StorageDiagram {
     mutating func addWAL(_ wal: WALMap) {
         addHeading("The WAL and its last sectors")
         addParagraph(StorageReport.walGlossary)
-        for segment in wal.files { addParagraph(segment.summary) }
+        for segment in wal.segments { addParagraph(segment.summary) }
         addLastSectors(of: wal.records)
         addParagraph(wal.endReason, isFailure: wal.isCorrupt || wal.isTorn)
     }

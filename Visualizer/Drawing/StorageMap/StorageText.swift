@@ -48,7 +48,7 @@ extension TextPage {
     fileprivate mutating func addWAL(_ wal: WALMap) {
         paragraph("The WAL and its last records", .bold)
         paragraph(StorageReport.walGlossary, .muted)
-        for segment in wal.files { addIndented(segment.summary) }
+        for segment in wal.segments { addIndented(segment.summary) }
 
         for record in wal.records.suffix(Self.maxRecords) {
             let offset = record.range.lowerBound

@@ -60,7 +60,7 @@ package struct PageContent {
     }
 
     /// The number of consecutive pages that the node occupies.
-    package let pages: Int
+    package let pageCount: Int
     package private(set) var kind: Kind
     package private(set) var children: [Child] = []
     /// The revisions stored in this node, including those in its inline buckets.
@@ -69,7 +69,7 @@ package struct PageContent {
     let elementCount: Int
 
     fileprivate init(_ node: RawNode, pageSize: Int) {
-        pages = (node.bytes.count + pageSize - 1) / pageSize
+        pageCount = (node.bytes.count + pageSize - 1) / pageSize
         elementCount = node.count
         kind = node.isLeaf ? .leaf : .branch
         for index in 0..<node.count {
@@ -190,7 +190,7 @@ package struct TreeMap {
         while let page = stack.popLast() {
             // In a corrupt file, references can form a cycle, and nodes can overlap or run past the allocated pages.
             guard !visited.contains(page), var node = content(of: page) else { continue }
-            let occupiedPages = page..<page + node.pages
+            let occupiedPages = page..<page + node.pageCount
             guard occupiedPages.upperBound <= allocatedPages, visited.isDisjoint(with: occupiedPages) else { continue }
             visited.formUnion(occupiedPages)
 

@@ -120,7 +120,7 @@ extension TreeShape {
 
     /// Returns one box that stands for all the nodes on a level.
     private static func summary(of nodes: [PageContent], unreadableCount: Int, in tree: TreeMap) -> TreeShape {
-        let pageCount = nodes.reduce(0) { $0 + $1.pages }
+        let pageCount = nodes.reduce(0) { $0 + $1.pageCount }
         var title = Typography.pluralized(pageCount, nodes.first?.kind == .branch ? "branch page" : "leaf page")
         if unreadableCount > 0 { title += ", and \(unreadableCount) unreadable" }
         return TreeShape(title: title, detail: detail(of: nodes, in: tree), isCorrupt: unreadableCount > 0)
@@ -137,7 +137,7 @@ extension TreeShape {
             }
         let elementCount = nodes.reduce(0) { $0 + $1.elementCount }
         let usedBytes = nodes.reduce(0) { $0 + $1.usedBytes }
-        let capacity = nodes.reduce(0) { $0 + $1.pages * tree.pageSize }
+        let capacity = nodes.reduce(0) { $0 + $1.pageCount * tree.pageSize }
         return "\(Typography.pluralized(elementCount, noun)), \(100 * usedBytes / capacity)% full"
     }
 }

@@ -32,7 +32,7 @@ package struct WALMap {
     }
 
     /// The segments that were read, oldest first. Only the last one can be corrupt, because reading stops there.
-    package private(set) var files: [Segment] = []
+    package private(set) var segments: [Segment] = []
     /// The valid records that reach into the final `tailBytes` of the last segment's data.
     package private(set) var records: [Record] = []
     /// The server's explanation of why there are no more records.
@@ -56,12 +56,12 @@ package struct WALMap {
             isCorrupt = true
 
             // If the corruption is at the very start of a segment, we haven't listed that segment yet.
-            if case .corrupt(_, let corruption) = error, corruption.file != files.last?.name {
+            if case .corrupt(_, let corruption) = error, corruption.file != segments.last?.name {
                 startSegment(named: corruption.file)
             }
         }
 
-        let tailStart = (files.last?.usedBytes ?? 0) - Self.tailBytes
+        let tailStart = (segments.last?.usedBytes ?? 0) - Self.tailBytes
         records.removeAll { $0.range.upperBound <= tailStart }
     }
 
@@ -82,13 +82,13 @@ package struct WALMap {
     }
 
     private mutating func startSegment(named name: String) {
-        files.append(Segment(name: name))
+        segments.append(Segment(name: name))
         records = []
     }
 
     private mutating func append(_ record: Record) {
-        files[files.count - 1].recordCount += 1
-        files[files.count - 1].usedBytes = record.range.upperBound
+        segments[segments.count - 1].recordCount += 1
+        segments[segments.count - 1].usedBytes = record.range.upperBound
 
         // Drop records that are too old to be in the tail. Doing so in batches avoids shifting the array every time.
         if records.count == 2 * Self.maxTailRecords { records.removeFirst(Self.maxTailRecords) }

@@ -21,7 +21,7 @@ extension StoredData {
 
         // The database and the WAL discard old history independently, but they line up at the last applied entry. So we
         // match puts backward from there, using each request at most once.
-        var candidates = requests.prefix { $0.index <= applied }
+        var candidates = requests.prefix { $0.index <= appliedIndex }
         for put in keyChanges.reversed() where put.value != nil {
             guard let position = candidates.lastIndex(where: { $0.writes(put) }) else { continue }
             matches[put.revision] = candidates[position]
@@ -88,8 +88,8 @@ extension Diagnosis {
             report.paragraph(
                 "A data directory doesn't record timestamps or client addresses, and it records users only when "
                     + "authentication is enabled.")
-            if store.compacted > 0 {
-                report.paragraph("The changes before revision \(store.compacted) were compacted.")
+            if store.compactRevision > 0 {
+                report.paragraph("The changes before revision \(store.compactRevision) were compacted.")
             }
         } else {
             report.paragraph(
@@ -134,7 +134,7 @@ extension Diagnosis {
         if previous?.value != nil { return "changed" }
 
         // If compaction may have discarded an earlier revision, we can't tell whether this one created the key.
-        return change.revision > store.compacted ? "created" : "written"
+        return change.revision > store.compactRevision ? "created" : "written"
     }
 
     private func describe(_ request: StoredData.Request) -> String {

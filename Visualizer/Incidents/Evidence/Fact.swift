@@ -26,7 +26,7 @@ package final class Fact {
         case peerActive, peerFailed, dropped, rejected, clockDrift, clusterIDMismatch, memberIDMismatch
         // Membership.
         case memberAdded, memberRemoved, configuration, storedMember, wasRemoved
-        case addRefused, promotionRefused
+        case memberAddRejected, promotionRejected
         // Latency.
         case slowRequest, slowCall, slowFsync, slowReadIndex, lateHeartbeat
         // Storage.

@@ -40,7 +40,7 @@ package struct MemberStatus {
     /// The index of the last Raft log entry that the member knows to be committed.
     package private(set) var index: Int?
     /// The index of the last entry that it has applied. etcd 3.3 doesn't report this.
-    package private(set) var applied: Int?
+    package private(set) var appliedIndex: Int?
     /// The hash of the keys, and the revisions that it covers.
     package private(set) var hash: (value: String, revisions: String)?
 
@@ -73,7 +73,7 @@ package struct MemberStatus {
         term = Int(exactly: reply.raftTerm.rawValue) ?? 0
         self.revision = Int(exactly: revision.rawValue)
         index = Int(exactly: reply.raftIndex.rawValue)
-        if reply.raftAppliedIndex != .zero { applied = Int(exactly: reply.raftAppliedIndex.rawValue) }
+        if reply.raftAppliedIndex != .zero { appliedIndex = Int(exactly: reply.raftAppliedIndex.rawValue) }
     }
 
     /// Anything larger is assumed to be a server log rather than a terminal transcript, and isn't searched.
@@ -163,7 +163,7 @@ package struct MemberStatus {
         term = fields.number("raft_term") ?? 0
         self.revision = revision
         index = raftIndex
-        applied = fields.number("raftAppliedIndex")
+        appliedIndex = fields.number("raftAppliedIndex")
         if let compactRevision, let value = fields.digits("hash") {
             let hashRevision = fields.number("hash_revision") ?? revision
             hash = (value: value, revisions: "\(compactRevision) to \(hashRevision)")
@@ -198,6 +198,6 @@ package struct MemberStatus {
         self.isLeader = isLeader
         self.term = term
         index = number("RAFT INDEX")
-        applied = number("RAFT APPLIED INDEX")
+        appliedIndex = number("RAFT APPLIED INDEX")
     }
 }

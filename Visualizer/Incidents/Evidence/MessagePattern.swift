@@ -80,11 +80,11 @@ struct MessagePattern: Sendable {
         ],
         .storedMember: ["recovered/added member from store"],
         .wasRemoved: ["data-dir used by this member must be removed", "the data-dir used by this member must be"],
-        .addRefused: [
+        .memberAddRejected: [
             "rejecting member add request", "not healthy for reconfigure, rejecting member add",
             "not enough started members, rejecting member add",
         ],
-        .promotionRefused: ["rejecting promote learner"],
+        .promotionRejected: ["rejecting promote learner"],
 
         .slowRequest: [
             "apply request took too long",

@@ -77,9 +77,9 @@ package struct StoredData {
     /// The database's size without free pages.
     package private(set) var usedBytes = 0
     /// The revision before which history has been discarded, or zero if it has never been compacted.
-    package private(set) var compacted = 0
+    package private(set) var compactRevision = 0
     /// The index of the last Raft log entry that was applied to the database.
-    package private(set) var applied = 0
+    package private(set) var appliedIndex = 0
     package private(set) var hasSpaceAlarm = false
     /// The database's key history, in revision order.
     package private(set) var changes: [Change] = []
@@ -94,7 +94,7 @@ package struct StoredData {
     private(set) var names: [String: String] = [:]
 
     /// The current revision. An empty store starts at 1, and compaction can remove the newest change if it's a delete.
-    package var revision: Int { max(changes.last?.revision ?? 1, compacted) }
+    package var revision: Int { max(changes.last?.revision ?? 1, compactRevision) }
 
     var problems: [Problem] { [databaseProblem, startupProblem].compactMap { $0 } }
 
@@ -215,13 +215,13 @@ package struct StoredData {
     private mutating func readDatabase(_ backend: borrowing Backend) throws {
         databaseBytes = backend.byteCount
         usedBytes = backend.usedByteCount
-        applied = Int(clamping: backend.applied.index.rawValue)
+        appliedIndex = Int(clamping: backend.applied.index.rawValue)
 
         // We don't need the leases, but counting them throws if their tree can't be read.
         _ = try backend.tree(.lease).count()
 
         if let compaction = try backend.get("scheduledCompactRev", in: .meta).flatMap(StoredKey.init) {
-            compacted = Int(compaction.revision.main.rawValue)
+            compactRevision = Int(compaction.revision.main.rawValue)
         }
         try readKeyHistory(backend)
         try readMembers(backend)

@@ -58,7 +58,7 @@ extension Evidence {
         // A phase is an interval in which no member's state changes.
         let phases = history.phases(until: history.span.upperBound)
         let isMemberMissing = history.members.contains(where: history.isInferred)
-        let hasGaps = phases.contains(where: \.value.hasUnknown)
+        let hasGaps = phases.contains(where: \.value.hasUnknownMember)
         areTracesComplete = history.membersWithoutSymptoms.isEmpty && !isMemberMissing && !hasGaps
 
         for outage in phases.outages {

@@ -30,7 +30,7 @@ struct HeadlineFacts: Sendable {
         Milestone.roles,
         [.truncation],
         [.rejection],
-        [.members],
+        [.membershipChange],
         [.commit, .commitKnown],
         [.request],
         [.confirmation],

@@ -157,7 +157,7 @@ struct MemberFacts: Sendable {
 
     /// Records the injected faults that are active on the step's member.
     private mutating func addFaults(_ step: ReplayStep, _ context: ReplayContext) {
-        let activeFaults = context.history.ownFaults(after: step.event)
+        let activeFaults = context.history.memberFaults(after: step.event)
         let hasCutLinks = activeFaults.contains(where: \.isLinkFault)
         setFault(hasCutLinks ? .cutLinks : nil, in: .network, at: step)
 

@@ -111,7 +111,7 @@ struct RequestFacts: Sendable {
     private static func events(of path: WritePath) -> [Int?] {
         let mainEvents = [path.proposed, path.appended, path.issued, path.synced, path.overwritten, path.committed]
         let followerEvents = path.followers.flatMap { [$0.sent, $0.received, $0.issued, $0.synced, $0.replyReceived] }
-        let storeEvents = (path.written + path.watched).map(Optional.some)
+        let storeEvents = (path.written + path.watchNotifications).map(Optional.some)
         return mainEvents + followerEvents + storeEvents + [path.applied, path.flushed]
     }
 

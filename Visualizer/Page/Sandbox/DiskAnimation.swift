@@ -164,7 +164,7 @@ struct DiskAnimation {
         json.field("repair", repairMessage ?? "")
 
         let wal = WALMap(SimulatedMember.logPath, on: disk)
-        if let name = wal.files.last?.name, let file = readFile(joinPath(SimulatedMember.logPath, name)) {
+        if let name = wal.segments.last?.name, let file = readFile(joinPath(SimulatedMember.logPath, name)) {
             json.field("log", name)
             json.numbers("records", addRecords(of: wal, in: file))
         }
@@ -195,7 +195,7 @@ struct DiskAnimation {
                 json.field("start", range.lowerBound)
                 json.field("end", range.upperBound)
                 json.field("hex", bytes.withoutTrailingZeros.hex)
-                let fields = describe(&json)?.all ?? []
+                let fields = describe(&json)?.fields ?? []
                 json.list("fields", fields) { json, field in
                     json.numbers("range", [field.range.lowerBound, field.range.upperBound])
                     json.field("name", field.name)
@@ -289,7 +289,7 @@ struct DiskAnimation {
         var number = 0
         while number * tree.pageSize < file.bytes.count {
             let node = Self.intactNode(at: number, in: tree)
-            let nextNumber = number + (node?.pages ?? 1)
+            let nextNumber = number + (node?.pageCount ?? 1)
             let range = number * tree.pageSize..<min(nextNumber * tree.pageSize, file.bytes.count)
             let nodeType = node?.kind.rawValue ?? "unused"
             let type = number < Self.metaPageCount ? "meta" : nodeType
@@ -308,7 +308,7 @@ struct DiskAnimation {
     /// one of its overflow pages.
     private static func intactNode(at page: Int, in tree: TreeMap) -> PageContent? {
         guard let node = tree.content(of: page) else { return nil }
-        let overflowPages = page + 1..<page + node.pages
+        let overflowPages = page + 1..<page + node.pageCount
         let isPartlyReused = overflowPages.contains { tree.nodes[$0] != nil }
         return isPartlyReused ? nil : node
     }

@@ -148,7 +148,7 @@ final class PeerMessages: PeersDelegate {
         switch report {
         case .connected(let id):
             server.member.peer(id, isConnected: true, into: &server.output)
-            if !wipedMemberCheck.ignores(id) { logActive(id) }
+            if !wipedMemberCheck.ignores(id) { logPeerBecameActive(id) }
         case .disconnected(let id):
             server.member.peer(id, isConnected: false, into: &server.output)
             if wipedMemberCheck.ignores(id) { break }
@@ -175,7 +175,7 @@ final class PeerMessages: PeersDelegate {
         }
     }
 
-    func logActive(_ peer: MemberID) { log.info("peer became active") { $0.text("peer-id", "\(peer)") } }
+    func logPeerBecameActive(_ peer: MemberID) { log.info("peer became active") { $0.text("peer-id", "\(peer)") } }
 
     // MARK: Requests to other members
 

@@ -123,7 +123,7 @@ final class WipedMemberCheck {
     /// connections.
     private func accept(_ peer: MemberID) {
         ignoredPeers[peer] = nil
-        if server.peers.connectedSince(peer) != nil { server.peerMessages.logActive(peer) }
+        if server.peers.connectedSince(peer) != nil { server.peerMessages.logPeerBecameActive(peer) }
     }
 
     /// Warns, once per peer, that we're ignoring it because we can't connect to it.

@@ -63,7 +63,7 @@ private struct Trial: CustomStringConvertible {
 extension SalvageFindings {
     fileprivate var firstDoubt: String {
         if !losses.isEmpty { return "a gap" }
-        if end != .intact, end != .chosen { return "the end of the log" }
+        if logTail != .intact, logTail != .chosen { return "the end of the log" }
         return uncommitted != nil ? "a commit" : keyWarnings.keys.min().map { "\($0)" } ?? "leases, users or numbers"
     }
 }

@@ -113,7 +113,7 @@ struct OutcomeChecker {
 
     private var allowedRevisions: [Int64] {
         let claimed = findings.revision.rawValue
-        let isShort = findings.end != .intact || corruptions.contains(where: \.isInLog)
+        let isShort = findings.logTail != .intact || corruptions.contains(where: \.isInLog)
         let candidates = (isShort ? 1 : history.settled)...history.revision
         return candidates.filter { $0 == claimed || findings.renumberedAfter != nil }
     }
@@ -123,13 +123,13 @@ struct OutcomeChecker {
         let named = Dictionary(
             uniqueKeysWithValues: findings.keyWarnings.flatMap { doubt, keys in keys.map { ($0.name, doubt) } })
         var worst = findings.isLossless ? Verdict.whole : .rightButInDoubt
-        if revision < history.settled, findings.end != .chosen {
-            worst = findings.end == .intact ? .endWithoutTrace : .endReported
+        if revision < history.settled, findings.logTail != .chosen {
+            worst = findings.logTail == .intact ? .endWithoutTrace : .endReported
         }
         for key in Set(truth.keys).union(outcome.keys.keys) where truth[key] != outcome.keys[key] {
             worst = max(worst, verdict(on: key, truth[key], named[key]))
         }
-        return revision < history.settled || findings.end != .intact ? worst : max(worst, verdictOnAccounts)
+        return revision < history.settled || findings.logTail != .intact ? worst : max(worst, verdictOnAccounts)
     }
 
     private func verdict(on key: ByteSlice, _ truth: KeyValue?, _ doubt: KeyWarning?) -> Verdict {

@@ -140,7 +140,7 @@ struct ClaimChecker {
             return samples(of: member, at: event).contains { $0.isUp && $0.role == .leader && $0.term == term }
         case .inactive(let member, let activity, let event):
             return samples(of: member, at: event).contains { activity == .down ? !$0.isUp : $0.isPaused }
-        case .known(let index, let term, _): return run.committed[index] == term
+        case .knownCommitted(let index, let term, _): return run.committed[index] == term
         case .confirmed(let leader, let members, _): return isMajority(members + [leader])
         }
     }

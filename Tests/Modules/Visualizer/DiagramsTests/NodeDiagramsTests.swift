@@ -151,7 +151,7 @@ struct NodeDiagramsTests {
         let history = try Kind.writeOverwritten.sample()
         let path = try #require(history.requests([.put]).compactMap(history.writePath).last { $0.overwritten != nil })
         #expect(path.overwritten != nil && path.overwritingTerm == 3 && path.index == 7 && path.term == 2)
-        #expect(path.committed == nil && path.decided == nil && path.applyIssued == nil && path.applied == nil)
+        #expect(path.committed == nil && path.quorumReached == nil && path.applyIssued == nil && path.applied == nil)
         let dot = try Kind.writeOverwritten.draw().canvas.dot
         #expect(dot.contains("It was discarded") && dot.contains("no reply"))
         #expect(!dot.contains("committed index 7") && !dot.contains(">OK"))

@@ -68,7 +68,7 @@ struct RunReaderTests {
         let (directory, whole) = try Self.files(of: traced)
         defer { try? FileManager.default.removeItem(atPath: directory) }
         let reader = try reader(directory)
-        let episode = try #require(try RunSummary(reader.overview()).episodes.last { $0.discards })
+        let episode = try #require(try RunSummary(reader.overview()).episodes.last { $0.hasDiscardedEntries })
         let part = try reader.history(around: episode.start...episode.end, for: episode)
         let cuts = (0..<whole.count).compactMap { whole.payload(EntriesTruncated.self, at: $0) }
         let replaced = try #require(cuts.last).first

@@ -153,7 +153,7 @@ package enum Palette {
     /// The lifetime of a key's value or of a watch.
     static let value = BoxStyle(fill: Color("#E9EDF2"))
     /// Successful requests in the throughput chart.
-    static let rate = Color("#6CC3A8")
+    static let throughput = Color("#6CC3A8")
     static let outage = BoxStyle(fill: Color("#C4332B24"))
     static let axisBreak = BoxStyle(fill: Color("#00000012"))
 

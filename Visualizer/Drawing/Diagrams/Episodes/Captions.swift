@@ -153,7 +153,7 @@ extension CaptionFormatter {
                 explanation: wording(
                     "A member votes once per term.",
                     or: "A member votes once per term, for a log at least as up to date as its own (§5.4.1)."))
-        case .refusal(let candidate, let rejection):
+        case .voteRejected(let candidate, let rejection):
             return Caption("refuses \(names[candidate])", sentence(about: rejection, of: candidate, by: step.member))
         case .voteSaved:
             return Caption(
@@ -314,7 +314,7 @@ extension CaptionFormatter {
 
     /// Tells how long the fsync itself took, if the step's write had to wait before it. Empty otherwise.
     private func queueingNote(for step: EpisodeStep) -> String {
-        guard let nanoseconds = step.fsync?.ownNanoseconds else { return "" }
+        guard let nanoseconds = step.fsync?.nanosecondsWithoutQueuing else { return "" }
         return " It had to queue, and its own fsync took \(Self.duration(nanoseconds))."
     }
 
@@ -355,9 +355,9 @@ extension CaptionFormatter {
 
     /// Returns a label such as "fsync 1.7 ms".
     func label(of fsync: EpisodeStep.Fsync) -> String {
-        let activity = fsync.ownNanoseconds == nil ? "fsync" : "queue + fsync"
+        let activity = fsync.nanosecondsWithoutQueuing == nil ? "fsync" : "queue + fsync"
         guard let nanoseconds = fsync.nanoseconds else { return activity + ", no end on record" }
-        return activity + time(" ", nanoseconds)
+        return activity + durationPhrase(" ", nanoseconds)
     }
 
     /// Labels a message's arrow with what it means (for beginners) or with its name in the Raft paper or etcd.

@@ -19,9 +19,9 @@ extension EpisodeFigure {
         let episodes = history.elections
         if episodes.isEmpty {
             return EpisodeFigure(
-                StepList([], formatter.phases), formatter.plain, headline: "The traces show no election and no fault.")
+                StepList([], formatter.phases), formatter.captions, headline: "The traces show no election and no fault.")
         }
-        guard let chosen = request.chosen(among: episodes) else {
+        guard let chosen = request.chosenElection(among: episodes) else {
             throw DiagramError(
                 "\(request.names.list(request.subjects)) won no election and had no fault in these traces")
         }
@@ -34,7 +34,7 @@ extension EpisodeFigure {
     }
 
     private init(_ episode: ElectionEpisode, _ stepList: StepList, _ formatter: ElectionFormatter) {
-        self.init(stepList, formatter.plain, headline: formatter.headline(of: episode))
+        self.init(stepList, formatter.captions, headline: formatter.headline(of: episode))
         summary = formatter.summary(of: episode)
         claims = episode.claims
         broadcaster = episode.winner

@@ -15,17 +15,17 @@ import TraceModel
 
 /// Describes the election episodes of one run.
 struct ElectionFormatter {
-    let plain: CaptionFormatter
+    let captions: CaptionFormatter
     /// The whole run, divided into intervals in which no member's state changes.
     let phases: [Interval<Phase>]
     /// A step for every change from one phase to the next, oldest first.
     let changes: [EpisodeStep]
 
-    private var names: MemberNames { plain.names }
-    private var history: CausalHistory { plain.history }
+    private var names: MemberNames { captions.names }
+    private var history: CausalHistory { captions.history }
 
     init(_ request: DiagramRequest, _ phases: [Interval<Phase>]) {
-        plain = CaptionFormatter(request)
+        captions = CaptionFormatter(request)
         changes = request.history.changeSteps(in: phases)
         self.phases = phases
     }
@@ -35,7 +35,7 @@ struct ElectionFormatter {
     /// Says what disturbed the cluster and how it turned out.
     func headline(of episode: ElectionEpisode) -> String {
         let causes = episode.causes(changes)
-        var sentences = causes.map { plain.caption(of: $0).sentence }
+        var sentences = causes.map { captions.caption(of: $0).sentence }
         if let election = episode.election {
             sentences.append(outcome(of: episode, wonAt: election.events[0], after: causes.last))
         } else {
@@ -59,7 +59,7 @@ struct ElectionFormatter {
         // If we only know a fault from its symptoms, its start time is an estimate.
         let isEstimate = cause.change?.isObserved == true
         let nanoseconds = history.moment(of: winningEvent) - cause.moment
-        let delay = plain.time(isEstimate ? " about " : " ", nanoseconds, " later")
+        let delay = captions.durationPhrase(isEstimate ? " about " : " ", nanoseconds, " later")
         let again = winner == episode.oldLeader?.member ? " again" : ""
         return "\(name) was elected\(again)\(delay)."
     }
@@ -76,7 +76,7 @@ struct ElectionFormatter {
 
         // If the next episode began while this fault was still active, we only know that the leader lasted until then.
         if episode.isInterrupted, let cause {
-            let duration = plain.time(" for the next ", episode.period.upperBound - cause.moment)
+            let duration = captions.durationPhrase(" for the next ", episode.period.upperBound - cause.moment)
             return "\(names[leader]) stayed leader\(duration)."
         }
         return "\(names[leader]) stayed leader, without an election."
@@ -87,7 +87,7 @@ struct ElectionFormatter {
     /// Returns the sentences below the headline: the size of a majority, and any complications.
     func summary(of episode: ElectionEpisode) -> [String] {
         // The usual explanations rely on Raft's guarantees, so they don't apply if the members broke its rules.
-        if let warning = plain.violationWarning { return [warning] }
+        if let warning = captions.violationWarning { return [warning] }
 
         var sentences: [String] = []
         if let voters = episode.voters, voters.count > 1 {

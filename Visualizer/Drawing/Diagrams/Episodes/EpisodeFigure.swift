@@ -39,7 +39,7 @@ struct EpisodeFigure {
     /// The facts that the figure states, which tests compare with what happened in the simulator.
     var claims: [Claim] = []
     /// How many steps `shorten` has dropped.
-    private(set) var omitted = 0
+    private(set) var omittedStepCount = 0
 
     /// No slide has space for more steps than this, so there's no point in trying to lay them out.
     private static let stepLimit = 16
@@ -87,7 +87,7 @@ struct EpisodeFigure {
     mutating func shorten(upTo importance: EpisodeStep.Importance, until fits: (EpisodeFigure) -> Bool) {
         while !fits(self) {
             guard stepList.omitStep(upTo: importance) else { return }
-            omitted += 1
+            omittedStepCount += 1
         }
     }
 
@@ -96,7 +96,7 @@ struct EpisodeFigure {
         var sentences = notes
         let hasEstimatedTime = stepList.steps.contains { $0.change?.isObserved == true }
         if hasEstimatedTime { sentences.append("The start of a stall or silence is an estimate.") }
-        if omitted > 0 { sentences.append("Omitted: \(Typography.pluralized(omitted, "step")).") }
+        if omittedStepCount > 0 { sentences.append("Omitted: \(Typography.pluralized(omittedStepCount, "step")).") }
         return sentences
     }
 
@@ -156,7 +156,7 @@ extension EpisodeStep {
     var textColor: TextColor {
         switch kind {
         case .commit, .lateCommit, .firstCommit, .leadershipConfirmed, .won: .success
-        case .gaveUp, .noReply, .reply(.failure), .superseded, .truncate, .preVoteFailed, .refusal, .appendRejected:
+        case .gaveUp, .noReply, .reply(.failure), .superseded, .truncate, .preVoteFailed, .voteRejected, .appendRejected:
             .failure
         default: .plain
         }

@@ -89,7 +89,7 @@ extension EpisodeFigure {
         members.sort { rank($0) < rank($1) }
 
         // If the reply could be in a gap in the trace, we can't claim that the client was kept waiting.
-        if request.mayLackReply(in: formatter.history) {
+        if request.mayHaveUnrecordedReply(in: formatter.history) {
             headline = "`\(client.command)` has no reply on record."
             stepList.longestWait = nil
         }
@@ -195,7 +195,7 @@ extension EpisodeFigure {
             return "\(written.main).\(written.sub) \(RequestFormatter.key(written.key)) (\(kind))"
         }
         if changes.count > records.count { records.append("\(changes.count - records.count) more") }
-        let watchers = Typography.pluralized(write.path.watched.count, "watcher")
+        let watchers = Typography.pluralized(write.path.watchNotifications.count, "watcher")
         notes.append("The store added \(CaptionFormatter.list(records)) in memory, and notified \(watchers).")
     }
 
@@ -253,7 +253,7 @@ extension EpisodeFigure {
     private func freshness(of read: ReadEpisode) -> [String] {
         let name = formatter.names[read.members.contacted]
         let request = read.path.request
-        if let missed = read.missed {
+        if let missed = read.missedWrite {
             let write = "`\(CaptionFormatter.command(missed.change))` (revision \(missed.change.main))"
             return [
                 "The result was stale. It missed \(write), "
@@ -305,11 +305,11 @@ extension CaptionFormatter {
         if let measured = history.elapsed(from: request.arrival, to: request.end.event), !wasReplyPaused(request) {
             nanoseconds = measured
         }
-        return time(request.reply.isFailure ? " after " : " in ", nanoseconds)
+        return durationPhrase(request.reply.isFailure ? " after " : " in ", nanoseconds)
     }
 
     private func wasReplyPaused(_ request: ClientRequest) -> Bool {
         guard let replyEvent = request.end.event else { return false }
-        return history.ownFaults(after: replyEvent).contains(where: history.isPause)
+        return history.memberFaults(after: replyEvent).contains(where: history.isPause)
     }
 }

@@ -282,10 +282,10 @@ struct SequenceLayout {
     private func removeDuplicateLostArrows(from row: inout Row) {
         guard let messages = row.messages, !messages.isInward else { return }
         var boundariesWithArrow: Set<Int> = []
-        for (column, delivery) in messages.fates.sorted(by: { $0.key < $1.key }) where delivery == .lost {
+        for (column, delivery) in messages.statuses.sorted(by: { $0.key < $1.key }) where delivery == .lost {
             guard let boundary = row.partitionBoundary(from: messages.hub, to: column) else { continue }
             let isFirst = boundariesWithArrow.insert(boundary).inserted
-            if !isFirst { row.messages?.fates[column] = nil }
+            if !isFirst { row.messages?.statuses[column] = nil }
         }
     }
 
@@ -300,11 +300,11 @@ struct SequenceLayout {
             var words = client.command.split(separator: " ")
             while words.count > 1, words.joined(separator: " ").count > Self.labelLimit { words.removeLast() }
             let label = CaptionFormatter.truncated(of: words.joined(separator: " "), limit: Self.labelLimit)
-            return MessageGroup(label: label, hub: Self.clientColumn, fates: [column: .received])
+            return MessageGroup(label: label, hub: Self.clientColumn, statuses: [column: .received])
         case .reply:
             let label = CaptionFormatter.truncated(of: client.result, limit: Self.labelLimit)
             return MessageGroup(
-                label: label, hub: column, fates: [Self.clientColumn: .received], style: Palette.message.reply)
+                label: label, hub: column, statuses: [Self.clientColumn: .received], style: Palette.message.reply)
         default: return nil
         }
     }
@@ -322,15 +322,15 @@ struct SequenceLayout {
             var label = formatter.label(of: content, in: step)
             if !isInward, let received = message.received {
                 let delay = received.moment - message.sent.moment
-                if delay > Self.longDelayNanoseconds { label += formatter.time(" (took ", delay, ")") }
+                if delay > Self.longDelayNanoseconds { label += formatter.durationPhrase(" (took ", delay, ")") }
             }
 
             if groups.last?.label != label {
                 groups.append(
                     MessageGroup(
-                        label: label, hub: stepColumn, fates: [:], isInward: isInward, style: content.arrowStyle))
+                        label: label, hub: stepColumn, statuses: [:], isInward: isInward, style: content.arrowStyle))
             }
-            groups[groups.count - 1].fates[peerColumn] = message.fate
+            groups[groups.count - 1].statuses[peerColumn] = message.delivery
         }
         return groups.map { Row(messages: $0) }
     }

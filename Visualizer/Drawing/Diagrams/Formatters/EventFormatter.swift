@@ -304,7 +304,7 @@ struct EventFormatter: Sendable {
                     "no longer has this fault: \(fault.what)"
                 }
             }
-        if fault.fault.isEnd { return EventDescription(.start, text, .success) }
+        if fault.fault.endsFault { return EventDescription(.start, text, .success) }
         return EventDescription(.failure, text, .failure)
     }
 

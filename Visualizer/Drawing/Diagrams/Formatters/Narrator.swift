@@ -67,7 +67,7 @@ package struct Narrator: Sendable {
             let outcome = MessageFormatter.outcome(message.delivery)
             let color = MessageFormatter.arrowStyle(message.content).color.terminalColor
             description = .minor("sends to \(names[message.content.to]): \(label)\(outcome)", color)
-        case .refusal(let rejection): description = formatter.sentence(record, rejection: rejection)
+        case .voteRejection(let rejection): description = formatter.sentence(record, rejection: rejection)
         case .outdatedConfiguration(let change): description = formatter.describeOutdatedChange(change)
         case .statusRequest:
             // Tools poll each member's status several times per second, which would drown out the real requests.

@@ -32,7 +32,7 @@ extension LogFigure {
 
         // Show the changes to those entries. If there are too many, keep the latest.
         let selectedEvents = excerpt.events
-        let changes = logs.moments(about: indexes).filter { change in
+        let changes = logs.changePoints(about: indexes).filter { change in
             let event = change.moment.event
             return selectedEvents.contains(event) && excerpt.members.contains(history.member(at: event))
         }

@@ -194,7 +194,7 @@ struct LogFigure {
         panels.flatMap(\.rows).flatMap { row in
             zip(columns, row.cells).compactMap { index, cell -> Claim? in
                 guard let index, case .entry(let entry) = cell, entry.isCommitted else { return nil }
-                return .known(index, entry.term, by: row.members[0])
+                return .knownCommitted(index, entry.term, by: row.members[0])
             }
         }
     }

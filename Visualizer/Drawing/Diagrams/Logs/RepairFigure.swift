@@ -191,7 +191,7 @@ extension LogFigure {
         // Catching up is timed from the member's return, so we can only give a duration if that's the first step.
         let firstChange = stepList.steps.first?.change
         let startsWithReturn = firstChange?.isRecovery == true || firstChange?.kind == .started
-        let duration = startsWithReturn ? formatter.time(" in ", history.moment(of: end.event) - stepList.origin) : ""
+        let duration = startsWithReturn ? formatter.durationPhrase(" in ", history.moment(of: end.event) - stepList.origin) : ""
         return "Afterward it caught up\(duration)."
     }
 
@@ -240,7 +240,7 @@ extension LogFigure {
     /// Shows the logs at `time` (`.max` for the end of the run), for members that didn't have to catch up. That can
     /// happen even after an outage, if the entries they missed were discarded later.
     private mutating func showNothingMissed(by members: [MemberID], at time: Int64) {
-        guard let cluster = logs.moment(at: time) else { return }
+        guard let cluster = logs.clusterLogs(at: time) else { return }
         let replicas = cluster.state.values
         guard let longestLog = replicas.max(by: { ($0.last, $0.member) < ($1.last, $1.member) }) else { return }
         let leader = replicas.leader ?? longestLog

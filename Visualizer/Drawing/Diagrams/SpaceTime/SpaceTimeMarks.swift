@@ -178,7 +178,7 @@ extension SpaceTimeLanes {
 
     /// Ends an arrow with a cross, or with a question mark if the traces don't show whether the message arrived.
     private mutating func markUndelivered(_ message: StepMessage, at end: Point) {
-        if message.fate == .notRecorded {
+        if message.delivery == .notRecorded {
             let center = Point(end.x + UndeliveredLayout.questionMarkOffset, end.y)
             page.canvas.write(RichText("?", color: message.arrowColor, isBold: true), at: center, .center)
         } else {
@@ -260,7 +260,7 @@ extension StepMessage {
 
     /// Red for a lost message or a rejection, gray for a late or unconfirmed one, and black otherwise.
     fileprivate var arrowColor: Color {
-        if received == nil { return fate == .notRecorded ? Palette.lateMessage : Palette.fault }
+        if received == nil { return delivery == .notRecorded ? Palette.lateMessage : Palette.fault }
         if content.reject { return Palette.fault }
         return isLate ? Palette.lateMessage : Palette.text
     }

@@ -108,8 +108,8 @@ struct SpaceTimeSlide {
         if messages.contains(where: { $0.isLate && $0.received != nil }) {
             legend.append("Gray arrow: not waited for.")
         }
-        if messages.contains(where: { $0.fate == .lost }) { legend.append("×: it did not arrive.") }
-        if messages.contains(where: { $0.fate == .notRecorded }) {
+        if messages.contains(where: { $0.delivery == .lost }) { legend.append("×: it did not arrive.") }
+        if messages.contains(where: { $0.delivery == .notRecorded }) {
             legend.append("?: not known to have arrived in time.")
         }
         if figure.client == nil, steps.contains(where: { $0.fsync != nil }) {
@@ -126,7 +126,7 @@ struct SpaceTimeSlide {
         // Reduce an unimportant failed pre-vote to a single dot, without its requests or their rejections.
         var steps: [EpisodeStep] = []
         for var step in figure.stepList.steps {
-            if case .refusal = step.kind, step.importance < .major { continue }
+            if case .voteRejected = step.kind, step.importance < .major { continue }
             if case .preVoteFailed = step.kind, step.importance < .major { step.outgoing = [] }
             steps.append(step)
         }
@@ -185,7 +185,7 @@ struct SpaceTimeSlide {
 
             // If these matter, they get a caption each time they happen.
             case .campaign where step.importance >= .decisive: return true
-            case .timeout, .repeatedTimeout, .refusal: return step.importance > .minor
+            case .timeout, .repeatedTimeout, .voteRejected: return step.importance > .minor
 
             // Any other step gets one unless it would repeat an explanation.
             default:

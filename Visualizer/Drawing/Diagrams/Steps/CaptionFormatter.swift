@@ -59,7 +59,7 @@ struct CaptionFormatter {
     }
 
     /// Returns a phrase such as " (took 2 ms)", or an empty string if the traces have no timestamps.
-    func time(_ prefix: String, _ nanoseconds: Int64, _ suffix: String = "") -> String {
+    func durationPhrase(_ prefix: String, _ nanoseconds: Int64, _ suffix: String = "") -> String {
         history.hasTimes ? prefix + Self.duration(nanoseconds) + suffix : ""
     }
 

@@ -47,7 +47,7 @@ struct StepDiagram {
         var label: String
         var hub: Int
         /// Each message's delivery status, keyed by the column at its other end.
-        var fates: [Int: DeliveryStatus]
+        var statuses: [Int: DeliveryStatus]
         /// Whether the hub receives the messages rather than sending them.
         var isInward = false
         var style = Palette.message
@@ -55,7 +55,7 @@ struct StepDiagram {
         /// The arrows, stacked so that they don't overlap. Each row has at most one on either side of the hub, and the
         /// longest are on top.
         var arrowRows: [[Arrow]] {
-            let farthestFirst = fates.sorted { abs($0.key - hub) > abs($1.key - hub) }
+            let farthestFirst = statuses.sorted { abs($0.key - hub) > abs($1.key - hub) }
             let rightSide = farthestFirst.filter { $0.key > hub }.map(arrow)
             let leftSide = farthestFirst.filter { $0.key < hub }.map(arrow)
 
@@ -207,7 +207,7 @@ struct StepDiagram {
         }
         if rows.contains(where: { $0.lanes.values.contains(.inactive) }) { legend.append("Dotted lane: not running.") }
 
-        let statuses = rows.compactMap(\.messages).flatMap { $0.fates.values }
+        let statuses = rows.compactMap(\.messages).flatMap { $0.statuses.values }
         if statuses.contains(.lost) || statuses.contains(.neverSent) { legend.append("×: it did not arrive.") }
         if statuses.contains(.notRecorded) { legend.append("?: not known to have arrived in time.") }
         if steps.contains(where: { $0.sentence.contains("§" as Character) }) {

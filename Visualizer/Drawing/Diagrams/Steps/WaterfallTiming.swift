@@ -81,7 +81,7 @@ private struct Stopwatch {
         guard let totalTime = history.elapsed(from: lastEvent, to: synced) else { return }
         lastEvent = synced
 
-        let fsyncTime = min(totalTime, history.syncTime(at: synced))
+        let fsyncTime = min(totalTime, history.fsyncNanoseconds(at: synced))
         if fsyncTime == 0 {
             waterfall.add("WAL: write + fsync", totalTime, Palette.syncing)
         } else {

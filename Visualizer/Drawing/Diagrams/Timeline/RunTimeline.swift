@@ -134,7 +134,7 @@ extension Timeline {
     }
 
     private mutating func addElection(_ episode: Episode, in run: RunSummary, _ formatter: ElectionFormatter) {
-        guard let election = run.elections.containing(episode, in: run.history) else { return }
+        guard let election = run.elections.matching(episode, in: run.history) else { return }
 
         // The number goes on the first thing that went wrong, or else on the election itself.
         let firstProblem = election.backgroundSteps(formatter.changes).first { step in
@@ -144,7 +144,7 @@ extension Timeline {
         if let step = firstProblem {
             var member = step.change?.members.first ?? step.member
             if case .membership(let change?, _) = step.kind { member = change.member }
-            let withoutPeriod = String(formatter.plain.caption(of: step).sentence.dropLast())
+            let withoutPeriod = String(formatter.captions.caption(of: step).sentence.dropLast())
             cause = EpisodeCause(member: member, time: step.moment, text: withoutPeriod)
         } else {
             let event = (election.election ?? election.stages[0]).events[0]
@@ -167,7 +167,7 @@ extension Timeline {
             let cause = EpisodeCause(member: member, time: episode.start, text: "\(name) can reach a leader again")
             let caption = rejoinCaption(for: episode, absence: episode.start - unavailableSince, in: run)
             attach(episode, to: cause, topic: episode.kind.rawValue, caption: caption)
-            if episode.discards { notes.append(Note(time: episode.end, text: discardText)) }
+            if episode.hasDiscardedEntries { notes.append(Note(time: episode.end, text: discardText)) }
         } else {
             // The member was never away, but a new leader overwrote some of its entries.
             notes.append(Note(time: episode.start, text: discardText, rank: .flag, members: episode.members))
@@ -186,7 +186,7 @@ extension Timeline {
         let hadDiskFault = priorState?.disk != nil || priorState?.impairment == .waitingForDisk
         let recovery =
             priorState?.presence == .running && hadDiskFault ? "\(name)'s disk recovered" : "\(name) rejoined"
-        let detail = episode.discards ? "It had to discard uncommitted entries." : "Entries were written in that time."
+        let detail = episode.hasDiscardedEntries ? "It had to discard uncommitted entries." : "Entries were written in that time."
         return "\(recovery) after \(Self.duration(absence)). \(detail)"
     }
 

@@ -128,7 +128,7 @@ package struct Timeline {
         range = requested.clamped(to: wholeRun)
         phases = allPhases.compactMap { $0.clipped(to: requested) }
         outages = allPhases.outages.compactMap { $0.clipped(to: requested) }
-        let hasUnknownStates = phases.contains(where: \.value.hasUnknown)
+        let hasUnknownStates = phases.contains(where: \.value.hasUnknownMember)
         mayUnderstateOutages = !hasSymptoms || hasUnknownStates
         members = try filter.chosenMembers(names)
         guard requested.overlaps(wholeRun) else {
@@ -186,7 +186,7 @@ package struct Timeline {
     /// With more leaders than this, the headline counts them instead of naming them.
     private static let maxNamedLeaders = 4
 
-    private var hasUnknownStates: Bool { phases.contains(where: \.value.hasUnknown) }
+    private var hasUnknownStates: Bool { phases.contains(where: \.value.hasUnknownMember) }
 
     /// Says who led, and for how long writes were unavailable.
     private var headline: String {

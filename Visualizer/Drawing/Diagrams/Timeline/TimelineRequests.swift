@@ -65,7 +65,7 @@ extension Timeline {
             interval: interval,
             episodeNumber: episodeNumber,
             command: request.command,
-            result: request.result(run.data, at: interval.end),
+            result: request.result(run.storeActivity, at: interval.end),
             endpoint: contactedMember ?? request.promptRequest?.endpoints)
 
         requests.append(Interval(interval.start, interval.end, Self.bar(for: described)))
@@ -83,7 +83,7 @@ extension Timeline {
 
         // The last label is empty, so that a crowded slide can still draw the bare bar.
         let labels: [String]
-        if let missed = request.missed {
+        if let missed = request.missedWrite {
             let write = CaptionFormatter.command(missed.change)
             let warning = "stale, missed " + CaptionFormatter.truncated(of: write, limit: RequestTextLimit.missedWrite)
             labels = ["\(fullLabel) (\(warning))", warning, "stale", ""]
@@ -141,7 +141,7 @@ extension Timeline {
     /// Describes what the client couldn't know: which write a stale read missed, or whether an unacknowledged write was
     /// committed. Returns nil if there's nothing to add.
     private func hiddenEffect(of request: RunRequest) -> String? {
-        if let missed = request.missed?.change {
+        if let missed = request.missedWrite?.change {
             return "stale, missed \(CaptionFormatter.command(missed)) (revision \(missed.main))"
         }
         guard request.outcome != .success, request.isProposed else { return nil }
@@ -244,7 +244,7 @@ extension RunRequest {
     }
 
     /// Whether this is a read that missed an earlier write.
-    fileprivate var isStale: Bool { missed != nil }
+    fileprivate var isStale: Bool { missedWrite != nil }
 
     fileprivate var barStyle: BoxStyle {
         if hasFailed { return Palette.faulty }

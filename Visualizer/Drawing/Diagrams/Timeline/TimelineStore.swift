@@ -26,7 +26,7 @@ extension Timeline {
     private static let reconnectWindow = 3 * second
 
     mutating func addStoreActivity(of run: RunSummary, _ filter: Filter) {
-        let store = run.data
+        let store = run.storeActivity
         for lease in keepNewest(Self.maxLanesPerKind, of: store.leases, noun: "lease") { addLease(lease, in: run) }
         addLocks(keepNewest(Self.maxLockAttempts, of: store.contenders, noun: "lock attempt"))
         for watch in keepNewest(Self.maxLanesPerKind, of: store.watches, noun: "watcher") { addWatch(watch) }

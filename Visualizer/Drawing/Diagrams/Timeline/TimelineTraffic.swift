@@ -129,7 +129,7 @@ extension TimelineSlide {
                 drawColumn(x: column.x, height: fullHeight * column.totalRate / fullRate, Palette.fault)
             }
             if column.successRate > 0 {
-                drawColumn(x: column.x, height: fullHeight * column.successRate / fullRate, Palette.rate)
+                drawColumn(x: column.x, height: fullHeight * column.successRate / fullRate, Palette.throughput)
             }
         }
         bottom += Histogram.gapBelow

@@ -28,7 +28,7 @@ package enum Claim: Hashable, Sendable {
     /// The member's process is down or paused.
     case inactive(MemberID, Activity, at: Int)
     /// The member knows that this entry in its log is committed.
-    case known(LogIndex, Term, by: MemberID)
+    case knownCommitted(LogIndex, Term, by: MemberID)
     /// These members confirmed that the member was still the leader, so it could serve a linearizable read.
     case confirmed(MemberID, by: [MemberID], at: Int)
 }

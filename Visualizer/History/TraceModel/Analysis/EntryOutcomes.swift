@@ -156,7 +156,7 @@ extension CausalHistory {
     }
 
     /// How long the fsync reported by `event` took, in nanoseconds. Zero for any other kind of event.
-    package func syncTime(at event: Int) -> Int64 {
+    package func fsyncNanoseconds(at event: Int) -> Int64 {
         Int64(clamping: payload(LogSynced.self, at: event)?.nanoseconds ?? 0)
     }
 }

@@ -46,21 +46,21 @@ package struct WritePath: Hashable, Sendable {
     /// The members that the leader knew had the entry on disk when it was committed. May include learners.
     package internal(set) var holders: [MemberID] = []
     /// The event that completed the quorum: either `synced` or the arrival of a follower's acknowledgment.
-    package internal(set) var decided: Int?
+    package internal(set) var quorumReached: Int?
 
     /// The committed entry was handed to the state machine.
     package internal(set) var applyIssued: Int?
     /// A transaction evaluated these comparisons, in order.
     package internal(set) var comparisons: [Int] = []
     /// The transaction chose its branch.
-    package internal(set) var compared: Int?
+    package internal(set) var branchChosen: Int?
     /// The entry scheduled a compaction.
     package internal(set) var compacted: Int?
     /// The `revision-written` events for the keys that changed.
     package internal(set) var written: [Int] = []
     package internal(set) var applied: Int?
     /// Watchers were notified.
-    package internal(set) var watched: [Int] = []
+    package internal(set) var watchNotifications: [Int] = []
 
     /// The response was ready to send.
     package internal(set) var replied: Int?
@@ -77,7 +77,7 @@ package struct WritePath: Hashable, Sendable {
 
     /// The follower whose acknowledgment completed the quorum. Nil if the leader's own fsync did, or nothing did.
     package var decidingFollower: FollowerPath? {
-        followers.first { $0.replyReceived != nil && $0.replyReceived == decided }
+        followers.first { $0.replyReceived != nil && $0.replyReceived == quorumReached }
     }
 
     /// Whether `entry` is this write's entry. We don't know a forwarded write's index, so there we match by request ID.
@@ -98,7 +98,7 @@ extension CausalHistory {
         if let applied = path.applied {
             let entry = appliedEntry(at: applied)
             path.comparisons = entry.comparisons
-            path.compared = entry.decision
+            path.branchChosen = entry.decision
         }
         findQuorum(&path)
         return path
@@ -131,7 +131,7 @@ extension CausalHistory {
         // one it was waiting for. Anything later didn't add to the client's latency.
         var confirmations = path.followers.compactMap(\.replyReceived)
         if let synced = path.synced { confirmations.append(synced) }
-        path.decided = confirmations.filter { $0 < committed }.max()
+        path.quorumReached = confirmations.filter { $0 < committed }.max()
         path.holders = membersKnownToStore(path, before: committed)
     }
 

@@ -146,7 +146,7 @@ struct WritePathBuilder {
             discardPendingEffects()
         case .watchEventsSent(let sent):
             let hasChangedKeys = path.applied != nil && !path.written.isEmpty
-            if hasChangedKeys, path.flushed == nil, sent.revision >= revision { path.watched.append(event) }
+            if hasChangedKeys, path.flushed == nil, sent.revision >= revision { path.watchNotifications.append(event) }
         default: break
         }
     }

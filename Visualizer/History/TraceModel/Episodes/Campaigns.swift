@@ -146,7 +146,7 @@ extension ElectionEpisode {
 
     /// Whether `stage` is a leadership transfer that the target didn't act on. False if it's too early to tell.
     package func isFailedTransfer(_ stage: ElectionStage) -> Bool {
-        guard let target = transferTarget(in: stage), history.isLongAgo(stage.firstEvent) else { return false }
+        guard let target = transferTarget(in: stage), history.hadTimeForReply(stage.firstEvent) else { return false }
 
         // The target should be the next to campaign, though that may be in a part of the traces we haven't read.
         let stagesFromTransfer = (stages + laterStages).drop { $0.events != stage.events }

@@ -79,7 +79,7 @@ package struct ClientRequest {
     }
 
     /// Whether the request looks unanswered, but its reply could be in a gap in the trace.
-    package func mayLackReply(in history: CausalHistory) -> Bool {
+    package func mayHaveUnrecordedReply(in history: CausalHistory) -> Bool {
         guard case .noReply = end.kind, let finalEvent = end.event else { return false }
         return history.eventsAfterGaps.contains { arrival < $0 && $0 <= finalEvent }
     }

@@ -141,7 +141,7 @@ extension CausalHistory {
         var cursor = HistoryCursor(self, only: kinds)
         var rejections: [Int: VoteRejection] = [:]
         while let annotated = cursor.next() {
-            if case .refusal(let rejection) = cursor.context(of: annotated) {
+            if case .voteRejection(let rejection) = cursor.context(of: annotated) {
                 rejections[annotated.event] = rejection
             }
         }

@@ -127,7 +127,7 @@ struct ElectionStageFinder {
             // A vote makes no difference once its term has a winner.
             let term = history.payload(VoteDecided.self, at: event)?.term ?? new.term
             return stages.contains { $0.kind == .elected(term) } ? nil : .votes(term)
-        case .members:
+        case .membershipChange:
             return old?.configuration != new.configuration && isFirstToApplyChange(new) ? .membershipChange : nil
         case .end:
             // A removed member's exit doesn't disturb the cluster.

@@ -123,7 +123,7 @@ extension CausalHistory {
     }
 
     /// Whether the member kept running long enough after `event` that any reply should have arrived.
-    package func isLongAgo(_ event: Int) -> Bool {
+    package func hadTimeForReply(_ event: Int) -> Bool {
         moment(of: finalEvent(inLaneOf: event)) &- moment(of: event) > Self.missingReplyTime
     }
 }

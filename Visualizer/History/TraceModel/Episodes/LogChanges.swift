@@ -54,7 +54,7 @@ extension LogHistory {
 
     /// Every point at which a log gained or lost an entry at one of `indexes`, or a leader committed one. From the
     /// first such point on, elections, faults and restarts are included too. `attempts` are the messages behind each.
-    package func moments(about indexes: [LogIndex]) -> [(moment: ClusterLogs, attempts: [TraceMessage])] {
+    package func changePoints(about indexes: [LogIndex]) -> [(moment: ClusterLogs, attempts: [TraceMessage])] {
         var points: [(moment: ClusterLogs, attempts: [TraceMessage])] = []
         var termsByMember: [MemberID: [Term?]] = [:]
         var maxCommittedCount = 0

@@ -153,7 +153,7 @@ package struct LogHistory: Sendable {
     }
 
     /// The logs as they were at `time`. Nil if that's before the first event.
-    package func moment(at time: Int64) -> ClusterLogs? {
+    package func clusterLogs(at time: Int64) -> ClusterLogs? {
         guard let position = events.lastIndex(where: { history.moment(of: $0) <= time }) else { return nil }
         return first(from: position)
     }

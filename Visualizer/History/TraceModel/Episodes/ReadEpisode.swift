@@ -53,7 +53,7 @@ package struct ReadEpisode {
     }
 
     /// If the result was stale, the write that it missed.
-    package var missed: MissedWrite? {
+    package var missedWrite: MissedWrite? {
         guard client.reply == .success, let range else { return nil }
         return StaleReadDetector(history).missedWrite(of: path.received, range)
     }

@@ -52,7 +52,7 @@ package struct RepairEpisode {
         self.phases = phases
         self.episode = episode
         isWaitingForDisk =
-            !episode.discards && phases.phase(at: episode.start - 1).obstacle(of: member)?.isDiskProblem == true
+            !episode.hasDiscardedEntries && phases.phase(at: episode.start - 1).obstacle(of: member)?.isDiskProblem == true
         firstChange = episode.isOngoing ? nil : logs.repairStart(of: episode, isWaitingForDisk: isWaitingForDisk)
 
         // Get the member's log and the leader's as they were just before the repair.
@@ -157,7 +157,7 @@ extension LogHistory {
         let searchStart = episode.start - min(Self.detectionLag, absence / 2)
         return events.firstIndex { event in
             guard history.member(at: event) == member, history.moment(of: event) >= searchStart else { return false }
-            if episode.discards { return history.payload(EntriesTruncated.self, at: event) != nil }
+            if episode.hasDiscardedEntries { return history.payload(EntriesTruncated.self, at: event) != nil }
             if isWaitingForDisk { return history.payload(WriteDurable.self, at: event) != nil }
 
             // A leader that resumes may first append the proposals that were queued for it, which isn't a repair.
@@ -203,7 +203,7 @@ extension LogHistory {
 
     /// The leader's last entry that was already in some member's log at `time`.
     fileprivate func lastEntry(in leader: Replica, existingAt time: Int64) -> LogIndex {
-        let earlierLogs = moment(at: time)?.state ?? [:]
+        let earlierLogs = clusterLogs(at: time)?.state ?? [:]
         let newerEntries = leader.indexes.reversed().prefix { index in
             !earlierLogs.values.contains { $0.term(at: index) == leader.term(at: index) }
         }

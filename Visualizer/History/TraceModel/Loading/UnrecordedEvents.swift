@@ -92,7 +92,7 @@ extension HistoryLoader {
 
         for last in history.unexplainedLastEvents() {
             // An injected fault already accounts for the silence, unless it only affects the disk.
-            guard history.ownFaults(after: last).allSatisfy(\.target.isDisk) else { continue }
+            guard history.memberFaults(after: last).allSatisfy(\.target.isDisk) else { continue }
 
             let lane = history.lanes[history.lane(of: last)]
             if history.didStaySilent(after: last) {
@@ -138,7 +138,7 @@ extension CausalHistory {
 
 extension TraceFault {
     /// Whether this ends an earlier fault rather than starting one.
-    package var isEnd: Bool { [.resume, .linksHealed, .diskNormal, .messagesNormal].contains(self) }
+    package var endsFault: Bool { [.resume, .linksHealed, .diskNormal, .messagesNormal].contains(self) }
     /// Whether this fault kills the process.
     package var isCrash: Bool { self == .crash || self == .tornWrite }
 }

@@ -61,7 +61,7 @@ extension CausalHistory {
     }
 
     /// The faults that were active on an event's own member just after the event.
-    package func ownFaults(after event: Int) -> [Fault] {
+    package func memberFaults(after event: Int) -> [Fault] {
         faults.filter { fault in
             let end = fault.end ?? .max
             return fault.member == member(at: event) && fault.begin <= event && event < end
@@ -76,7 +76,7 @@ extension CausalHistory {
     /// When an event was really recorded. This only differs from its usual moment during an injected pause, whose
     /// events are all displayed at the end of the pause (DisplayOrder.swift).
     package func recordedMoment(of event: Int) -> Int64 {
-        recordedMoment(of: event, during: ownFaults(after: event).first(where: isPause))
+        recordedMoment(of: event, during: memberFaults(after: event).first(where: isPause))
     }
 
     private func recordedMoment(of event: Int, during pause: Fault?) -> Int64 {

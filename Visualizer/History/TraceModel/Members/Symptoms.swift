@@ -197,7 +197,7 @@ extension CausalHistory {
 
         // Peers also close connections themselves, once they've timed out. An injected cut never causes that.
         let hasTimedOut = reports.contains { $0.start < closedAt - Self.connectionTimeout && $0.end >= closedAt }
-        if hasTimedOut, !ownFaults(after: lastEvent).contains(where: \.isLinkFault) { return nil }
+        if hasTimedOut, !memberFaults(after: lastEvent).contains(where: \.isLinkFault) { return nil }
 
         // The member died just before its connections closed, taking its last few events with it. A much later report
         // comes from a peer that was slow to notice, unless the member was frozen first and killed later.

@@ -39,7 +39,7 @@ package enum EventContext: Sendable {
     /// A message arrives for a second time, or no trace has its send event.
     case unmatchedReceive(TraceMessage, isDuplicate: Bool)
     /// A member rejects or ignores a vote request.
-    case refusal(VoteRejection)
+    case voteRejection(VoteRejection)
     /// A new, restarted or lagging member applies an old membership change while catching up.
     case outdatedConfiguration(ConfigurationChanged)
     /// A status request or its reply. Tools poll each member's status several times per second.
@@ -148,7 +148,7 @@ package struct HistoryCursor: Sendable {
             return request?.method == .status ? .statusRequest : nil
         default:
             guard let rejection = VoteRejection(current.record.event, by: replicas[member]) else { return nil }
-            return .refusal(rejection)
+            return .voteRejection(rejection)
         }
     }
 

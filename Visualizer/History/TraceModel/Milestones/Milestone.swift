@@ -43,7 +43,7 @@ package enum Milestone: Sendable {
     /// A follower learns who the leader is.
     case leaderKnown
     /// A member applies a membership change.
-    case members
+    case membershipChange
 
     /// A Raft log grows, loses conflicting entries, is replaced by a snapshot or drops its oldest entries.
     case append, truncation, snapshot, compaction
@@ -79,7 +79,7 @@ package enum Milestone: Sendable {
         case .voteDecided(let vote): self = vote.pre ? .preVote : .vote
         case .voteIgnored: self = .ignoredVote
         case .leaderKnown: self = .leaderKnown
-        case .configurationChanged: self = .members
+        case .configurationChanged: self = .membershipChange
         case .entriesAppended: self = .append
         case .entriesTruncated: self = .truncation
         case .snapshotRestored: self = .snapshot

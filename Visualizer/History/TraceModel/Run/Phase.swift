@@ -69,7 +69,7 @@ package struct Phase: Hashable, Sendable {
     package var isOutage: Bool { outage != nil }
 
     /// Whether any member's state is unknown.
-    package var hasUnknown: Bool { members.values.contains { $0.presence == .unknown } }
+    package var hasUnknownMember: Bool { members.values.contains { $0.presence == .unknown } }
 
     /// Whether a member is cut off from all of its peers.
     package func isIsolated(_ member: MemberID) -> Bool {

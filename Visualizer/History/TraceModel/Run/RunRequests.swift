@@ -61,7 +61,7 @@ package struct RunRequest {
     /// Whether the timeline lists it as a numbered episode.
     package var isEpisode = false
     /// For a stale read, the write that it should have seen.
-    package var missed: MissedWrite?
+    package var missedWrite: MissedWrite?
 }
 
 /// All of a run's client requests, grouped by how the timeline draws them.
@@ -107,7 +107,7 @@ package struct RunRequests {
         for arrival in indexRequests() {
             let request = makeRequest(for: arrival, store: store, runEnd: end)
             if let promptRequest = request.value.promptRequest { recordedPromptRequests.insert(promptRequest) }
-            if request.value.missed != nil { stale.append(request) }
+            if request.value.missedWrite != nil { stale.append(request) }
 
             let key = arrival.request.key.slice
             if key.view.starts(with: loadPrefix.view) {
@@ -233,7 +233,7 @@ package struct RunRequests {
             request.range = history.payload(RangeEvaluated.self, at: previousEvent)
         }
         if let range = request.range, request.outcome == .success {
-            request.missed = staleReads.missedWrite(of: arrival.event, range)
+            request.missedWrite = staleReads.missedWrite(of: arrival.event, range)
         }
 
         // A write's episode ends when the write takes effect, which can be long after the client gave up.

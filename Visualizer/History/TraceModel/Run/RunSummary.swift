@@ -39,7 +39,7 @@ package struct Episode: Sendable {
     /// For replication: when the members became unavailable, or nil if they only had to discard entries.
     package var unavailableSince: Int64?
     /// For replication: whether they had to discard entries.
-    package var discards = false
+    package var hasDiscardedEntries = false
     /// For replication: whether they are still unavailable when the traces end.
     package var isOngoing = false
     /// The event at `start`. It lets us find the episode again in a history that has more detail.
@@ -81,7 +81,7 @@ package struct RunSummary {
     /// The run, divided into intervals in which no member's state changes.
     package let phases: [Interval<Phase>]
     package let elections: [ElectionEpisode]
-    package let data: StoreActivity
+    package let storeActivity: StoreActivity
     package let requests: RunRequests
     /// The numbered episodes, in order.
     package private(set) var episodes: [Episode] = []
@@ -100,8 +100,8 @@ package struct RunSummary {
         self.history = history
         phases = history.phases(until: end)
         elections = history.elections
-        data = StoreActivity(history, phases)
-        requests = RunRequests(history, data, end: end)
+        storeActivity = StoreActivity(history, phases)
+        requests = RunRequests(history, storeActivity, end: end)
 
         var catchUps = classifyAbsences()
         addTruncations(to: &catchUps)
@@ -144,7 +144,7 @@ package struct RunSummary {
             // absence instead, since it explains the conflict.
             let absence = absencesWithoutWrites.last { $0.isReturn(of: episode.members[0], justBefore: episode.start) }
             guard var absence else { return episode }
-            absence.discards = true
+            absence.hasDiscardedEntries = true
             return absence
         }
         return absencesWithoutWrites.sorted { $0.start < $1.start } + catchUps + ongoingAbsences
@@ -157,7 +157,7 @@ package struct RunSummary {
         var catchUps: [Episode] = []
         for member in history.members {
             // A member can't have missed an entry that it appended itself as the leader.
-            let writeTimes = data.logGrowth.filter { $0.leader != member }.map(\.moment) + loadWriteTimes
+            let writeTimes = storeActivity.logGrowth.filter { $0.leader != member }.map(\.moment) + loadWriteTimes
 
             for absence in unavailableIntervals(of: member) {
                 // Skip an absence that only ends because the member is removed or its state becomes unknown.
@@ -188,11 +188,11 @@ package struct RunSummary {
             let member = history.member(at: event)
             let moment = history.moment(of: event)
             if let index = catchUps.lastIndex(where: { $0.isReturn(of: member, justBefore: moment) }) {
-                catchUps[index].discards = true
+                catchUps[index].hasDiscardedEntries = true
                 catchUps[index].end = moment
             } else {
                 catchUps.append(
-                    Episode(kind: .replication, members: [member], start: moment, end: moment, discards: true))
+                    Episode(kind: .replication, members: [member], start: moment, end: moment, hasDiscardedEntries: true))
             }
         }
     }

@@ -121,7 +121,7 @@ package struct StoreActivity {
     init(_ history: CausalHistory, _ phases: [Interval<Phase>]) {
         let unobservedPhases = phases.filter { phase in
             let hasTracedMember = phase.value.members.values.contains { $0.presence == .running && !$0.isInferred }
-            return phase.value.hasUnknown && !hasTracedMember
+            return phase.value.hasUnknownMember && !hasTracedMember
         }
         traceCutoffs = unobservedPhases.map(\.start) + phases.suffix(1).map(\.end)
         replay(history)

@@ -49,7 +49,7 @@ extension ElectionEpisode {
         if let rejection = voteRejections[event] {
             let votedForItself = decision.vote == voter
             let importance: EpisodeStep.Importance = votedForItself || hasWon(candidate, in: term) ? .minor : .major
-            return [history.step(.refusal(of: candidate, rejection), at: event, importance, outgoing: outgoing)]
+            return [history.step(.voteRejected(of: candidate, rejection), at: event, importance, outgoing: outgoing)]
         }
 
         var step = history.step(.vote(for: candidate, term), at: event, .major, outgoing: outgoing)

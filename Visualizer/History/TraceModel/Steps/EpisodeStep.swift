@@ -79,7 +79,7 @@ package struct EpisodeStep {
         case campaign(Term, isTransfer: Bool)
         case vote(for: MemberID, Term)
         /// A voter rejected this candidate.
-        case refusal(of: MemberID, VoteRejection)
+        case voteRejected(of: MemberID, VoteRejection)
         /// A vote's fsync finished after a noticeable delay, or didn't finish during the episode.
         case voteSaved, voteUnsaved
         case won(Term, QuorumCount)
@@ -133,7 +133,7 @@ package struct EpisodeStep {
         /// Nil if the traces don't show it finishing.
         package let end: Instant?
         /// How long the fsync itself took, if the write spent a noticeable time waiting before it.
-        package var ownNanoseconds: Int64?
+        package var nanosecondsWithoutQueuing: Int64?
 
         package var nanoseconds: Int64? { end.map { $0.moment - start.moment } }
     }
@@ -162,7 +162,7 @@ package struct EpisodeStep {
             outgoing[index].isLate = true
             if received.moment - (end ?? decision).moment > CausalHistory.noticeableTime {
                 outgoing[index].received = nil
-                outgoing[index].fate = .notRecorded
+                outgoing[index].delivery = .notRecorded
             }
         }
     }
@@ -174,7 +174,7 @@ package struct StepMessage {
     package let sent: Instant
     /// Nil if the message isn't shown arriving.
     package var received: Instant?
-    package var fate: DeliveryStatus
+    package var delivery: DeliveryStatus
     /// Whether it arrived after the outcome was decided.
     package var isLate = false
 
@@ -212,9 +212,9 @@ extension CausalHistory {
         // took noticeably longer, it spent the difference in a queue.
         let reportSearchLimit = 2
         let possibleReports = [durable] + events(before: durable, limit: reportSearchLimit)
-        guard let fsyncTime = possibleReports.map(syncTime).first(where: { $0 > 0 }) else { return fsync }
+        guard let fsyncTime = possibleReports.map(fsyncNanoseconds).first(where: { $0 > 0 }) else { return fsync }
         let totalTime = moment(of: durable) - moment(of: issued)
-        if totalTime - Self.noticeableTime > fsyncTime { fsync.ownNanoseconds = fsyncTime }
+        if totalTime - Self.noticeableTime > fsyncTime { fsync.nanosecondsWithoutQueuing = fsyncTime }
         return fsync
     }
 
@@ -224,7 +224,7 @@ extension CausalHistory {
         guard let message = message(sentAt: event) ?? partner(of: event).flatMap(message(sentAt:)) else {
             // Only the receive event was recorded, so we place the send immediately before it.
             let sent = Instant(moment: moment(of: event), depth: lamport(of: event) - 1)
-            return StepMessage(content: content, sent: sent, received: instant(of: event), fate: .received)
+            return StepMessage(content: content, sent: sent, received: instant(of: event), delivery: .received)
         }
 
         // A message that waits for an fsync may never leave, or may be merged with an identical one.
@@ -232,7 +232,7 @@ extension CausalHistory {
         guard hasLeft, message.delivery != .merged else { return nil }
         return StepMessage(
             content: content, sent: instant(of: message.departure ?? message.sendEvent),
-            received: message.receiveEvent.map(instant), fate: isUndeliverable(message) ? .lost : message.delivery)
+            received: message.receiveEvent.map(instant), delivery: isUndeliverable(message) ? .lost : message.delivery)
     }
 
     /// Whether a known fault shows that a message was lost, even though the receiver's trace doesn't.
@@ -240,6 +240,6 @@ extension CausalHistory {
         guard message.delivery == .notRecorded, let departure = message.departure else { return false }
         let receiver = message.content.to
         if phase(at: moment(of: departure)).obstacle(of: receiver) == .down { return true }
-        return ownFaults(after: departure).contains { $0.target == .link(to: receiver) }
+        return memberFaults(after: departure).contains { $0.target == .link(to: receiver) }
     }
 }

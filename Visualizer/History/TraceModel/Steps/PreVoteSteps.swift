@@ -169,7 +169,7 @@ extension ElectionEpisode {
 
             let candidate = history.member(at: request)
             let replies = round.replies.filter { history.content($0)?.from == history.member(at: decision) }
-            return history.step(.refusal(of: candidate, rejection), at: decision, importance, outgoing: replies)
+            return history.step(.voteRejected(of: candidate, rejection), at: decision, importance, outgoing: replies)
         }
     }
 }

@@ -134,7 +134,7 @@ extension ReadEpisode {
         // Leave out replies that aren't shown arriving or getting lost, and those sent after the client had finished.
         for index in steps.indices {
             steps[index].outgoing.removeAll { message in
-                message.content.type != .heartbeat && (message.fate == .notRecorded || message.sent > end)
+                message.content.type != .heartbeat && (message.delivery == .notRecorded || message.sent > end)
             }
         }
 

@@ -319,7 +319,7 @@ extension WriteEpisode {
             chain.wait(for: .processing(follower.member), until: follower.issued)
             chain.wait(for: .fsync(slowestDisks), until: follower.synced)
             chain.wait(for: .messages([leader, follower.member]), until: follower.replyReceived)
-        } else if isCommitted, let synced = leaderPath.synced, leaderPath.decided == synced {
+        } else if isCommitted, let synced = leaderPath.synced, leaderPath.quorumReached == synced {
             chain.wait(for: .processing(leader), until: leaderPath.issued)
             chain.wait(for: .fsync(slowestDisks), until: synced)
         }

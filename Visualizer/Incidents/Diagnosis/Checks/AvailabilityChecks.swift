@@ -156,7 +156,7 @@ extension Diagnosis {
         }
 
         for status in evidence.statuses {
-            guard let committed = status.index, let applied = status.applied, applied > 0 else { continue }
+            guard let committed = status.index, let applied = status.appliedIndex, applied > 0 else { continue }
             guard committed > applied, committed - applied > Self.maxApplyBacklog else { continue }
             report(
                 Finding(

@@ -155,8 +155,8 @@ extension Diagnosis {
     }
 
     private func compareRevisions(_ status: MemberStatus, _ other: MemberStatus) -> DataDivergence? {
-        guard let revision = status.revision, let index = status.applied ?? status.index else { return nil }
-        guard let otherRevision = other.revision, let otherIndex = other.applied ?? other.index else { return nil }
+        guard let revision = status.revision, let index = status.appliedIndex ?? status.index else { return nil }
+        guard let otherRevision = other.revision, let otherIndex = other.appliedIndex ?? other.index else { return nil }
 
         // A member that's N entries ahead must be 0 to N revisions ahead. Measure how far outside that range it is.
         let revisionLead = revision - otherRevision
@@ -171,7 +171,7 @@ extension Diagnosis {
             if status.isLive { return nil }
             missingEvidence = ["a second status", "the hashes"]
         }
-        if status.applied == nil || other.applied == nil { missingEvidence.append("the applied index") }
+        if status.appliedIndex == nil || other.appliedIndex == nil { missingEvidence.append("the applied index") }
         return DataDivergence(
             member: status.member,
             otherMember: other.member,
@@ -187,7 +187,7 @@ extension StoredData {
     /// The earliest change on which two databases disagree, among the revisions that both should have. Nil if none.
     func firstDifference(from other: StoredData) -> Change? {
         // One may be lagging or have compacted more history, so trim both to the range they have in common.
-        let oldest = max(compacted, other.compacted)
+        let oldest = max(compactRevision, other.compactRevision)
         let newest = min(revision, other.revision)
         guard oldest <= newest else { return nil }
         let history = self.history(compactedAt: oldest, through: newest)

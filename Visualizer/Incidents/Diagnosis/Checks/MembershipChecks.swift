@@ -158,7 +158,7 @@ extension Diagnosis {
         let clientErrors = evidence[.output].mentioning("unhealthy cluster", "not enough started members").filter {
             $0["command"]?.containsAny("member add") == true
         }
-        guard let lastRejection = (evidence[.addRefused] + clientErrors).sortedByTime.last else { return }
+        guard let lastRejection = (evidence[.memberAddRejected] + clientErrors).sortedByTime.last else { return }
 
         // A cluster also rejects additions in its first few seconds. If a later attempt succeeded, all is well.
         let additions = evidence[.memberAdded].grouped { $0.peer }.map { $0.facts[0] }
@@ -174,7 +174,7 @@ extension Diagnosis {
                     + "only when the other members have been connected for five seconds. "
                     + "\(member) was down or unreachable.",
                 notAtFault: "The refusal, which protects the quorum. Leave --strict-reconfig-check on.",
-                citations: [evidence[.addRefused], clientErrors] + disconnected.map { connectionFailures(toReach: $0) },
+                citations: [evidence[.memberAddRejected], clientErrors] + disconnected.map { connectionFailures(toReach: $0) },
                 basis: .stated("etcd gave this reason for the refusal."),
                 missingEvidence: clusterOverview.missingEvidence,
                 steps: [.text("Bring \(member) back first, and then add the new member.")],
@@ -194,7 +194,7 @@ extension Diagnosis {
     func findLaggingLearner() {
         guard let id = unpromotedLearnerID else { return }
         let learner = evidence.name(of: id)
-        let rejections = evidence[.promotionRefused] + evidence[.output].mentioning("learner member which is in sync")
+        let rejections = evidence[.promotionRejected] + evidence[.output].mentioning("learner member which is in sync")
 
         // A learner is added before it starts, so failures only count once it has connected for the first time.
         let firstConnectTime = evidence[.peerActive].first { $0.peer == id }?.time ?? .infinity

@@ -102,7 +102,7 @@ extension Diagnosis {
         let changes = largest == .oldRevisions ? store.changes : liveKeys
         let groups = PrefixGroup(prefix: "", changes: changes).subgroups.prefix(Self.maxCitedPrefixes).map(\.narrowed)
 
-        let compaction = store.compacted > 0 ? "compacted at \(store.compacted)" : "never compacted"
+        let compaction = store.compactRevision > 0 ? "compacted at \(store.compactRevision)" : "never compacted"
         var citations = [store.cite("revision \(store.revision), \(compaction)")]
         for group in groups {
             let revisions = pluralized(group.changes.count, "revision")
