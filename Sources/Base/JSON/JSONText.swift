@@ -40,7 +40,7 @@ extension ByteView {
             return 2
         }
 
-        // A \uXXXX escape is six bytes long and holds one UTF-16 code unit. A character above U+FFFF takes two, a high
+        // A Unicode escape is six bytes long and holds one UTF-16 code unit. A character above U+FFFF takes two, a high
         // and a low surrogate, which carry ten bits each.
         let first = codeUnit(at: position) ?? 0
         let highSurrogates: Range<UInt32> = 0xD800..<0xDC00

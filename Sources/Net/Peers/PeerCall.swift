@@ -13,7 +13,7 @@
 //     POST /leases                  Renews a lease. Only the leader tracks lease expiry.
 //     POST /leases/internal         Asks for a lease's remaining time to live.
 //
-// SHOWN BY  CheckTests, test_etcdctl_advice.py
+// SHOWN BY  PeerServiceTests, test_etcdctl_advice.py
 
 package import Bytes
 internal import EventLoop

@@ -18,7 +18,7 @@
 //     404  error sender not found        We haven't applied the membership change that adds the sender yet.
 //     412  to field mismatch             The sender expected a different member at this URL.
 //
-// SHOWN BY  CheckTests, RealMemberTests
+// SHOWN BY  PeerServiceTests, RealMemberTests
 // READ NEXT  PeerRejection.swift
 
 internal import Bytes

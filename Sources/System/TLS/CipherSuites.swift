@@ -20,7 +20,7 @@ package struct CipherSuite: Hashable, Sendable {
 
     /// Nil if there is no suite with this name.
     package static func named(_ name: String) -> CipherSuite? {
-        guard let entry = knownSuites.first(where: { $0.name == name }) else { return nil }
+        guard let entry = knownSuites.first(where: { $0.name.utf8.elementsEqual(name.utf8) }) else { return nil }
         return CipherSuite(name: name, openSSLName: entry.openSSLName)
     }
 

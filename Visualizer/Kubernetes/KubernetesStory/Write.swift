@@ -184,7 +184,7 @@ final class Write {
         return !relevant.isEmpty && relevant.allSatisfy { $0.path.hasPrefix("status") }
     }
 
-    /// The API server's record of which client set which fields (FieldManagerSearch.swift).
+    /// The API server's record of which client set which fields (FieldOwnerSearch.swift).
     var managedFields: [JSONValue] { after?["metadata"]?["managedFields"]?.elements ?? [] }
 
     // MARK: - Kubernetes Events

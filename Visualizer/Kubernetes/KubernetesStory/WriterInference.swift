@@ -13,7 +13,7 @@
 //
 // Clients choose their own manager names, so the result is no substitute for an audit log.
 //
-// READ NEXT  FieldManagerSearch.swift
+// READ NEXT  FieldOwnerSearch.swift
 
 import JSON
 import Kubernetes
@@ -31,7 +31,7 @@ extension WriteIndex {
         if write.isDeletion || write.beginsDeletion || write.endsGracePeriod { return writerOfDeletion(write) }
         guard write.isReadable else { return .unknown(.unreadableValue) }
         if write.isBinding { return Writer(program: .scheduler, evidence: .podBinding) }
-        if let entry = FieldManagerSearch.entry(for: write) { return Self.writer(namedIn: entry, of: write) }
+        if let entry = FieldOwnerSearch.entry(for: write) { return Self.writer(namedIn: entry, of: write) }
         return Self.writerWithoutEntry(write) ?? .unknown(.noFieldManager)
     }
 

@@ -2,7 +2,7 @@
 //
 // Large or endless bodies need a receiver of their own, which processes each part as it arrives.
 //
-// SHOWN BY  CheckTests
+// SHOWN BY  PeerServiceTests
 // READ NEXT  PacedService.swift
 
 package import Bytes

@@ -5,10 +5,10 @@
 // what has been fsynced so far (SyncedState.swift).
 //
 //     Rule                                                                   Checked when
-//     Simulation-C4  A committed entry is durable on a quorum.               a leader commits
-//     Simulation-C5  A leader's votes are durable on a quorum.               a member becomes leader
-//     Simulation-C8  A leader only commits up to an entry from its term.     a leader commits
-//     Simulation-C9  Votes and acknowledgments are durable when sent.        a message is sent
+//     Simulation-C4: A committed entry is durable on a quorum.               a leader commits
+//     Simulation-C5: A leader's votes are durable on a quorum.               a member becomes leader
+//     Simulation-C8: A leader only commits up to an entry from its term.     a leader commits
+//     Simulation-C9: Votes and acknowledgments are durable when sent.        a message is sent
 //
 // READ NEXT  RuleViolation.swift
 

@@ -19,7 +19,8 @@ extension EpisodeFigure {
         let episodes = history.elections
         if episodes.isEmpty {
             return EpisodeFigure(
-                StepList([], formatter.phases), formatter.captions, headline: "The traces show no election and no fault.")
+                StepList([], formatter.phases), formatter.captions,
+                headline: "The traces show no election and no fault.")
         }
         guard let chosen = request.chosenElection(among: episodes) else {
             throw DiagramError(

@@ -156,7 +156,8 @@ extension EpisodeStep {
     var textColor: TextColor {
         switch kind {
         case .commit, .lateCommit, .firstCommit, .leadershipConfirmed, .won: .success
-        case .gaveUp, .noReply, .reply(.failure), .superseded, .truncate, .preVoteFailed, .voteRejected, .appendRejected:
+        case .gaveUp, .noReply, .reply(.failure), .superseded, .truncate, .preVoteFailed, .voteRejected,
+            .appendRejected:
             .failure
         default: .plain
         }

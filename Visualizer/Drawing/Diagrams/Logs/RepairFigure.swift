@@ -191,7 +191,8 @@ extension LogFigure {
         // Catching up is timed from the member's return, so we can only give a duration if that's the first step.
         let firstChange = stepList.steps.first?.change
         let startsWithReturn = firstChange?.isRecovery == true || firstChange?.kind == .started
-        let duration = startsWithReturn ? formatter.durationPhrase(" in ", history.moment(of: end.event) - stepList.origin) : ""
+        let duration =
+            startsWithReturn ? formatter.durationPhrase(" in ", history.moment(of: end.event) - stepList.origin) : ""
         return "Afterward it caught up\(duration)."
     }
 

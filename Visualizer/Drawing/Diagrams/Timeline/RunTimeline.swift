@@ -186,7 +186,9 @@ extension Timeline {
         let hadDiskFault = priorState?.disk != nil || priorState?.impairment == .waitingForDisk
         let recovery =
             priorState?.presence == .running && hadDiskFault ? "\(name)'s disk recovered" : "\(name) rejoined"
-        let detail = episode.hasDiscardedEntries ? "It had to discard uncommitted entries." : "Entries were written in that time."
+        let detail =
+            episode.hasDiscardedEntries
+            ? "It had to discard uncommitted entries." : "Entries were written in that time."
         return "\(recovery) after \(Self.duration(absence)). \(detail)"
     }
 

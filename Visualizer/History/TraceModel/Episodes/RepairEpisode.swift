@@ -52,7 +52,8 @@ package struct RepairEpisode {
         self.phases = phases
         self.episode = episode
         isWaitingForDisk =
-            !episode.hasDiscardedEntries && phases.phase(at: episode.start - 1).obstacle(of: member)?.isDiskProblem == true
+            !episode.hasDiscardedEntries
+            && phases.phase(at: episode.start - 1).obstacle(of: member)?.isDiskProblem == true
         firstChange = episode.isOngoing ? nil : logs.repairStart(of: episode, isWaitingForDisk: isWaitingForDisk)
 
         // Get the member's log and the leader's as they were just before the repair.

@@ -192,7 +192,8 @@ package struct RunSummary {
                 catchUps[index].end = moment
             } else {
                 catchUps.append(
-                    Episode(kind: .replication, members: [member], start: moment, end: moment, hasDiscardedEntries: true))
+                    Episode(
+                        kind: .replication, members: [member], start: moment, end: moment, hasDiscardedEntries: true))
             }
         }
     }

@@ -174,7 +174,8 @@ extension Diagnosis {
                     + "only when the other members have been connected for five seconds. "
                     + "\(member) was down or unreachable.",
                 notAtFault: "The refusal, which protects the quorum. Leave --strict-reconfig-check on.",
-                citations: [evidence[.memberAddRejected], clientErrors] + disconnected.map { connectionFailures(toReach: $0) },
+                citations: [evidence[.memberAddRejected], clientErrors]
+                    + disconnected.map { connectionFailures(toReach: $0) },
                 basis: .stated("etcd gave this reason for the refusal."),
                 missingEvidence: clusterOverview.missingEvidence,
                 steps: [.text("Bring \(member) back first, and then add the new member.")],

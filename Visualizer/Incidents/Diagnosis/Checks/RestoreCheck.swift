@@ -6,7 +6,7 @@
 //
 // We look for a process that started from restored data, and for evidence that the cluster was further ahead before.
 //
-// READ NEXT  QuorumChecks.swift
+// READ NEXT  QuorumLossChecks.swift
 
 import Evidence
 

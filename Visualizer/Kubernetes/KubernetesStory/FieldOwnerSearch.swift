@@ -1,4 +1,4 @@
-// FieldManagerSearch.swift: finds out which Kubernetes client set the fields that a write changed.
+// FieldOwnerSearch.swift: finds out which Kubernetes client set the fields that a write changed.
 //
 // Each Kubernetes object has a `managedFields` list. An entry names a client (the manager) and has a tree of selectors
 // for the fields it owns, such as {"f:spec": {"f:replicas": {}}}:
@@ -17,7 +17,7 @@
 
 import JSON
 
-struct FieldManagerSearch {
+struct FieldOwnerSearch {
     /// The budget for lookups. Each entry costs one, and so does each selector that has to scan a list.
     private static let lookupLimit = 500
     /// The budget for visiting fields has a fixed part, plus enough to read the whole object several times.
@@ -37,7 +37,7 @@ struct FieldManagerSearch {
 
     /// Returns the first entry that owns an added or changed field, or nil unless exactly one manager owns such fields.
     static func entry(for write: Write) -> JSONValue? {
-        var search = FieldManagerSearch(writeSize: write.size)
+        var search = FieldOwnerSearch(writeSize: write.size)
         let matches = write.managedFields.filter { entry in
             search.spendLookup() && search.selectsChange(entry["fieldsV1"], old: write.before, new: write.after)
         }

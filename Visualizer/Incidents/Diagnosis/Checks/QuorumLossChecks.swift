@@ -1,4 +1,4 @@
-// QuorumChecks.swift: detecting that a cluster has lost quorum or can't elect a leader.
+// QuorumLossChecks.swift: detecting that a cluster has lost quorum or can't elect a leader.
 //
 // Electing a leader takes a quorum: a majority of the members. If too many are down, the rest campaign forever. But a
 // partitioned minority logs exactly the same thing while the majority carries on, so we only say that quorum is lost
