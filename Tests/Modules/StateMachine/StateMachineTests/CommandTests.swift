@@ -53,7 +53,8 @@ struct CommandTests {
     @Test("every command in the schema has a kind")
     func everyCommand() throws {
         let schema = try #require(EtcdAPISchema.messages.first { $0.name == "etcdserverpb.InternalRaftRequest" })
-        let commands = schema.fields.filter { $0.oneof == "command" }
+        // Only etcd's own tests propose downgrade_version_test, so we leave it unrecognized.
+        let commands = schema.fields.filter { $0.oneof == "command" && $0.name != "downgrade_version_test" }
         #expect(!commands.isEmpty)
         for field in commands {
             #expect(Command.Kind(rawValue: UInt32(field.number)) != nil, "add \(field.name) to Command.Kind")
