@@ -237,10 +237,10 @@ package struct RunRequests {
         }
 
         // A write's episode ends when the write takes effect, which can be long after the client gave up.
-        let episode = Episode(
-            arrival.request.method == .range ? .read : .write, of: [history.member(at: arrival.event)],
-            at: arrival.event,
-            until: request.entry?.moment ?? completion.moment, in: history)
+        let episodeEnd = request.entry?.moment ?? completion.moment
+        let kind: Episode.Kind = arrival.request.method == .range ? .read : .write
+        let member = history.member(at: arrival.event)
+        let episode = Episode(kind, of: [member], at: arrival.event, until: episodeEnd, in: history)
         request.episode = episode
         return Interval(episode.start, completion.moment, request)
     }

@@ -202,9 +202,9 @@ extension ElectionEpisode {
     }
 
     /// The longest interval overlapping `time` in which too few voters were running to elect anyone.
-    private func longestVoterShortage(in phases: [Interval<Phase>], during time: Interval<Void>) -> Interval<
-        Wait.Reason
-    >? {
+    private func longestVoterShortage(in phases: [Interval<Phase>], during time: Interval<Void>)
+        -> Interval<Wait.Reason>?
+    {
         guard let voters else { return nil }
         let overlapping = phases.filter { $0.end > time.start && $0.start < time.end }
         let shortages = overlapping.joined { phase -> Wait.Reason? in
