@@ -3,7 +3,7 @@
 // To illustrate ordinary replication, we pick a recent write and find the members' Raft logs at three points:
 //
 //     appended    Only the leader has the entry.
-//     committed   The first member knows that a majority has it on disk.
+//     committed   A leader has learned that a majority has it on disk.
 //     settled     The entry and the news of its commit have reached every member that they ever will.
 //
 // READ NEXT  RepairEpisode.swift

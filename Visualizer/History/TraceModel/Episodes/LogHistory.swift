@@ -22,7 +22,7 @@ package struct LogHistory: Sendable {
 
     /// What a log entry contains.
     package enum Content {
-        /// A write that changed no key, or that no member has applied.
+        /// A write for which the traces show no changed keys, perhaps because no member has applied it.
         case request(RequestReceived, arrival: Int)
         /// A write, described by its effect on the keys.
         case changes([RevisionWritten], isTransaction: Bool)
@@ -64,7 +64,8 @@ package struct LogHistory: Sendable {
     }
 
     let history: CausalHistory
-    /// The events that affect a log or its member's state, in time order.
+    /// The events that affect a log or its member's state, in time order. If only part of a long trace was read in
+    /// full, they stop at the end of that part.
     let events: [Int]
     /// For each entry, an event in which some member applied it.
     private var applyEvents: [EntryKey: Int] = [:]

@@ -37,7 +37,7 @@ package struct PromptRequest: Hashable, Sendable {
     /// A busy member can read a request after its client has given up. We allow this many nanoseconds (2 s) for that.
     private static let lateArrivalAllowance: Int64 = 2_000_000_000
 
-    /// Parses the words of a command line. Nil if the command neither reads nor changes keys or leases.
+    /// Parses the words of a command line. Nil unless the command is one of those in `methodsByCommand`.
     package init?(_ words: [String], from start: Int64, to end: Int64, reply: ClientReply) {
         arguments = Self.commandArguments(in: words)
         let commandLength = arguments.first == "lease" ? 2 : 1

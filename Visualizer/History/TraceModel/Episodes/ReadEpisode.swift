@@ -72,8 +72,9 @@ package struct ReadEpisode {
             let lastWrite = keyspace.record(of: range.key.slice, at: range.revision)?.written
         else { return nil }
 
-        // A revision that we haven't seen could have overwritten it. It's harmless to have read the start of a long
-        // trace as an outline, which only skips generated load, where all keys have the same value.
+        // A revision that we haven't seen could have overwritten it. That's no concern if we only missed revisions by
+        // reading the start of a long trace as an outline. An outline only skips generated load, which always writes
+        // the same value.
         let startsWithOutline = history.detailedRange.lowerBound > .min
         if startsWithOutline, history.eventsAfterGaps.isEmpty, keyspace.untraced.isEmpty { return lastWrite }
 

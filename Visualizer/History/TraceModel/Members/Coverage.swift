@@ -107,8 +107,7 @@ struct Coverage: Sendable {
         return pausedSince
     }
 
-    /// Adds a gap for the buffered events that a crash lost. `first` and `last` are the lane's first event and its
-    /// exit.
+    /// Adds a gap for the buffered events that a crash lost. `first` is the lane's first event, `last` its exit.
     private mutating func addGapIfCrashed(first: Int, last: Int, in history: CausalHistory) {
         guard flushDelay > 0, !history.isGracefulStop(last) else { return }
         let lastRecorded = history.moments[max(first, last - 1)]

@@ -152,8 +152,7 @@ struct InferredMembers {
             changeRole(to: .preCandidate, in: term, on: &sender, at: moment)
         case .vote: changeRole(to: .candidate, in: message.term, on: &sender, at: moment)
         case .app, .heartbeat, .snap, .timeoutNow:
-            // Only a leader sends these. A traced append only counts its entries, so we get them from the receiver's
-            // log.
+            // Only a leader sends these. A traced append only counts its entries, so we copy them from the receiver.
             changeRole(to: .leader, in: message.term, on: &sender, at: moment)
             if message.type == .app, message.entries > 0 {
                 let last = LogIndex(rawValue: message.index.rawValue &+ UInt64(message.entries))

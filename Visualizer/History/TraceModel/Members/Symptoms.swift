@@ -31,13 +31,14 @@ struct Symptom: Hashable, Sendable {
 extension CausalHistory {
     /// If a symptom returns within this time, we treat it as continuous. A very slow disk stalls on every fsync.
     private static let shortestRecovery: Int64 = 20_000_000
-    /// How long before a symptom's reported start we still accept a related event from another member, and vice versa.
+    /// The timing error that we allow when comparing a symptom's reported start with an event on another member.
     private static let reportTolerance: Int64 = 20_000_000
     /// Peers close a connection that has been silent for a little longer than this.
     private static let connectionTimeout: Int64 = 3_000_000_000
     /// How far one running member's trace file may trail the others'. It's also our margin for "shortly after".
     private static let traceLag: Int64 = 300_000_000
-    /// Campaigns are up to two election timeouts apart, which normally fits in this many symptom thresholds.
+    /// The longest that we expect between a member's campaigns (two election timeouts), as a multiple of
+    /// `symptomThreshold`, rounded up.
     private static let thresholdsPerCampaign: Int64 = 3
 
     /// The members whose traces can't show symptoms, because an earlier version or a bare Raft node wrote them.
@@ -46,8 +47,8 @@ extension CausalHistory {
         return Set(unmonitored.map(\.member)).sorted()
     }
 
-    /// How long a symptom had to last to be reported in a lane (one boot of one member). 0 if it doesn't report
-    /// symptoms.
+    /// How long a symptom had to last to be reported in a lane (one boot of one member). It's 0 if that process didn't
+    /// monitor symptoms.
     func symptomThreshold(of lane: Lane) -> Int64 {
         let started = payload(MemberStarted.self, at: lane.events.first)
         return Self.nanoseconds(milliseconds: started?.symptomThreshold ?? 0)
@@ -99,8 +100,7 @@ extension CausalHistory {
             let start = max(moments[lane.events.lowerBound], moments[event] - duration)
             let end = symptomEnd(of: report, at: event)
 
-            // Update the symptom's latest interval if it's still open or has only just ended. Otherwise start a new
-            // one.
+            // Update the symptom's latest interval if it's still open or has only just ended, or else start one.
             if let index = latestIndexes[symptom], start - Self.shortestRecovery <= intervals[index].end {
                 intervals[index].end = max(intervals[index].start, end)
             } else {

@@ -75,8 +75,7 @@ package struct DecisionTracker: Sendable {
     }
 
     /// Starts a commit decision if this input tells a leader that `holder` has an uncommitted entry on disk. Returns
-    /// the decision that was still pending, if any. Its answer is no, since the leader moved on without committing the
-    /// entry.
+    /// the decision that was still pending, if any. Its answer is no, since the leader moved on without a commit.
     private mutating func recordInput(_ event: Int, to replica: Replica, durableIndex: LogIndex, holder: MemberID)
         -> Decision?
     {

@@ -2,8 +2,7 @@
 //
 // An event often can't be interpreted by itself. "n1 is a follower" means that n1 stepped down only if it was the
 // leader until then, and it takes the voter's log to explain a rejected vote. The cursor replays the events in time
-// order and annotates each one with such conclusions, so the event list and the replay page don't have to work them
-// out:
+// order and annotates each one with such conclusions, so the views don't have to work them out:
 //
 //     CausalHistory --> HistoryCursor --> AnnotatedEvent, EventContext --> event list, replay page
 //

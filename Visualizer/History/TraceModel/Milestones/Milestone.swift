@@ -2,8 +2,7 @@
 //
 // Most of a trace is messages and bookkeeping. A milestone is an event that someone following the cluster would care
 // about. Event kinds alone are too coarse for that: the same role-changed event can report a campaign, an election win
-// or a leader stepping down. `HistoryCursor` attaches a milestone to each such event, so that all views classify it
-// alike.
+// or a leader stepping down. `HistoryCursor` attaches a milestone to each such event, so that all views agree.
 //
 // `VoteRejection` adds the reason why a candidate didn't get a vote, which we reconstruct from the voter's state.
 //
@@ -27,7 +26,7 @@ package enum Milestone: Sendable {
 
     /// The leader no longer hears from a quorum.
     case lostQuorum
-    /// A member's disk is taking too long to complete a write.
+    /// The leader's disk has hung, so it transfers its leadership or steps down.
     case overdueDisk
     /// An election timeout expires.
     case timeout
@@ -40,7 +39,7 @@ package enum Milestone: Sendable {
     case role
     /// A member grants or rejects a pre-vote or vote request, or ignores it.
     case preVote, vote, ignoredVote
-    /// A follower learns who the leader is.
+    /// A follower learns who the leader is, or forgets its leader.
     case leaderKnown
     /// A member applies a membership change.
     case membershipChange

@@ -31,7 +31,7 @@ package enum Impairment: Sendable {
     case notApplying
     /// Another member stopped hearing from it.
     case silent
-    /// It gets no replies, but nobody has found it silent.
+    /// It gets no replies, although its own messages seem to get through.
     case unanswered
 
     package var isSilence: Bool { self == .silent || self == .unanswered }

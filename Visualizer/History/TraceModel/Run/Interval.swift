@@ -1,8 +1,7 @@
 // Interval.swift: a value that holds for a period of time.
 //
 // Nearly everything on the timeline is an interval: a request, a lease, a symptom or the state of the cluster. A
-// coarser timeline can be derived from a finer one by picking out one property and merging the neighbors that agree on
-// it:
+// coarser timeline can be derived from a finer one by picking one property and merging the neighbors that agree on it:
 //
 //     cluster states     | n1 leads | n1 leads, n3 down | no leader | n2 leads |
 //     joined by leader   |------------- n1 -------------|           |--- n2 ---|

@@ -6,10 +6,12 @@
 // The timeline can't draw thousands of requests one by one, so we sort them into three groups:
 //
 //     load         from the `load` command, or part of a large burst      drawn as a rate
-//     routine      health checks, lock traffic and lease renewals         drawn only if they don't succeed
+//     routine      health checks and lock traffic                         drawn only if they don't succeed
 //     individual   everything else                                        drawn as a bar each
 //
-// A request is identified by its arrival, the event at which a member received it. Times are in nanoseconds.
+// Lease requests that bypass the Raft log, such as renewals, are routine if they were entered at a playground prompt,
+// and left out otherwise. A request is identified by its arrival, the event at which a member received it. Times are in
+// nanoseconds.
 //
 // READ NEXT  StaleReadDetector.swift
 

@@ -39,8 +39,7 @@ struct StaleReadDetector {
     /// How many nanoseconds we allow a member, after a stall, to read the requests that were waiting in its sockets.
     private static let backlogTime: Int64 = 100_000_000
     /// The search for a missed write stops after this many consecutive writes that were acknowledged too late to count.
-    /// That keeps each read from scanning the rest of the run, at the risk of overlooking a reply that's far out of
-    /// order.
+    /// That keeps each read from scanning the rest of the run, but could overlook a reply that's far out of order.
     private static let maxLateReplies = 100
 
     init(_ history: CausalHistory) {
@@ -97,8 +96,7 @@ struct StaleReadDetector {
         let candidates = isSingleKey ? writesByKey[range.key, default: []] : writes
         let firstUnseen = candidates.partitioningIndex { $0.change.main > range.revision }
 
-        // Replies are in nearly the same order as revisions, so we can stop once they keep coming after the read's
-        // arrival.
+        // Replies are in nearly the same order as revisions, so we can stop once they keep coming too late.
         var lateCount = 0
         for write in candidates[firstUnseen...] {
             let isLate = history.moment(of: write.reply) > history.moment(of: arrival)

@@ -55,8 +55,7 @@ package struct StoreActivity {
         package var acquired: Int64?
         /// Whether its key was deleted, which releases the lock or ends the wait.
         package var hasLeft = false
-        /// The older keys under the prefix that still exist. Any key counts, even one that has nothing to do with the
-        /// lock.
+        /// The older keys under the prefix that still exist. Any key counts, even one that's unrelated to the lock.
         fileprivate var blockers: Set<ByteSlice> = []
     }
 
@@ -126,8 +125,7 @@ package struct StoreActivity {
         traceCutoffs = unobservedPhases.map(\.start) + phases.suffix(1).map(\.end)
         replay(history)
 
-        // Hide the watches and leases that only implement a lock. An expired lease stays, since it explains a lost
-        // lock.
+        // Hide the watches and leases that only implement a lock. An expired lease stays, to explain a lost lock.
         watches = watches.filter { !lockKeys.contains($0.value.created.key.slice) }
         leases = leases.filter { !lockLeases.contains($0.value.granted.lease) || $0.value.end == .expired }
     }
@@ -324,6 +322,7 @@ package struct StoreActivity {
 }
 
 extension TraceMethod {
-    /// Whether this is a real write, unlike the entries that follow an election, a restart or a health check.
+    /// Whether this is a real write, unlike the entries that even an idle cluster appends after an election, a restart
+    /// or a health check.
     fileprivate var changesData: Bool { [.put, .deleteRange, .txn, .compact, .lease, .auth].contains(self) }
 }

@@ -65,8 +65,7 @@ extension CausalHistory {
         for (laneIndex, lane) in lanes.enumerated() where !lane.isInferred {
             guard let heardAt = firstHeard(afterLane: laneIndex) else { continue }
 
-            // Trace files are missing. If the lane ends in an exit, the member counts as down until it's heard from
-            // again.
+            // Trace files are missing. After an exit, the member counts as down until it's heard from again.
             let start = exitEvent(ofLane: laneIndex) == nil ? moments[lane.events.upperBound - 1] : heardAt
             periods.append(UnknownPeriod(member: lane.member, start: start, end: nextStart(afterLane: laneIndex)))
         }

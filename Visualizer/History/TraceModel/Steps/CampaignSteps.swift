@@ -71,7 +71,7 @@ extension ElectionEpisode {
     }
 
     /// A vote must be on disk before any message reveals it. Returns `vote` along with the fsync that the message in
-    /// `sendEvent` waited for, which gets its own step if it was slow.
+    /// `sendEvent` waited for, which gets its own step if it was slow or didn't finish.
     private func addingFsync(to vote: EpisodeStep, before sendEvent: Int?) -> [EpisodeStep] {
         guard let sendEvent, let message = history.message(sentAt: sendEvent), message.waitedForFsync else {
             return [vote]
@@ -121,8 +121,8 @@ extension ElectionEpisode {
         return [victoryStep, commitStep]
     }
 
-    /// A leader can't serve requests until it has committed an entry from its own term (Raft paper, 5.4.2 and 8).
-    /// Returns the step for that commit, or nil if the episode doesn't show it.
+    /// A leader can't complete writes or linearizable reads until it has committed an entry from its own term (Raft
+    /// paper, 5.4.2 and 8). Returns the step for that commit, or nil if the episode doesn't show it.
     private func firstCommitStep(after victory: Int, in term: Term) -> EpisodeStep? {
         let commitOrStepDown = EventKinds(CommitAdvanced.kind, RoleChanged.kind)
         let event = history.events(after: victory, limit: .max).first { history.isAny(of: commitOrStepDown, $0) }

@@ -129,7 +129,7 @@ extension ElectionEpisode {
     }
 
     private func transferStep(for stage: ElectionStage, to target: MemberID) -> EpisodeStep {
-        // Find the message that tells the target to campaign, making sure that it isn't from a later transfer.
+        // Find the message that tells the target to campaign, ignoring one for another target or a later episode.
         let request = history.events(after: stage.firstEvent, limit: Self.searchLimit).first {
             history.content($0)?.type == .timeoutNow
         }

@@ -65,7 +65,7 @@ extension ElectionEpisode {
         return steps
     }
 
-    /// The step for a timeout. For the winner, it's preceded by the message that last reset the timer.
+    /// The step for a timeout. For the winner, it's usually preceded by one for the leader's last message.
     private func timeoutSteps(at timeout: Int, isWinner: Bool) -> [EpisodeStep] {
         let importance: EpisodeStep.Importance = isWinner ? .essential : .minor
         guard let contact = lastContact(before: timeout) else {

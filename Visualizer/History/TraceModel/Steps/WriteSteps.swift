@@ -227,7 +227,7 @@ extension WriteEpisode {
         if holders.contains(step.member) { return .decisive }
         if step.member == members.leader { return .major }
 
-        // Any other follower's only matters if it was slow. An unfinished one adds little if the critical path
+        // Any other follower's fsync only matters if it was slow. An unfinished one adds little if the critical path
         // already names its disk.
         if case .fsyncStarted = step.kind, slowestDisks.contains(step.member) { return .detail }
         let duration = step.fsync?.nanoseconds ?? (history.span.upperBound - step.moment)
