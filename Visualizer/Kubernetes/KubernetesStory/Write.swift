@@ -141,6 +141,7 @@ final class Write {
     private func changedFields(from old: KubernetesObject, to new: KubernetesObject) -> [ChangedField] {
         // The API server increments the generation whenever the spec changes, so it tells the reader nothing new.
         let changes = new.changes(since: old, limit: Self.changedFieldLimit).first
+
         return changes.filter { $0.path != "metadata.generation" }.map { change in
             let isSecret = kind == "Secret" && ["data", "metadata.annotations"].contains(where: change.path.hasPrefix)
             let format = { (value: JSONValue) in

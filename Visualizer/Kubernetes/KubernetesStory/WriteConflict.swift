@@ -188,7 +188,8 @@ extension StoryStep {
         } else {
             action = "tries to write \(write.subject) with resourceVersion \(conflict.expectedRevision): a conflict"
             detail =
-                "Is mod_revision still \(conflict.expectedRevision)? No, \(actualState). Nothing is written, so there is no revision."
+                "Is mod_revision still \(conflict.expectedRevision)? No, \(actualState). "
+                + "Nothing is written, so there is no revision."
         }
     }
 }

@@ -24,8 +24,9 @@ extension Write {
     /// The object's kind and name, such as "pod web-vznqd" or "Deployment shop/web".
     var subject: String {
         let namespacePrefix = namespace.isEmpty || namespace == "default" ? "" : namespace + "/"
-        return
-            "\(kind == "Pod" ? "pod" : kind) \(Typography.shortened(namespacePrefix + name, limit: LengthLimit.name))"
+        let shownKind = kind == "Pod" ? "pod" : kind
+        let shownName = Typography.shortened(namespacePrefix + name, limit: LengthLimit.name)
+        return "\(shownKind) \(shownName)"
     }
 
     /// What the write did, as a phrase to follow the writer's name. The first description that applies wins.

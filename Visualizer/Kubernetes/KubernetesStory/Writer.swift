@@ -120,7 +120,8 @@ extension Writer {
             case .notExamined: ""
             case .fieldManager(let name): "`managedFields` names \(name)."
             case .controllerManagerAndKind:
-                "`managedFields` names kube-controller-manager. The specific controller is inferred from the kind and the owner."
+                "`managedFields` names kube-controller-manager. "
+                    + "The specific controller is inferred from the kind and the owner."
             case .noFieldManager: "`managedFields` does not name the writer of this change."
             case .unreadableValue: "The value cannot be read, so the writer is unknown."
             case .podBinding: "A pod binding doesn't identify the writer, but binding is the scheduler's job."
