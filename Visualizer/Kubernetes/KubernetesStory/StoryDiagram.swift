@@ -20,7 +20,7 @@ extension Story {
     package var diagram: Canvas { StoryDiagram(self).canvas }
 }
 
-/// Dimensions, in points.
+/// Layout constants. Lengths are in points.
 private enum Layout {
     static let sentenceFontSize = 10.0
     static let detailFontSize = 9.0

@@ -87,7 +87,7 @@ final class Write {
     /// A description of a value that we couldn't decode. Nil if we could.
     let unreadableValue: String?
     let isKubernetesData: Bool
-    /// The fields that changed. Empty unless we have the object both before and after.
+    /// The fields that changed, up to `changedFieldLimit`. Empty unless we have the object both before and after.
     private(set) var fields: [ChangedField] = []
     /// An estimate of the memory this write takes, in the units of `KubernetesObject.size`.
     private(set) var size: Int
@@ -139,9 +139,9 @@ final class Write {
     }
 
     private func changedFields(from old: KubernetesObject, to new: KubernetesObject) -> [ChangedField] {
-        // The API server increments the generation whenever the spec changes, so it tells the reader nothing new.
         let changes = new.changes(since: old, limit: Self.changedFieldLimit).first
 
+        // The API server increments the generation whenever the spec changes, so it tells the reader nothing new.
         return changes.filter { $0.path != "metadata.generation" }.map { change in
             let isSecret = kind == "Secret" && ["data", "metadata.annotations"].contains(where: change.path.hasPrefix)
             let format = { (value: JSONValue) in

@@ -170,7 +170,8 @@ extension CausalHistory {
 
     // MARK: - Messages that the sender drops
 
-    /// Whether a send event has a `MessageName`, which a message only gets when it's written to a connection.
+    /// Whether a send event has a `MessageName`, which proves that the message was written to a connection. A real
+    /// server's send events never do, because it records the name in a later `raft-message-transmitted`.
     private func hasConnectionPosition(_ sendEvent: Int) -> Bool { record(at: sendEvent).message != nil }
 
     /// Whether the sender's trace proves that it never wrote a message to a connection.

@@ -29,7 +29,7 @@ struct WritePathBuilder {
 
     /// The steps found so far.
     private(set) var path: WritePath
-    /// The sequence number of the write's `request-received`, or `.none` if the client contacted another member.
+    /// The sequence number of the write's `request-received`, or `.none` if this member received no request.
     private let requestNumber: EventSequence
 
     // Events from before the proposal.

@@ -76,7 +76,8 @@ extension HistoryLoader {
     }
 
     /// Classifies the time after each lane that stops early without a dated crash. It's a disappearance if the peers
-    /// found the member silent, and otherwise a gap in which its state is unknown.
+    /// found that the member stayed silent. If nobody reported it, a suspiciously long silence becomes a gap in which
+    /// the member's state is unknown.
     func markUnexplainedEnds(in history: inout CausalHistory) {
         guard !isComplete, history.hasTimes else { return }
 
@@ -146,8 +147,8 @@ extension TraceFault {
 // MARK: - Lanes whose beginning is missing
 
 extension HistoryLoader {
-    /// Adds a role change to each lane that has lost its beginning, just before the first event after the gap. Returns
-    /// whether it added any.
+    /// Adds a role change to each lane that has lost its beginning, if its messages reveal the role. The new event
+    /// goes at the end of the gap. Returns whether it added any.
     mutating func addRoles(in history: CausalHistory) -> Bool {
         var addedAny = false
         for lane in history.lanes where !lane.isInferred {

@@ -129,7 +129,7 @@ package struct CausalHistory: Sendable {
     var eventsAfterGaps: Set<Int> = []
     /// The periods in which each member's state is unknown.
     var gaps: [MemberID: [Range<Int64>]] = [:]
-    /// For each member that was removed from the cluster, the moment at which another first applied the removal.
+    /// For each member that was removed from the cluster, the moment at which anyone first applied the removal.
     var removals: [MemberID: Int64] = [:]
     /// The requests entered at a playground prompt, oldest first (PromptRequest.swift). The caller supplies these.
     package var promptRequests: [PromptRequest] = [] {
