@@ -38,7 +38,7 @@ extension CausalHistory {
     /// How far one running member's trace file may trail the others'. It's also our margin for "shortly after".
     private static let traceLag: Int64 = 300_000_000
     /// The longest that we expect between a member's campaigns (two election timeouts), as a multiple of
-    /// `symptomThreshold`, rounded up.
+    /// `symptomThreshold`. That threshold is normally three quarters of an election timeout.
     private static let thresholdsPerCampaign: Int64 = 3
 
     /// The members whose traces can't show symptoms, because an earlier version or a bare Raft node wrote them.
