@@ -154,7 +154,7 @@ extension Cluster {
     /// Runs a job (an expensive background write) after a random delay, and returns the result to the member.
     private func scheduleJob(_ job: Job, of member: SimulatedMember) {
         counts[.jobs] += 1
-        let isSlow = random.roll(JobDuration.slowOneIn) == 0
+        let isSlow = random.once(in: JobDuration.slowOneIn)
         let limit = isSlow ? JobDuration.slowLimitTicks * settings.tickTime : JobDuration.quickLimitMilliseconds
         schedule(after: random.roll(limit), of: member) { [unowned self] member in
             job.run()

@@ -35,7 +35,7 @@ extension Cluster {
         if !anyMemberHasData { settings.announces = true }
 
         // Ask each reachable member whether it has seen this one before.
-        let reachableIDs = ids.filter { member($0).isRunning && !network.cutLinks.contains(Link(from: id, to: $0)) }
+        let reachableIDs = ids.filter { member($0).isRunning && !network.isCut(from: id, to: $0) }
         let errors = reachableIDs.compactMap { otherID in
             // A real server publishes its client URLs after its first election, but scripted runs omit those log
             // entries. There we assume that all members have run once the log has grown beyond its initial entries.

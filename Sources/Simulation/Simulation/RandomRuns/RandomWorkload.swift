@@ -115,8 +115,9 @@ extension RandomRun {
         let lease = random.pick(activeLeases).id
         switch random.roll(20) {
         case 0:
-            // Stop renewing the lease, so that it expires. Lease IDs count from 1.
-            cluster.leases[Int(lease.rawValue) - 1].isActive = false
+            // Stop renewing the lease, so that it expires.
+            let index = cluster.leaseIndex(of: lease)
+            cluster.leases[index].isActive = false
         case 1..<5:
             requestCount += 1
             let key = random.pick(Self.keys)

@@ -175,7 +175,7 @@ extension Cluster {
         guard settings.changesVersions else { return Dictionary(uniqueKeysWithValues: ids.map { ($0, "3.5.0") }) }
 
         var replies: [MemberID: String] = [:]
-        for id in ids where member(id).isRunning && !network.cutLinks.contains(Link(from: id, to: leader)) {
+        for id in ids where member(id).isRunning && !network.isCut(from: id, to: leader) {
             replies[id] = member(id).member?.release.text
         }
         return replies

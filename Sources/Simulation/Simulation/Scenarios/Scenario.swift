@@ -290,7 +290,7 @@ package final class Scenario {
 
         // Ignore a message that wouldn't arrive anyway, since dropping it would change nothing.
         guard cluster.members[message.to]?.isUp == true else { return false }
-        guard !cluster.network.cutLinks.contains(Link(from: message.from, to: message.to)) else { return false }
+        guard !cluster.network.isCut(from: message.from, to: message.to) else { return false }
 
         let keyword = TranscriptFormatter.keyword(for: message.type) ?? "message"
         let eventKind = "\(formatter.name(message.from))-\(formatter.name(message.to))-\(keyword)"
