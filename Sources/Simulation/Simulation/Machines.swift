@@ -5,8 +5,8 @@
 // back, or restored from a snapshot with a new cluster token.
 //
 // A machine that's wiped or restored with the old token gets its old ID back. That's dangerous, because the member has
-// forgotten the votes and acknowledgments it gave under that ID. The real server detects this and refuses to rejoin
-// (WipedMemberCheck.swift), and `rejoinError` runs the same check here.
+// forgotten the votes and acknowledgments it gave under that ID. A real server refuses to rejoin if a peer reports that
+// it has run before (WipedMemberCheck.swift), and `rejoinError` runs the same check here.
 //
 // READ NEXT  CorruptLogs.swift
 

@@ -127,7 +127,8 @@ package final class SimulatedMember {
     var member: Member?
     /// Incremented whenever the process starts or ends, so that events scheduled for an earlier process can be ignored.
     var generation = 0
-    /// The number of starts, which labels the trace. With `generation`, the gaps would look like missing trace files.
+    /// The number of starts, which labels each process's trace. We can't use `generation` for that, because it skips
+    /// numbers, and a skipped number would look like a missing trace file.
     var epoch: UInt64 = 0
     /// Whether the last crash only killed the process, leaving its unsynced writes in the operating system's cache.
     var wasKilled = false

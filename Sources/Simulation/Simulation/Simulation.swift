@@ -134,7 +134,7 @@ package final class Cluster {
     var eventQueue = EventQueue<QueuedEvent>()
     /// An empty output that every turn reuses, to save allocations.
     var spareOutput = Member.Output()
-    /// The bytes received so far for each large response that's sent in partialResponses.
+    /// The bytes received so far for each large response that's sent in pieces.
     var partialResponses: [RequestID: [UInt8]] = [:]
 
     // MARK: State for the checks (ClusterChecks.swift)

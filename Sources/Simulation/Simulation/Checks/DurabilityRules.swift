@@ -65,8 +65,8 @@ package struct DurabilityRules {
                 "member \(raft.id), which leads term \(raft.term), committed entry \(committed) of term \(term)")
         }
 
-        // A member counts toward the quorum if its fsynced log reaches the entry. If that log ends in a later term, it
-        // has the entry too, by log matching and leader completeness.
+        // A member counts toward the quorum if its fsynced log reaches the entry. That includes a log that ends in a
+        // later term, which has the same entry there by log matching and leader completeness.
         func durableIndex(of id: MemberID) -> LogIndex {
             guard let last = synced(id)?.last else { return .zero }
             let hasEntry = last.index >= committed && last.term >= term

@@ -31,7 +31,7 @@ package struct KeyState: Hashable, Sendable {
     package var created: Int64
     /// The revision that last wrote it.
     package var modified: Int64
-    /// The number of puts since its creation, starting at 1.
+    /// 1 when the key is created, and incremented by each later put.
     package var version: Int64
 
     package init(value: [UInt8], created: Int64, modified: Int64, version: Int64) {

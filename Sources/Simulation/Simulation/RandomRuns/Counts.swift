@@ -2,7 +2,7 @@
 //
 // A random test can pass simply because nothing interesting happened. If no follower ever received a snapshot, for
 // example, the run says nothing about snapshots. So every run counts its events, and the tests add up the counts from
-// many runs and require a minimum for each kind.
+// many runs and check them against a list of minimums.
 //
 // READ NEXT  SimulatedDisk.swift
 

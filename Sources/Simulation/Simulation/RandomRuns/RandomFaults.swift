@@ -12,7 +12,7 @@
 // the message loss and clock drift that the run was set up with.
 //
 // The weights and durations are judgment calls. Harsher faults reach rarer states, but leave less time in which the
-// cluster works and there are responses to check. The tests verify that each kind of event still occurs (Counts.swift).
+// cluster works and there are responses to check. The tests require minimum counts of important events (Counts.swift).
 //
 // SHOWN BY  RandomFaultTests
 // READ NEXT  RandomRunLiveness.swift
@@ -47,6 +47,7 @@ extension RandomRun {
     private static let operationsUntilCrash = 1...25
     /// Enough to lose quorum in a cluster of up to six voters.
     private static let simultaneousCrashes = 3
+    /// The chance, per thousand, that a killed member crashes again soon after its restart.
     private static let crashAfterKillPerMille = 800
     /// The time between attempts to get a stale read from an isolated leader, in milliseconds.
     private static let staleReadProbeInterval = 50

@@ -130,8 +130,8 @@ extension Cluster.Settings {
         member.work.slice = member.work.turn / 10
         member.work.history = member.work.turn / 2
 
-        // A write that costs more than the threshold runs as a background job. Below 11, that's every put. From there
-        // up to 24, it's only writes that involve several keys or several watchers.
+        // A write that costs more than the threshold runs as a background job. With a threshold below 11, that's every
+        // put. With one from 11 to 24, it's only writes that involve several keys or several watchers.
         let jobThresholds = [24, 3, 12, 40, 11]
         member.work.expensive = jobThresholds[Int(seed % UInt64(jobThresholds.count))]
     }

@@ -103,7 +103,7 @@ extension RandomRun {
         return collectHashes(at: revision)
     }
 
-    /// Cleans up after the fault phase: promotes a learner, leaves a joint configuration and clears the alarms.
+    /// Cleans up after the fault phase: asks to promote a learner, leave a joint configuration and clear the alarms.
     private func finishOperatorActions(at leader: MemberID, raft: Raft) {
         if let learner = raft.configuration.learners.members.first {
             cluster.changeMembership(at: leader, .addNode, learner)

@@ -33,7 +33,7 @@ extension RandomRun {
     private static let activeLeaseTarget = 3
     private static let leaseTTLSeconds = 2...4
     private static let activeUserTarget = 3
-    /// Requests come from this many of the newest users. It exceeds `activeUserTarget`, so some are already deleted.
+    /// Requests come from this many of the newest users. It exceeds `activeUserTarget` to include deleted users.
     private static let recentUserCount = 4
     private static let watchDisconnectsPerMille = 15
 
@@ -46,7 +46,7 @@ extension RandomRun {
         }
     }
 
-    /// Returns a value that no other request writes. `prefix` shows which kind of request it came from.
+    /// Returns a value that's unique to the current `requestCount`. `prefix` shows which kind of request wrote it.
     private func uniqueValue(prefix: String) -> [UInt8] { Array("\(prefix)\(requestCount)".utf8) }
 
     // MARK: - Key-value requests

@@ -17,7 +17,7 @@ internal import RandomGenerator
 extension Cluster {
     /// The upper limit on a stall, in Raft clock ticks.
     private static let maxStallTicks = 4
-    /// A crash after a stall interrupts one of the member's next this many disk operations.
+    /// If a stall ends in a crash, it happens within this many disk operations.
     private static let maxOperationsBeforeCrash = 8
 
     /// From now on, stalls the WAL and the database of every member that receives a snapshot, each for a random time.

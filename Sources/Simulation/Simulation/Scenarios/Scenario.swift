@@ -31,6 +31,7 @@ package import Trace
 
 /// Interprets a scenario script against a simulated cluster.
 package final class Scenario {
+    // The two networks that the `conditions` command chooses between.
     private static let reliableNetwork = NetworkConditions(
         dropPerMille: 0, doublePerMille: 0, delay: 2...2, latePerMille: 0, lateDelay: 1...1)
     private static let roughNetwork = NetworkConditions(
@@ -76,8 +77,8 @@ package final class Scenario {
         let reason: String
     }
 
-    /// Creates a scenario with no cluster yet. `sink` receives every member's trace events, and if it's a
-    /// `ClusterTrace`, it also identifies their messages. `whatIf` records the messages and crashes, and may skip one.
+    /// Creates a scenario with no cluster yet. `sink` receives every member's trace events. A `ClusterTrace` also
+    /// matches sent messages with received ones. `whatIf` records the messages and crashes, and may skip one.
     package init(tracingTo sink: (any TraceSink)? = nil, whatIf: WhatIf? = nil) {
         self.whatIf = whatIf
         externalSink = sink

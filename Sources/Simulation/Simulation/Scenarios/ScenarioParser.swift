@@ -39,7 +39,7 @@ extension Substring {
 
 /// Parses a single command.
 private struct ScenarioParser {
-    /// The largest number a script may use. It leaves room to convert ticks to milliseconds in 64 bits.
+    /// The largest number a script may use.
     private static let maxNumber = 1_000_000_000
     /// What the first character of each argument to `change` means.
     private static let changeTypes: [Character: ConfChangeType] = [
