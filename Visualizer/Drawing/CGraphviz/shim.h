@@ -7,11 +7,12 @@
 #include <graphviz/gvc.h>
 #include <stdlib.h>
 
-// Graphviz declares the strings that it receives here without const, although it neither changes them nor keeps
-// pointers to them.
 static inline int graphviz_layout(GVC_t *context, Agraph_t *graph, const char *engine) {
     return gvLayout(context, graph, engine);
 }
+
+// Graphviz declares the strings that it receives here without const, although it neither changes them nor keeps
+// pointers to them.
 static inline void graphviz_set(Agraph_t *graph, const char *name, const char *value) {
     agsafeset(graph, (char *)name, (char *)value, "");
 }

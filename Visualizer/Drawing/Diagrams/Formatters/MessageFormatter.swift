@@ -37,8 +37,8 @@ enum MessageFormatter {
         let requestStyle: ArrowStyle
     }
 
-    /// A read round with a number this large is assumed to be a random ID rather than a counter.
-    private static let smallestRandomRound: UInt64 = 1 << 32
+    /// A read round with a number this large is assumed to be a request ID rather than a counter.
+    private static let smallestRequestID: UInt64 = 1 << 32
 
     /// The name of a message type, used when counting messages that were left out.
     static func noun(_ type: TraceMessageType) -> String {
@@ -90,7 +90,7 @@ enum MessageFormatter {
     /// out.
     private static func readRoundSuffix(_ heartbeat: TraceMessage) -> String {
         if heartbeat.round == 0 { return "" }
-        return heartbeat.round < smallestRandomRound ? " · round \(heartbeat.round)" : " · for reads"
+        return heartbeat.round < smallestRequestID ? " · round \(heartbeat.round)" : " · for reads"
     }
 
     private static func appendLabel(_ message: TraceMessage, termAt term: (LogIndex) -> Term?) -> String {

@@ -140,6 +140,11 @@ struct StepDiagram {
 
     private static let screenColumns = 80
     private static let screenLines = 46
+    /// Sizes in points for the images that aren't fitted to a slide.
+    private static let figureOnlyFontSize = 12.0
+    private static let detailedFontSize = 9.5
+    private static let rowSpacing = 3.0
+    private static let waterfallMargin = (left: 4.0, top: 8.0, right: 6.0)
 
     /// Lays the diagram out in every format. `width` is the terminal's width in characters.
     func diagram(_ request: DiagramRequest, width: Int) -> Diagram {
@@ -160,7 +165,8 @@ struct StepDiagram {
 
     private func laidOut(_ request: DiagramRequest, width: Int) -> Diagram {
         if request.isFigureOnly {
-            return Diagram(canvas: StepSlide(self, fontSize: 12, spacing: 3).page.canvas, text: text(width: width))
+            let slide = StepSlide(self, fontSize: Self.figureOnlyFontSize, spacing: Self.rowSpacing).page
+            return Diagram(canvas: slide.canvas, text: text(width: width))
         }
         guard request.level == .details else {
             let slide = StepSlide(fitting: self).page
@@ -168,11 +174,14 @@ struct StepDiagram {
         }
 
         // A detailed diagram grows as long as it needs to, and ends with the latency breakdown and full footnotes.
-        var slide = StepSlide(self, fontSize: 9.5, spacing: 3).page
+        var slide = StepSlide(self, fontSize: Self.detailedFontSize, spacing: Self.rowSpacing).page
         var page = text(width: width)
         for note in notes { page.paragraph(note, .muted) }
-        let waterfallCorner = Point(4, slide.bottom + 8)
-        let bottom = waterfall.add(to: &slide.canvas, &page, at: waterfallCorner, width: SlidePage.width - 10)
+
+        let margin = Self.waterfallMargin
+        let waterfallCorner = Point(margin.left, slide.bottom + margin.top)
+        let waterfallWidth = SlidePage.width - margin.left - margin.right
+        let bottom = waterfall.add(to: &slide.canvas, &page, at: waterfallCorner, width: waterfallWidth)
         return Diagram(slide.canvas, page, Footnotes(request.history, request.names), below: bottom, stating: claims)
     }
 

@@ -21,10 +21,13 @@ struct StepSlide {
         let top: Double
     }
 
+    private static let maxFontSize = (sequence: 10.0, table: 12.0)
     private static let minFontSize = 8.0
     private static let fontSizeStep = 0.5
     private static let minFigureFontSize = 4.0
     private static let maxSpacing = 12.0
+    private static let gapAboveFigure = 3.0
+    private static let gapAboveNotes = 4.0
     /// The badge holds a step's number, and the row labels start to its right.
     private static let badgeX = 11.0
     private static let badgeSize = 14.0
@@ -55,7 +58,7 @@ struct StepSlide {
     /// Lays out the diagram in the largest font that fits, and spreads it over the slide.
     init(fitting diagram: StepDiagram) {
         // A sequence diagram's sentences sit close together, so it gains more from spacing than from a large font.
-        var fontSize = diagram.hasLanes ? 10.0 : 12.0
+        var fontSize = diagram.hasLanes ? Self.maxFontSize.sequence : Self.maxFontSize.table
         while fontSize > Self.minFontSize, Self.minimumHeight(of: diagram, fontSize: fontSize) > SlidePage.height {
             fontSize -= Self.fontSizeStep
         }
@@ -87,7 +90,7 @@ struct StepSlide {
 
     private mutating func draw(_ diagram: StepDiagram) {
         // Start with the column headers, or with the table and a blank row.
-        page.bottom += 3 + spacing
+        page.bottom += Self.gapAboveFigure + spacing
         let openingRows = diagram.table.isEmpty ? [diagram.headerRow] : diagram.table + [StepDiagram.Row()]
         for row in openingRows {
             let top = page.bottom
@@ -104,7 +107,7 @@ struct StepSlide {
         }
         for column in 0..<laneCount { drawOpenSegment(in: column, downTo: page.bottom) }
 
-        page.bottom += 4
+        page.bottom += Self.gapAboveNotes
         if !diagram.headline.isEmpty {
             page.paragraph(diagram.notes.joined(separator: " "), size: Self.minFontSize, Palette.muted)
         }
@@ -198,7 +201,7 @@ struct StepSlide {
 
     // MARK: - Rows
 
-    private var arrowLabelHeight: Double { figureFontSize * SlideFont.lineHeight }
+    private var arrowLabelHeight: Double { figureFontSize * RichText.lineHeightFactor }
 
     private func label(of row: StepDiagram.Row) -> RichText {
         RichText(wrapping: row.label, width: columns.labelWidth, size: fontSize - 1, Palette.text)

@@ -56,8 +56,6 @@ extension StepDiagram {
 
 /// Proportions for laying out text on a slide.
 enum SlideFont {
-    /// The distance between lines, as a multiple of the font size.
-    static let lineHeight = 1.2
     /// Text widths are only estimates, since the viewer may substitute a font. We reserve this fraction extra.
     static let widthSlack = 0.04
     static let widthFactor = 1 + widthSlack
@@ -90,7 +88,7 @@ extension Canvas {
             let coloredRuns = runs.map { TextRun($0.text, color: content.color, isBold: $0.isBold) }
             let line = RichText(lines: [coloredRuns], size: content.size)
 
-            let middle = top + (Double(index) + 0.5) * content.size * SlideFont.lineHeight
+            let middle = top + (Double(index) + 0.5) * content.size * RichText.lineHeightFactor
             let position = Point(point.x, middle + baselineShift)
             text(line, at: position, alignment, slack: line.width * SlideFont.widthSlack, classes: "note")
         }

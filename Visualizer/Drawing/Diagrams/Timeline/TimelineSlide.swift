@@ -33,6 +33,10 @@ struct TimelineSlide {
     private static let maxLaneNameWidth = 90.0
     /// The axis ends early and open bars run past it, so that even a state that has only just begun is visible.
     private static let axisEnd = SlidePage.width - 26
+    private static let gapAboveLanes = 3.0
+    private static let gapBelowCaptions = 2.0
+    private static let dividerHeight = 5.0
+    private static let paragraphSpacing = 2.5
     private static let smallFontSize = 7.5
     private static let maxAltTextNotes = 60
     /// How many captions we try to keep if they don't all fit.
@@ -63,7 +67,7 @@ struct TimelineSlide {
         }
 
         // Graphviz crops an image to its content, so we put invisible anchors in two corners to set its size.
-        let anchorRadius = 0.35
+        let anchorRadius = Canvas.anchorSize / 2
         let height = isFigureOnly ? bottom : max(SlidePage.height, bottom)
         _ = canvas.addAnchor(at: Point(anchorRadius, anchorRadius))
         _ = canvas.addAnchor(at: Point(SlidePage.width - anchorRadius, height - anchorRadius))
@@ -131,7 +135,7 @@ struct TimelineSlide {
     private mutating func drawFigure(maxRows: Int) {
         let poleTops = drawFlags(maxRows: maxRows)
         let lanesTop = bottom
-        bottom += 3
+        bottom += Self.gapAboveLanes
         drawMemberLanes()
         for pole in poleTops { drawVerticalLine(x: pole.x, from: pole.y, to: bottom, Palette.faint) }
 
@@ -214,13 +218,13 @@ struct TimelineSlide {
 
         bottom += gapAbove
         for caption in timeline.captions.suffix(count) {
-            let firstLineY = bottom + 1 + fontSize * SlideFont.lineHeight / 2
+            let firstLineY = bottom + 1 + fontSize * RichText.lineHeightFactor / 2
             drawBadges([caption.number], at: Point(Self.margin, firstLineY), color: Palette.text)
             write(caption.topic, at: Point(topicX, firstLineY), Palette.faint)
             let textX = caption.topic.isEmpty ? topicX : topicX + topicWidth
             addParagraph(caption.text, size: fontSize, Palette.text, x: textX)
         }
-        bottom += 2
+        bottom += Self.gapBelowCaptions
     }
 
     private mutating func drawFootnotes(omittedCaptions: Int) {
@@ -270,7 +274,7 @@ struct TimelineSlide {
     private mutating func addDivider() {
         let style = ArrowStyle(color: Palette.gridLine, width: 0.5, head: .none)
         canvas.arrow(from: Point(Self.margin, bottom + 1), to: Point(Self.right, bottom + 1), style)
-        bottom += 5
+        bottom += Self.dividerHeight
     }
 
     private mutating func addParagraph(
@@ -280,7 +284,7 @@ struct TimelineSlide {
         let width = (Self.right - x - Self.margin) / SlideFont.widthFactor
         let paragraph = RichText(wrapping: text, width: width, size: size, color, isBold: isBold)
         canvas.write(paragraph, at: Point(x, bottom + 1 + paragraph.height / 2))
-        bottom += paragraph.height + 2.5
+        bottom += paragraph.height + Self.paragraphSpacing
     }
 
     private mutating func addSmallPrint(_ sentences: [String], x: Double) {
