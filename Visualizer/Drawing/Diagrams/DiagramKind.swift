@@ -12,7 +12,8 @@ package import TraceModel
 package enum DiagramLevel: String, Sendable {
     /// The default. It answers one question in terms that a beginner can follow.
     case plain = ""
-    /// A space-time diagram that uses the Raft paper's terminology, and still fits on one screen or slide.
+    /// Uses the Raft paper's terminology, and still fits on one screen or slide. The image of an election, write or
+    /// read becomes a space-time diagram.
     case lecture = "--lecture"
     /// The most detail, with no attempt to fit on one screen.
     case details = "--details"

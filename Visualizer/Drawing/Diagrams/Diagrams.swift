@@ -1,0 +1,27 @@
+// Diagrams.swift: drawing diagrams of a cluster's history. START HERE.
+//
+// It's hard to follow what a cluster did from each member's separate trace of events. This module takes the merged
+// traces (a `CausalHistory`) and draws them. Every diagram comes in two forms: text for a terminal, and shapes on a
+// canvas, which Graphviz renders as SVG, PNG or PDF.
+//
+// The timeline shows a whole run and numbers its episodes, such as an election or a write. The MVCC diagram shows
+// the keys' histories, and the others explain one episode each. Here's what draws them:
+//
+//     diagram                 drawn from        default          --lecture         --details
+//     election, write, read   StepList          SequenceLayout   SpaceTimeSlide    SequenceLayout and Waterfall.swift
+//     replication             RepairEpisode     LogFigure        LogFigure         LogFigure
+//     mvcc                    KeyspaceHistory   MVCCFigure       MVCCFigure        MVCCFigure
+//     timeline                RunSummary        Timeline                           EventList
+//
+// The directories, in reading order:
+//
+//     Episodes      an episode's headline, captions and sequence diagram
+//     SpaceTime     the same steps with time running to the right
+//     Logs          the members' logs side by side
+//     Steps         the layout of numbered rows that sequence diagrams and the MVCC diagram share
+//     Canvas        drawing primitives: boxes, text and arrows
+//     Formatters    the sentences that describe events, messages and requests
+//     Timeline      the overview of a whole run
+//     EventList     one line per event
+//
+// READ NEXT  Diagram.swift

@@ -43,7 +43,7 @@ struct Excerpt: Sendable {
         if range.isEmpty { throw DiagramError("no event in these traces matches the filter") }
     }
 
-    /// The most steps that a `--details` diagram draws. If there are more, it keeps the last ones.
+    /// The most steps that a detailed election or replication diagram draws. If there are more, it keeps the last ones.
     var stepLimit: Int { filter.showsAll ? .max : Self.defaultStepLimit }
 
     /// The events in `range`, as indexes into the history.
@@ -76,7 +76,7 @@ extension DiagramRequest {
         throw DiagramError("no request in these traces \(criteria.joined(separator: " and "))")
     }
 
-    /// Returns the arrival events of the requests that use one of `methods` and match the filter, newest first.
+    /// Returns the arrival events of the latest requests that use one of `methods` and match the filter, newest first.
     func newestArrivals(_ methods: Set<TraceMethod>) -> [Int] {
         let members = filter.members.isEmpty ? names.members : filter.members.flatMap { names.members(called: $0) }
         return history.newestRequests(methods, filter, at: subjects.isEmpty ? members : subjects)

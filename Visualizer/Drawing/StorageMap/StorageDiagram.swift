@@ -10,7 +10,7 @@
 //                               /
 //                       [ root page 4 ]
 //
-// Dimensions are in points. This is the last file in the module.
+// Dimensions are in points.
 
 package import Diagrams
 

@@ -39,17 +39,17 @@ package enum Alignment: Hashable, Sendable {
 
 /// A small symbol that marks an event.
 package enum Mark: Hashable, Sendable {
-    /// A message was sent.
+    /// The start of a message's arrow, a numbered step, or a tick in a timeline's lane.
     case dot
-    /// A message was received.
+    /// A step that has no number.
     case ring
     /// A member started campaigning.
     case diamond
     /// A member became the leader.
     case star
-    /// Data became durable, or an entry was applied.
+    /// An event that has no more specific mark.
     case square
-    /// A message was lost, or a member stopped.
+    /// A failure, such as a lost message, a rejection or a crash.
     case cross
     /// The traces do not show whether a message was received.
     case question

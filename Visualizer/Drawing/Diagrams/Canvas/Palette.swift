@@ -120,10 +120,10 @@ package enum Palette {
 
     // MARK: - Step-by-step diagrams
     //
-    // These reserve color for terms and faults, so ordinary messages are black.
+    // These reserve color for terms, outcomes and faults, so ordinary messages are black.
 
     static let message = ArrowStyle(color: text, width: 1.3)
-    /// A message that arrived too late to matter.
+    /// A message that arrived too late to matter, or isn't known to have arrived.
     static let lateMessage = Color("#858B94", .muted)
     static let longestWait = BoxStyle(fill: Color("#FFF8D6"))
     static let followerBackground = Color("#E4E8EE")
@@ -135,9 +135,9 @@ package enum Palette {
     /// The two strokes of the cross that marks a lost message.
     static let cross = ArrowStyle(color: fault, width: 1.8, head: .none)
     static let highlighted = BoxStyle(fill: Color("#FFF3B0"))
-    /// A key's latest value.
+    /// A key's latest value. Also marks a successful step or request.
     static let currentValue = BoxStyle.rounded(fill: Color("#CFEDE4"), line: success)
-    /// An old value that compaction has removed.
+    /// An old value that compaction has removed. Also marks a request with no known outcome, or a wait for a lock.
     static let compactedValue = BoxStyle.rounded(fill: white, line: gridLine, stroke: .dashed)
     static let lane = ArrowStyle(color: gridLine, width: 1, head: .none)
     static let divider = ArrowStyle(color: Color("#E6E6E6"), width: 0.6, head: .none)

@@ -85,7 +85,8 @@ package enum Typography {
         return elidingMiddle(of: characters, limit: limit)
     }
 
-    /// Formats a key or value from a trace event. Passing the slice keeps the bytes alive during the call.
+    /// Formats a key or value from a trace event. It goes through the `ByteSlice` overload because a slice, unlike a
+    /// view, keeps its bytes alive during the call.
     package static func printable(_ bytes: TraceBytes, limit: Int = defaultLengthLimit) -> String {
         printable(bytes.slice, limit: limit)
     }
@@ -192,7 +193,7 @@ package enum Typography {
     }
 
     /// Returns every way to split `words` into two lines at a phrase boundary: after punctuation, or before an opening
-    /// parenthesis or an emphasized conjunction.
+    /// parenthesis or an "AND" in capitals.
     private static func splitsBetweenPhrases(_ words: [String]) -> [[String]] {
         var splits: [[String]] = []
         for index in words.indices.dropFirst() {

@@ -141,8 +141,9 @@ package struct EventList {
             return collapse(as: "unselected event")
         }
 
-        // One message produces several events, as it's sent, written to the connection and received. We list it at the
-        // last of these (`.message`). One that was merged with an identical message never went out, so we count it.
+        // One message produces several events, as it's sent, written to the connection and received. We list it once
+        // (`.message`): where it was received, or else where it was sent. One that was merged with an identical message
+        // never went out, so we only count it.
         var message: SentMessage?
         switch cursor.context(of: annotated) {
         case .departure(let sent) where sent.delivery == .merged:

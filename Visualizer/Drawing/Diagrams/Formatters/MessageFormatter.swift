@@ -86,8 +86,8 @@ enum MessageFormatter {
     }
 
     /// Before serving reads, a leader confirms its leadership with a numbered round of heartbeats. This names the
-    /// round, if there is one. The original etcd uses random numbers, which wouldn't help the reader, so we leave those
-    /// out.
+    /// round, if there is one. The original etcd uses 64-bit request IDs, which wouldn't help the reader, so we leave
+    /// those out.
     private static func readRoundSuffix(_ heartbeat: TraceMessage) -> String {
         if heartbeat.round == 0 { return "" }
         return heartbeat.round < smallestRequestID ? " · round \(heartbeat.round)" : " · for reads"

@@ -37,7 +37,7 @@ struct SpaceTimeSlide {
         Layout(fontSize: 8, maxCaptions: 3, requiredSpacing: 27),
         Layout(fontSize: 8, maxCaptions: 1, requiredSpacing: 0),
     ]
-    /// In points. Closer lanes leave no space for a label between them, and more distant ones look disconnected.
+    /// The distance between lanes, in points. Any less leaves no space for a label, and any more looks disconnected.
     private static let minLaneSpacing = 24.0
     private static let maxLaneSpacing = 66.0
     /// An election with more arrows than this is too crowded to label, so we start hiding messages.

@@ -35,7 +35,7 @@ struct StepSlide {
     /// How much narrower a tile's box and its text are than their column.
     private static let tileGap = 6.0
     private static let tileTextInset = 7.0
-    /// The width of "committed", the longest word in a tile, as a multiple of the font size.
+    /// The width of a long word in a tile, such as "committed", as a multiple of the font size.
     private static let longestWordWidth = 5.0
     /// The vertical distance between arrows that share a label.
     private static let arrowSpacing = 6.0

@@ -15,7 +15,7 @@ import TraceModel
 extension TimelineSlide {
     /// Clusters larger than this get thinner lanes to save height.
     private static let maxMembersForTallLanes = 3
-    /// These two are multiples of the font size.
+    /// The lanes' heights and gaps are multiples of the font size.
     private static let memberLaneHeight = (tall: 2.0, thin: 1.6)
     private static let gapBelowLane = (member: 0.45, extra: 0.3)
     /// A network state that's both shorter and narrower than this is a sliver, which we don't draw.

@@ -1,10 +1,10 @@
 // TimelineTable.swift: formats the rows of a timeline for a terminal.
 //
 //      time    n1   n2   n3
-//     4.0 s ! (█)   │/   │/   [2]   n1 isolated
-//     4.2 s ! (█)   │/   │/   [3] ┌ put x 1 via n1
-//     5.1 s   (░)   █/3  │/3      │ n2 wins term 3
-//     9.2 s   (░)   █/   │/       └ put x 1: client gave up after 5 s
+//     4.0 s ! (█)   │    │    [2]   n1 isolated
+//     4.2 s ! (█)   │    │    [3] ┌ put x 1 via n1
+//     5.1 s   (░)   █3   │3       │ n2 wins term 3
+//     9.2 s   (░)   █    │        └ put x 1: client gave up after 5 s
 //
 // From left to right, a row has its time, a "!" if writes were unavailable, a cell with each member's state, the
 // numbers of the episodes that start there, brackets that link related rows, and the text of its notes.

@@ -37,10 +37,10 @@ extension Timeline {
         return "\(dayPrefix)\(hours):\(minutes):\(seconds)"
     }
 
-    /// Pads a number to at most three digits. Adding 1000 supplies the leading zeros.
+    /// Pads a number with zeros to `digits` digits, which can be at most three. Adding 1000 supplies the leading zeros.
     private static func zeroPadded(_ number: Int64, digits: Int) -> String { String("\(1000 + number)".suffix(digits)) }
 
-    /// Formats a duration. Whole minutes and hours are coarse, so we only switch to them once there are three.
+    /// Formats a duration. Whole minutes and hours are coarse, so we only use them from 3 minutes and 3 hours on.
     package static func duration(_ nanoseconds: Int64) -> String {
         let minutes = (nanoseconds + minute / 2) / minute
         if minutes < 3 { return CaptionFormatter.duration(nanoseconds) }
