@@ -37,7 +37,7 @@ final class GRPCProxy {
 
     let client: EtcdCaller
     let namespace: Namespace
-    let directory: ProxyDiscovery
+    let discovery: ProxyDiscovery
     var cache: ReadCache
     let watches: SharedWatches
     let renewals: KeepAliveBatcher
@@ -46,11 +46,11 @@ final class GRPCProxy {
 
     var loop: EventLoop { client.loop }
 
-    init(_ client: EtcdCaller, namespace: Namespace, directory: ProxyDiscovery, cache: ReadCache, memory: ClientMemory)
+    init(_ client: EtcdCaller, namespace: Namespace, discovery: ProxyDiscovery, cache: ReadCache, memory: ClientMemory)
     {
         self.client = client
         self.namespace = namespace
-        self.directory = directory
+        self.discovery = discovery
         self.cache = cache
         self.memory = memory
         watches = SharedWatches(client)
@@ -58,7 +58,7 @@ final class GRPCProxy {
     }
 
     /// The error for a request that is too large to be sent. Without this check, its call would be canceled at once.
-    func problem(withRequestOf bytes: Int) -> GRPCStatus? {
+    func sizeError(withRequestOf bytes: Int) -> GRPCStatus? {
         let limit = client.settings.maxRequestBytes
         guard bytes > limit else { return nil }
         return GRPCStatus(.resourceExhausted, "trying to send message larger than max (\(bytes) vs. \(limit))")
@@ -70,8 +70,8 @@ final class GRPCProxy {
             switch schema.path {
             case "/etcdserverpb.Watch/Watch": server.stream(schema.path) { ProxiedWatchCall($0, of: self) }
             case KeepAliveBatcher.path: server.stream(schema.path) { ProxiedKeepAliveCall($0, self.renewals) }
-            case MemberListRequest.path where directory.replacesMembers:
-                server.unary(schema.path) { call, _ in self.directory.list { call.reply($0) } }
+            case MemberListRequest.path where discovery.replacesMembers:
+                server.unary(schema.path) { call, _ in self.discovery.list { call.reply($0) } }
             default: server.serverStream(schema.path) { RelayedCall($0, schema, of: self) }
             }
         }

@@ -36,45 +36,45 @@ final class KeepAliveBatcher {
     fileprivate func renew(_ lease: LeaseID, for call: ProxiedKeepAliveCall) {
         let isIdle = waiting[call.caller] == nil
         waiting[call.caller, default: [:]][lease, default: []].append(call)
-        if isIdle { beginRound(of: call.caller, failures: 0) }
+        if isIdle { sendBatch(of: call.caller, failures: 0) }
     }
 
     /// `failures` counts the rounds before this one that got no reply at all.
-    private func beginRound(of caller: Caller, failures: Int) {
+    private func sendBatch(of caller: Caller, failures: Int) {
         let renewals = (waiting[caller] ?? [:]).mapValues { $0.filter { !$0.call.isEnded } }.filter { !$1.isEmpty }
         guard !renewals.isEmpty else { return waiting[caller] = nil }
         waiting[caller] = [:]
         // A lease lasts at least two seconds, so there is time to try another member after one.
         let timeout: UInt64 = 1_000_000_000 << min(failures, 3)
-        Round(renewals).send(for: caller, timeout: timeout, with: client) { [self] status, rest in
-            if rest.isEmpty { return beginRound(of: caller, failures: 0) }
+        Batch(renewals).send(for: caller, timeout: timeout, with: client) { [self] status, unanswered in
+            if unanswered.isEmpty { return sendBatch(of: caller, failures: 0) }
             guard status.isUnavailable || [.deadlineExceeded, .ok].contains(status.code) else {
-                renewSeparately(rest, of: caller)
-                return beginRound(of: caller, failures: 0)
+                renewSeparately(unanswered, of: caller)
+                return sendBatch(of: caller, failures: 0)
             }
-            let failures = rest.count < renewals.count ? 0 : failures + 1
+            let failures = unanswered.count < renewals.count ? 0 : failures + 1
             if status.apiError == .noLeader, failures >= client.settings.endpoints.count {
-                for call in rest.values.joined() where call.call.requiresLeader { call.call.finish(status) }
+                for call in unanswered.values.joined() where call.call.requiresLeader { call.call.finish(status) }
             }
-            waiting[caller]?.merge(rest, uniquingKeysWith: +)
+            waiting[caller]?.merge(unanswered, uniquingKeysWith: +)
             let pause = UInt64(min(failures, 10)) * 25_000_000
-            client.loop.deadlines.arm(Deadline { self.beginRound(of: caller, failures: failures) }, after: pause)
+            client.loop.deadlines.arm(Deadline { self.sendBatch(of: caller, failures: failures) }, after: pause)
         }
     }
 
     /// A member has rejected a round, and does not say because of which lease. Only the clients of that one must fail.
     private func renewSeparately(_ renewals: Renewals, of caller: Caller) {
         for (lease, calls) in renewals {
-            Round([lease: calls]).send(for: caller, timeout: client.settings.requestTimeout, with: client) {
-                status, rest in
-                for call in rest.values.joined() { call.call.finish(status) }
+            Batch([lease: calls]).send(for: caller, timeout: client.settings.requestTimeout, with: client) {
+                status, unanswered in
+                for call in unanswered.values.joined() { call.call.finish(status) }
             }
         }
     }
 }
 
 /// One call to a member.
-private final class Round: GRPCClientHandler {
+private final class Batch: GRPCClientHandler {
     private var unanswered: Renewals
     private var ended: ((GRPCStatus, Renewals) -> Void)?
 
@@ -103,7 +103,7 @@ private final class Round: GRPCClientHandler {
 final class ProxiedKeepAliveCall: GRPCCallHandler {
     fileprivate let call: GRPCServerCall
     fileprivate let caller: Caller
-    private let rounds: KeepAliveBatcher
+    private let batcher: KeepAliveBatcher
     /// Each of these takes about 100 bytes in its round's table.
     private var unanswered = 0 { didSet { call.queuedBytes = 100 * unanswered } }
     private var isHalfClosed = false
@@ -111,10 +111,10 @@ final class ProxiedKeepAliveCall: GRPCCallHandler {
     /// While this is true, no further requests are read.
     private var isFull: Bool { unanswered > 10_000 || call.outgoingBytes > 1 << 20 }
 
-    init(_ call: GRPCServerCall, _ rounds: KeepAliveBatcher) {
+    init(_ call: GRPCServerCall, _ batcher: KeepAliveBatcher) {
         self.call = call
         caller = Caller(call)
-        self.rounds = rounds
+        self.batcher = batcher
     }
 
     func call(_ call: GRPCServerCall, received message: ByteView) {
@@ -122,7 +122,7 @@ final class ProxiedKeepAliveCall: GRPCCallHandler {
             let lease = try LeaseKeepAliveRequest(decoding: message).id
             unanswered += 1
             if isFull { call.holdsMessages = true }
-            rounds.renew(lease, for: self)
+            batcher.renew(lease, for: self)
         } catch { call.finish(GRPCStatus(malformed: error)) }
     }
 

@@ -11,7 +11,7 @@ internal import GRPC
 internal import HTTP
 
 final class LogInQueue {
-    private static let limit = 16
+    private static let maxRunning = 16
 
     /// How to begin each login that waits, by the `tag` of its call. A cancelled one leaves only its tag in `order`.
     private var waiting: [UInt64: () -> Void] = [:]
@@ -39,7 +39,7 @@ final class LogInQueue {
         // A login can fail at once, and thousands of them would otherwise overflow the stack.
         guard !exchange(&isBeginning, with: true) else { return }
         defer { isBeginning = false }
-        while running.count < Self.limit, let (_, tag) = order.popFirst() {
+        while running.count < Self.maxRunning, let (_, tag) = order.popFirst() {
             guard let begin = waiting.removeValue(forKey: tag) else { continue }
             running.insert(tag)
             begin()

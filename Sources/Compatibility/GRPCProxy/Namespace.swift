@@ -27,18 +27,18 @@ struct Namespace {
         guard !prefix.isEmpty else { return bytes }
         switch path {
         case RangeRequest.path, "/etcdserverpb.KV/RangeStream":
-            return try recode(bytes) { (it: inout RangeRequest) in add(&it.key, &it.rangeEnd) }
+            return try recode(bytes) { (message: inout RangeRequest) in addPrefix(&message.key, &message.rangeEnd) }
         case DeleteRangeRequest.path:
-            return try recode(bytes) { (it: inout DeleteRangeRequest) in add(&it.key, &it.rangeEnd) }
-        case PutRequest.path: return try recode(bytes) { (it: inout PutRequest) in add(&it.key) }
-        case TxnRequest.path: return try recode(bytes) { (it: inout TxnRequest) in add(&it) }
-        case LockRequest.path: return try recode(bytes) { (it: inout LockRequest) in it.name = key(it.name) }
-        case UnlockRequest.path: return try recode(bytes) { (it: inout UnlockRequest) in add(&it.key) }
-        case CampaignRequest.path: return try recode(bytes) { (it: inout CampaignRequest) in it.name = key(it.name) }
+            return try recode(bytes) { (message: inout DeleteRangeRequest) in addPrefix(&message.key, &message.rangeEnd) }
+        case PutRequest.path: return try recode(bytes) { (message: inout PutRequest) in addPrefix(&message.key) }
+        case TxnRequest.path: return try recode(bytes) { (message: inout TxnRequest) in addPrefix(&message) }
+        case LockRequest.path: return try recode(bytes) { (message: inout LockRequest) in message.name = key(message.name) }
+        case UnlockRequest.path: return try recode(bytes) { (message: inout UnlockRequest) in addPrefix(&message.key) }
+        case CampaignRequest.path: return try recode(bytes) { (message: inout CampaignRequest) in message.name = key(message.name) }
         case LeaderRequest.path, "/v3electionpb.Election/Observe":
-            return try recode(bytes) { (it: inout LeaderRequest) in it.name = key(it.name) }
-        case ProclaimRequest.path: return try recode(bytes) { (it: inout ProclaimRequest) in map(&it.leader, key) }
-        case ResignRequest.path: return try recode(bytes) { (it: inout ResignRequest) in map(&it.leader, key) }
+            return try recode(bytes) { (message: inout LeaderRequest) in message.name = key(message.name) }
+        case ProclaimRequest.path: return try recode(bytes) { (message: inout ProclaimRequest) in rewriteKeys(&message.leader, key) }
+        case ResignRequest.path: return try recode(bytes) { (message: inout ResignRequest) in rewriteKeys(&message.leader, key) }
         default: return bytes
         }
     }
@@ -48,7 +48,7 @@ struct Namespace {
         var request = request
         // For a member, the empty key of a watch is the smallest one.
         if request.key.isEmpty { request.key = [0] }
-        add(&request.key, &request.rangeEnd)
+        addPrefix(&request.key, &request.rangeEnd)
         return request
     }
 
@@ -56,36 +56,36 @@ struct Namespace {
     func key(_ key: ByteSlice) -> ByteSlice { ByteSlice(prefix.array + key.array) }
 
     /// An empty key stays empty, so that the member rejects the request.
-    private func add(_ key: inout ByteSlice) { if !key.isEmpty { key = self.key(key) } }
+    private func addPrefix(_ key: inout ByteSlice) { if !key.isEmpty { key = self.key(key) } }
 
-    private func add(_ key: inout ByteSlice, _ end: inout ByteSlice) {
-        add(&key)
-        if key.isEmpty { end = ByteSlice() } else if end == [0] { end = prefixRange(prefix).end } else { add(&end) }
+    private func addPrefix(_ key: inout ByteSlice, _ end: inout ByteSlice) {
+        addPrefix(&key)
+        if key.isEmpty { end = ByteSlice() } else if end == [0] { end = prefixRange(prefix).end } else { addPrefix(&end) }
     }
 
-    private func add(_ txn: inout TxnRequest) {
+    private func addPrefix(_ txn: inout TxnRequest) {
         for position in txn.compare.indices {
             var compare = txn.compare[position]
-            add(&compare.key, &compare.rangeEnd)
+            addPrefix(&compare.key, &compare.rangeEnd)
             txn.compare[position] = compare
         }
-        for position in txn.success.indices { add(&txn.success[position]) }
-        for position in txn.failure.indices { add(&txn.failure[position]) }
+        for position in txn.success.indices { addPrefix(&txn.success[position]) }
+        for position in txn.failure.indices { addPrefix(&txn.failure[position]) }
     }
 
-    private func add(_ operation: inout RequestOp) {
+    private func addPrefix(_ operation: inout RequestOp) {
         switch operation.request {
         case .requestRange(var range):
-            add(&range.key, &range.rangeEnd)
+            addPrefix(&range.key, &range.rangeEnd)
             operation.request = .requestRange(range)
         case .requestPut(var put):
-            add(&put.key)
+            addPrefix(&put.key)
             operation.request = .requestPut(put)
         case .requestDeleteRange(var delete):
-            add(&delete.key, &delete.rangeEnd)
+            addPrefix(&delete.key, &delete.rangeEnd)
             operation.request = .requestDeleteRange(delete)
         case .requestTxn(var txn):
-            add(&txn)
+            addPrefix(&txn)
             operation.request = .requestTxn(txn)
         case nil: break
         }
@@ -96,25 +96,25 @@ struct Namespace {
     func reply(_ bytes: ByteSlice, of path: String) throws(WireError) -> ByteSlice {
         guard !prefix.isEmpty else { return bytes }
         switch path {
-        case RangeRequest.path: return try recode(bytes) { (it: inout RangeResponse) in it.kvs = it.kvs.map(short) }
+        case RangeRequest.path: return try recode(bytes) { (message: inout RangeResponse) in message.kvs = message.kvs.map(unprefixed) }
         case "/etcdserverpb.KV/RangeStream":
-            return try recode(bytes) { (it: inout RangeStreamResponse) in
-                let keyValues = it.rangeResponse?.kvs ?? []
-                it.rangeResponse?.kvs = keyValues.map(short)
+            return try recode(bytes) { (message: inout RangeStreamResponse) in
+                let keyValues = message.rangeResponse?.kvs ?? []
+                message.rangeResponse?.kvs = keyValues.map(unprefixed)
             }
-        case PutRequest.path: return try recode(bytes) { (it: inout PutResponse) in it.prevKV = it.prevKV.map(short) }
+        case PutRequest.path: return try recode(bytes) { (message: inout PutResponse) in message.prevKV = message.prevKV.map(unprefixed) }
         case DeleteRangeRequest.path:
-            return try recode(bytes) { (it: inout DeleteRangeResponse) in it.prevKVs = it.prevKVs.map(short) }
-        case TxnRequest.path: return try recode(bytes) { (it: inout TxnResponse) in shorten(&it) }
+            return try recode(bytes) { (message: inout DeleteRangeResponse) in message.prevKVs = message.prevKVs.map(unprefixed) }
+        case TxnRequest.path: return try recode(bytes) { (message: inout TxnResponse) in stripPrefix(&message) }
         case LeaseTimeToLiveRequest.path:
-            return try recode(bytes) { (it: inout LeaseTimeToLiveResponse) in
-                it.keys = it.keys.filter { $0.view.starts(with: prefix.view) }.map(shortKey)
+            return try recode(bytes) { (message: inout LeaseTimeToLiveResponse) in
+                message.keys = message.keys.filter { $0.view.starts(with: prefix.view) }.map(unprefixedKey)
             }
-        case LockRequest.path: return try recode(bytes) { (it: inout LockResponse) in it.key = shortKey(it.key) }
+        case LockRequest.path: return try recode(bytes) { (message: inout LockResponse) in message.key = unprefixedKey(message.key) }
         case CampaignRequest.path:
-            return try recode(bytes) { (it: inout CampaignResponse) in map(&it.leader, shortKey) }
+            return try recode(bytes) { (message: inout CampaignResponse) in rewriteKeys(&message.leader, unprefixedKey) }
         case LeaderRequest.path, "/v3electionpb.Election/Observe":
-            return try recode(bytes) { (it: inout LeaderResponse) in it.kv = it.kv.map(short) }
+            return try recode(bytes) { (message: inout LeaderResponse) in message.kv = message.kv.map(unprefixed) }
         default: return bytes
         }
     }
@@ -122,39 +122,39 @@ struct Namespace {
     func event(_ event: Event) -> Event {
         guard !prefix.isEmpty else { return event }
         var event = event
-        (event.kv, event.prevKV) = (event.kv.map(short), event.prevKV.map(short))
+        (event.kv, event.prevKV) = (event.kv.map(unprefixed), event.prevKV.map(unprefixed))
         return event
     }
 
-    private func shortKey(_ key: ByteSlice) -> ByteSlice { key.dropFirst(min(key.count, prefix.count)) }
+    private func unprefixedKey(_ key: ByteSlice) -> ByteSlice { key.dropFirst(min(key.count, prefix.count)) }
 
-    private func short(_ keyValue: KeyValue) -> KeyValue {
+    private func unprefixed(_ keyValue: KeyValue) -> KeyValue {
         var keyValue = keyValue
-        keyValue.key = shortKey(keyValue.key)
+        keyValue.key = unprefixedKey(keyValue.key)
         return keyValue
     }
 
-    private func shorten(_ txn: inout TxnResponse) {
+    private func stripPrefix(_ txn: inout TxnResponse) {
         for position in txn.responses.indices {
             switch txn.responses[position].response {
             case .responseRange(var range):
-                range.kvs = range.kvs.map(short)
+                range.kvs = range.kvs.map(unprefixed)
                 txn.responses[position].response = .responseRange(range)
             case .responsePut(var put):
-                put.prevKV = put.prevKV.map(short)
+                put.prevKV = put.prevKV.map(unprefixed)
                 txn.responses[position].response = .responsePut(put)
             case .responseDeleteRange(var delete):
-                delete.prevKVs = delete.prevKVs.map(short)
+                delete.prevKVs = delete.prevKVs.map(unprefixed)
                 txn.responses[position].response = .responseDeleteRange(delete)
             case .responseTxn(var inner):
-                shorten(&inner)
+                stripPrefix(&inner)
                 txn.responses[position].response = .responseTxn(inner)
             case nil: break
             }
         }
     }
 
-    private func map(_ leader: inout LeaderKey?, _ change: (ByteSlice) -> ByteSlice) {
+    private func rewriteKeys(_ leader: inout LeaderKey?, _ change: (ByteSlice) -> ByteSlice) {
         guard var changed = leader else { return }
         (changed.name, changed.key) = (change(changed.name), change(changed.key))
         leader = changed

@@ -29,7 +29,7 @@ final class ProxiedWatchCall: GRPCCallHandler {
     let proxy: GRPCProxy
     private var requests = Queue<WatchRequest>()
     /// The watcher that waits for a member to create it.
-    private var creating: ProxiedWatcher?
+    private var pendingWatcher: ProxiedWatcher?
     private var watchers: [Int64: ProxiedWatcher] = [:]
     /// The watchers that have left their watches while the stream was blocked.
     private var paused: [ProxiedWatcher] = []
@@ -65,7 +65,7 @@ final class ProxiedWatchCall: GRPCCallHandler {
     }
 
     private func takeRequests() {
-        while creating == nil, !isBlocked, !call.isEnded, let request = requests.popFirst() {
+        while pendingWatcher == nil, !isBlocked, !call.isEnded, let request = requests.popFirst() {
             switch request.requestUnion {
             case .createRequest(let wanted): create(wanted)
             case .cancelRequest(let cancel):
@@ -92,10 +92,10 @@ final class ProxiedWatchCall: GRPCCallHandler {
 
     func callEnded(_ call: GRPCServerCall, _ status: GRPCStatus) {
         proxy.loop.deadlines.cancel(nextRound)
-        let all = Array(watchers.values) + (creating.map { [$0] } ?? [])
+        let all = Array(watchers.values) + (pendingWatcher.map { [$0] } ?? [])
         watchers = [:]
         paused = []
-        creating = nil
+        pendingWatcher = nil
         for watcher in all { watcher.source?.remove(watcher) }
     }
 
@@ -109,18 +109,18 @@ final class ProxiedWatchCall: GRPCCallHandler {
         }
         let watcher = ProxiedWatcher(request, of: self)
         // The proxy adds a start revision and the frame of the request.
-        let bytes = watcher.interest.request.encodedSize + 32
-        if let problem = proxy.problem(withRequestOf: bytes) { return call.finish(problem) }
-        creating = watcher
+        let bytes = watcher.sharingKey.request.encodedSize + 32
+        if let sizeError = proxy.sizeError(withRequestOf: bytes) { return call.finish(sizeError) }
+        pendingWatcher = watcher
         watcher.open()
     }
 
-    /// A member has accepted the watcher that `creating` holds.
+    /// A member has accepted the watcher that `pendingWatcher` holds.
     func accept(_ watcher: ProxiedWatcher, wanting wanted: Int64) {
         while wanted == 0, watchers[nextID] != nil { nextID += 1 }
         let id = wanted == 0 ? nextID : wanted
         if wanted == 0 { nextID += 1 }
-        (watcher.id, watchers[id], creating) = (id, watcher, nil)
+        (watcher.id, watchers[id], pendingWatcher) = (id, watcher, nil)
         if !unconfirmed.isEmpty { unconfirmed.insert(id) }
         call.send(WatchResponse(header: watcher.header, watchID: id, created: true))
         takeRequests()
@@ -128,7 +128,7 @@ final class ProxiedWatchCall: GRPCCallHandler {
 
     /// A member has rejected it.
     func reject(with response: WatchResponse) {
-        creating = nil
+        pendingWatcher = nil
         call.send(response)
         takeRequests()
     }
@@ -141,14 +141,14 @@ final class ProxiedWatchCall: GRPCCallHandler {
             return true
         }
         let memory = proxy.memory
-        let little = ClientMemory.smallUsageBytes
+        let smallUsage = ClientMemory.smallUsageBytes
         let bytes = batch.encoded.count
         let account = call.exchange.connection.account
-        if memory.used + account.held[.events] + bytes <= memory.reservable || account.total + bytes <= little {
+        if memory.used + account.held[.events] + bytes <= memory.reservable || account.total + bytes <= smallUsage {
             return true
         }
         // More than a little, so that it does not begin at once. What never fits is sent all the same.
-        waitsForMemory = call.exchange.reserve(max(bytes, little + 1), for: .events) { [self] in
+        waitsForMemory = call.exchange.reserve(max(bytes, smallUsage + 1), for: .events) { [self] in
             waitsForMemory = false
             hasReservation = true
             if !call.isEnded { callDrained(call) }

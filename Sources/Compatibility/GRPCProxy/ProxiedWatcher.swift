@@ -13,7 +13,7 @@ final class ProxiedWatcher {
     /// The size at which a response is split for a client that asks for fragments. It is a member's default.
     private static let fragmentBytes = threshold(3 << 19, atLeast: 100)
 
-    let interest: SharedWatchKey
+    let sharingKey: SharedWatchKey
     /// Nil until a member has accepted the watcher.
     var id: Int64?
     /// Nil while the watcher is paused.
@@ -28,7 +28,7 @@ final class ProxiedWatcher {
     init(_ request: WatchCreateRequest, of stream: ProxiedWatchCall) {
         self.request = request
         self.stream = stream
-        interest = SharedWatchKey(stream.proxy.namespace.watch(request), of: Caller(stream.call))
+        sharingKey = SharedWatchKey(stream.proxy.namespace.watch(request), of: Caller(stream.call))
         next = request.startRevision
     }
 

@@ -95,23 +95,23 @@ private struct ProxyStartup {
 
     /// Returns only with an error.
     func run() throws {
-        try check()
+        try validateFlags()
         let loop = EventLoop()
         let client = try EtcdCaller(clusterSettings(), on: loop)
         let namespace = Namespace(prefix: ShellWords.bytes(flags["namespace"]))
         let prefix =
             flags["resolver-prefix"].isEmpty ? nil : namespace.key(ShellWords.bytes(flags["resolver-prefix"] + "/"))
-        let directory = ProxyDiscovery(client, address: flags["advertise-client-url"], prefix: prefix, log)
+        let discovery = ProxyDiscovery(client, address: flags["advertise-client-url"], prefix: prefix, log)
         let cache = ReadCache(
             lifetime: flags.duration("cache-ttl"), keepsOrder: flags.isOn("experimental-serializable-ordering"))
         let memory = ClientMemory(limit: max(Int(flags.integer("max-client-memory-bytes")), 16 << 20), on: loop)
         log.reportPressure(of: memory)
         let servers = try listen(
-            for: GRPCProxy(client, namespace: namespace, directory: directory, cache: cache, memory: memory))
+            for: GRPCProxy(client, namespace: namespace, discovery: discovery, cache: cache, memory: memory))
         client.channel.connect()
-        directory.register(seconds: flags.integer("resolver-ttl"))
+        discovery.register(seconds: flags.integer("resolver-ttl"))
         let interval = flags.duration("endpoints-auto-sync-interval")
-        if interval > 0 { directory.followMembers(every: interval) }
+        if interval > 0 { discovery.followMembers(every: interval) }
         // The first process of a container ignores the signals that it does not handle.
         let signals = [Signal.interrupt, .terminate].map { signal in
             SignalWatch(signal, on: loop) { ThisProcess.terminate(bySignal: signal.rawValue) }
@@ -121,7 +121,7 @@ private struct ProxyStartup {
         withExtendedLifetime((servers, signals)) { loop.run() }
     }
 
-    private func check() throws(CommandFailure) {
+    private func validateFlags() throws(CommandFailure) {
         let hasPrefix = !flags["resolver-prefix"].isEmpty
         let seconds = flags.integer("resolver-ttl")
         let versions = [flags["tls-min-version"], flags["tls-max-version"]]

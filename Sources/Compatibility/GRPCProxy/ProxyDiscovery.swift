@@ -46,14 +46,14 @@ final class ProxyDiscovery {
     // MARK: The proxies
 
     func list(_ done: @escaping (MemberListResponse) -> Void) {
-        let own = Self.member(hostName, at: address)
-        guard let prefix else { return done(MemberListResponse(header: ResponseHeader(), members: [own])) }
+        let thisProxy = Self.member(hostName, at: address)
+        guard let prefix else { return done(MemberListResponse(header: ResponseHeader(), members: [thisProxy])) }
         client.call(RangeRequest(key: prefix, rangeEnd: prefixRange(prefix).end, serializable: true)) { result in
             let reply = try? result.get()
             let proxies = reply?.kvs.compactMap { Self.member(in: $0.value) } ?? []
             done(
                 MemberListResponse(
-                    header: reply?.header ?? ResponseHeader(), members: proxies.isEmpty ? [own] : proxies))
+                    header: reply?.header ?? ResponseHeader(), members: proxies.isEmpty ? [thisProxy] : proxies))
         }
     }
 
@@ -77,7 +77,7 @@ final class ProxyDiscovery {
         client.call(LeaseGrantRequest(ttl: seconds)) { [self] result in
             guard case .success(let lease) = result else { return result.ifFailed(failed) }
             let key = ByteSlice(prefix.array + Array(address.utf8))
-            client.call(PutRequest(key: key, value: entry, lease: lease.id)) { [self] result in
+            client.call(PutRequest(key: key, value: registration, lease: lease.id)) { [self] result in
                 guard case .success = result else { return result.ifFailed(failed) }
                 log.info("registered session with lease") {
                     $0.text("addr", address)
@@ -88,7 +88,7 @@ final class ProxyDiscovery {
         }
     }
 
-    private var entry: ByteSlice {
+    private var registration: ByteSlice {
         func text(_ members: [JSONValue.Member]) -> String {
             var writer = JSONWriter(escaping: .asGo)
             writer.value(.object(members))
@@ -107,7 +107,7 @@ final class ProxyDiscovery {
     func followMembers(every interval: UInt64) {
         let next = Deadline { [self] in
             client.call(MemberListRequest()) { [self] result in
-                do { try use(result.get().members) } catch {
+                do { try updateEndpoints(result.get().members) } catch {
                     log.warn("failed to update the endpoints") { $0.error(error) }
                 }
                 followMembers(every: interval)
@@ -116,7 +116,7 @@ final class ProxyDiscovery {
         client.loop.deadlines.arm(next, after: interval)
     }
 
-    private func use(_ members: [ClusterMember]) throws {
+    private func updateEndpoints(_ members: [ClusterMember]) throws {
         let urls = members.filter { !$0.isLearner }.flatMap(\.clientURLs).sortedExactly()
         guard urls.exact != client.settings.endpoints.exact else { return }
         try client.setEndpoints(urls)

@@ -28,19 +28,19 @@ struct ReadCache {
     }
 
     final class Entry {
-        fileprivate let question: CacheKey
+        fileprivate let key: CacheKey
         /// On the clock of the event loop.
-        fileprivate let askedAt: UInt64
+        fileprivate let sentAt: UInt64
         /// `newest` at that time.
         fileprivate let oldestAllowed: Revision
         /// Nil until a member has replied.
         fileprivate(set) var reply: ByteSlice?
         fileprivate var revision = Revision.zero
-        fileprivate var bytes: Int { question.caller.bytes + question.range.encodedSize + (reply?.count ?? 0) }
+        fileprivate var bytes: Int { key.caller.bytes + key.range.encodedSize + (reply?.count ?? 0) }
 
-        fileprivate init(_ question: CacheKey, at now: UInt64, after revision: Revision) {
-            self.question = question
-            askedAt = now
+        fileprivate init(_ key: CacheKey, at now: UInt64, after revision: Revision) {
+            self.key = key
+            sentAt = now
             oldestAllowed = revision
         }
     }
@@ -72,7 +72,7 @@ struct ReadCache {
     /// If the entry has no reply, the caller sends the read to a member, and then calls `fill`.
     mutating func entry(for range: RangeRequest, of caller: Caller, at now: UInt64) -> Entry {
         if let entry = entries[CacheKey(caller: caller, range: range)] {
-            let isFresh = now - entry.askedAt < lifetime
+            let isFresh = now - entry.sentAt < lifetime
             if isFresh, entry.reply == nil {
                 misses += 1
                 return entry
@@ -88,13 +88,13 @@ struct ReadCache {
         // A slice would keep the whole request in memory, with any number of unknown fields.
         (range.key, range.rangeEnd) = (ByteSlice(copying: range.key.view), ByteSlice(copying: range.rangeEnd.view))
         let entry = Entry(CacheKey(caller: caller, range: range), at: now, after: newest)
-        entries[entry.question] = entry
+        entries[entry.key] = entry
         grow(by: entry.bytes)
         return entry
     }
 
     mutating func fill(_ entry: Entry, with reply: ByteSlice, of revision: Revision) {
-        guard entries[entry.question] === entry, entry.reply == nil else { return }
+        guard entries[entry.key] === entry, entry.reply == nil else { return }
         // A member that lags may not have a write yet that the proxy has already confirmed.
         guard revision >= entry.oldestAllowed, reply.count < Self.maxBytes / 4 else { return remove(entry) }
         entry.reply = reply
@@ -103,22 +103,22 @@ struct ReadCache {
     }
 
     /// Removes the oldest entries if the cache is full.
-    private mutating func grow(by more: Int) {
-        bytes += more
+    private mutating func grow(by addedBytes: Int) {
+        bytes += addedBytes
         while bytes > Self.maxBytes || entries.count > Self.maxEntries {
-            guard let oldest = entries.values.min(by: { $0.askedAt < $1.askedAt }) else { return }
+            guard let oldest = entries.values.min(by: { $0.sentAt < $1.sentAt }) else { return }
             remove(oldest)
         }
     }
 
     private mutating func remove(_ entry: Entry) {
-        entries[entry.question] = nil
+        entries[entry.key] = nil
         bytes -= entry.bytes
     }
 
     // MARK: Writes
 
-    mutating func passed(_ revision: Revision) { newest = max(newest, revision) }
+    mutating func recordRevision(_ revision: Revision) { newest = max(newest, revision) }
 
     /// The cluster has gone back to an earlier revision.
     mutating func restart(at revision: Revision) {
@@ -156,7 +156,7 @@ struct ReadCache {
 
     private mutating func remove(_ key: ByteSlice, _ end: ByteSlice) {
         let outdated = entries.values.filter {
-            let read = $0.question.range
+            let read = $0.key.range
             return Self.range(key, end, reaches: read.key) && Self.range(read.key, read.rangeEnd, reaches: key)
         }
         for entry in outdated { remove(entry) }

@@ -49,9 +49,9 @@ final class RelayedCall: GRPCCallHandler, GRPCClientHandler {
     private var newest = Revision.zero
     private var attempt: GRPCClientCall?
     /// The connection of the attempt, if the call has many replies.
-    private var ownChannel: GRPCChannel?
+    private var dedicatedChannel: GRPCChannel?
     private var attemptedAt: UInt64 = 0
-    private var pauses = Backoff(base: 25_000_000, factor: 2, limit: 500_000_000)
+    private var backoff = Backoff(base: 25_000_000, factor: 2, limit: 500_000_000)
     /// The reply of a unary call, until its status has arrived.
     private var reply: ByteSlice?
 
@@ -67,7 +67,7 @@ final class RelayedCall: GRPCCallHandler, GRPCClientHandler {
         do throws(WireError) {
             request = try proxy.namespace.request(ByteSlice(copying: message), of: schema.path)
         } catch { return call.finish(GRPCStatus(malformed: error)) }
-        if let problem = proxy.problem(withRequestOf: request.count) { return call.finish(problem) }
+        if let sizeError = proxy.sizeError(withRequestOf: request.count) { return call.finish(sizeError) }
         if schema.path == AuthenticateRequest.path { return proxy.loginQueue.add(call) { [self] in begin() } }
         guard hasManyReplies else { return begin() }
         call.exchange.reserve(Self.streamBytes, for: .responses) { [self] in begin() }
@@ -81,13 +81,13 @@ final class RelayedCall: GRPCCallHandler, GRPCClientHandler {
         newest = proxy.cache.newest
         if schema.path == RangeRequest.path, let range = try? RangeRequest(decoding: request), range.serializable {
             let found = proxy.cache.entry(for: range, of: Caller(call), at: proxy.loop.now)
-            if let reply = found.reply { return hasMemory(for: reply.count) ? answer(reply) : () }
+            if let reply = found.reply { return hasMemory(for: reply.count) ? respond(reply) : () }
             entry = found
         }
         send()
     }
 
-    private func answer(_ reply: ByteSlice) {
+    private func respond(_ reply: ByteSlice) {
         self.reply = nil
         call.reply { $0.append(reply) }
         // From now on, the send buffer counts.
@@ -144,8 +144,8 @@ final class RelayedCall: GRPCCallHandler, GRPCClientHandler {
         attemptedAt = proxy.loop.now
         let timeLeft = call.deadline.map { max($0, attemptedAt + GRPCProxy.minimumCallDuration) - attemptedAt }
         let fields = Caller(call).fields + (call.requiresLeader ? [("hasleader", "true")] : [])
-        if hasManyReplies { ownChannel = proxy.client.channel.duplicate(windowBytes: Self.windowBytes) }
-        let attempt = (ownChannel ?? proxy.client.channel).call(
+        if hasManyReplies { dedicatedChannel = proxy.client.channel.duplicate(windowBytes: Self.windowBytes) }
+        let attempt = (dedicatedChannel ?? proxy.client.channel).call(
             schema.path, metadata: HeaderList(fields), timeout: timeLeft, handler: self)
         guard !attempt.isEnded else { return }
         self.attempt = attempt
@@ -169,37 +169,37 @@ final class RelayedCall: GRPCCallHandler, GRPCClientHandler {
     func callEnded(_ attempt: GRPCClientCall, _ status: GRPCStatus, trailers: HeaderList?) {
         self.attempt = nil
         // The connection is still in the middle of reporting this.
-        if let channel = ownChannel.take() { proxy.loop.deadlines.arm(Deadline { channel.close() }, after: 0) }
+        if let channel = dedicatedChannel.take() { proxy.loop.deadlines.arm(Deadline { channel.close() }, after: 0) }
         if waitsForMemory { return }
         // A write that has failed may have been executed, too.
         if attempt.reachedServer { proxy.cache.remove(changedBy: request, schema) }
         if status.code == .ok, let reply { return succeeded(reply) }
         reply = nil
         // Only the client can replace a token that is too old.
-        let mayRepeat =
+        let mayRetry =
             status.isUnavailable && status.allowsRetry(schema.path, wasSent: attempt.reachedServer)
-        guard mayRepeat, !call.exchange.hasStarted, pauses.failures < Self.maxAttempts else {
+        guard mayRetry, !call.exchange.hasStarted, backoff.failures < Self.maxAttempts else {
             return call.finish(status)
         }
-        proxy.loop.deadlines.arm(Deadline { self.send() }, after: pauses.next())
+        proxy.loop.deadlines.arm(Deadline { self.send() }, after: backoff.next())
     }
 
     private func succeeded(_ reply: ByteSlice) {
         // The revocation of a lease deletes keys, too.
-        guard schema.path.hasPrefix("/etcdserverpb.KV/") || schema.served == .replicated else { return answer(reply) }
+        guard schema.path.hasPrefix("/etcdserverpb.KV/") || schema.served == .replicated else { return respond(reply) }
         // Each reply begins with the same header, and this message has nothing else.
         let revision = (try? CompactionResponse(decoding: reply))?.header?.revision ?? .zero
         let isRange = schema.path == RangeRequest.path
-        if proxy.cache.keepsOrder, isRange, revision < newest, repeatAsLinearizable() { return }
+        if proxy.cache.keepsOrder, isRange, revision < newest, retryAsLinearizable() { return }
         // A linearizable read cannot be older than an earlier reply, unless the cluster was restored from a snapshot.
         if isRange, entry == nil, revision < newest { proxy.cache.restart(at: revision) }
         if let entry { proxy.cache.fill(entry, with: reply, of: revision) }
-        if !isRange || proxy.cache.keepsOrder { proxy.cache.passed(revision) }
-        answer(reply)
+        if !isRange || proxy.cache.keepsOrder { proxy.cache.recordRevision(revision) }
+        respond(reply)
     }
 
     /// Makes a member that lags catch up before it replies. Returns false if the read was linearizable already.
-    private func repeatAsLinearizable() -> Bool {
+    private func retryAsLinearizable() -> Bool {
         guard var range = try? RangeRequest(decoding: request), range.serializable else { return false }
         range.serializable = false
         request = range.encoded()

@@ -47,7 +47,7 @@ struct SharedWatchKey: Hashable {
 final class SharedWatches {
     let client: EtcdCaller
     /// For each interest, the watch to which others move.
-    fileprivate var leading: [SharedWatchKey: SharedWatch] = [:]
+    fileprivate var primaries: [SharedWatchKey: SharedWatch] = [:]
     /// The number of watchers that need no watch of their own, and of the events that they have received.
     fileprivate(set) var (savedWatches, savedEvents) = (0, 0)
 
@@ -59,8 +59,8 @@ final class SharedWatch {
     /// an error. It is longer than an election.
     private static let outageTimeout: UInt64 = 5_000_000_000
 
-    private let all: SharedWatches
-    private let interest: SharedWatchKey
+    private let registry: SharedWatches
+    private let sharingKey: SharedWatchKey
     private let namespace: Namespace
     private var upstream: Watcher?
     private var watchers: [ObjectIdentifier: ProxiedWatcher] = [:]
@@ -70,16 +70,16 @@ final class SharedWatch {
     private let outage = Deadline()
 
     private var next: Revision { upstream?.next ?? .zero }
-    private var deadlines: TimingWheel { all.client.loop.deadlines }
+    private var deadlines: TimingWheel { registry.client.loop.deadlines }
 
     /// Opens a watch for one watcher, from its `next`.
-    static func open(for watcher: ProxiedWatcher, in namespace: Namespace, _ all: SharedWatches) {
-        let watch = SharedWatch(watcher.interest, namespace, all)
-        var request = watcher.interest.request
+    static func open(for watcher: ProxiedWatcher, in namespace: Namespace, _ registry: SharedWatches) {
+        let watch = SharedWatch(watcher.sharingKey, namespace, registry)
+        var request = watcher.sharingKey.request
         request.startRevision = watcher.next
         watch.add(watcher)
         watch.beginOutage()
-        watch.upstream = all.client.watch(request, fields: watcher.interest.caller.fields) { result in
+        watch.upstream = registry.client.watch(request, fields: watcher.sharingKey.caller.fields) { result in
             switch result {
             case .success(let response): watch.received(response)
             case .failure(let status): watch.failed(status)
@@ -89,16 +89,16 @@ final class SharedWatch {
         if watch.watchers.isEmpty { watch.close() }
     }
 
-    private init(_ interest: SharedWatchKey, _ namespace: Namespace, _ all: SharedWatches) {
-        self.interest = interest
+    private init(_ sharingKey: SharedWatchKey, _ namespace: Namespace, _ registry: SharedWatches) {
+        self.sharingKey = sharingKey
         self.namespace = namespace
-        self.all = all
+        self.registry = registry
     }
 
     // MARK: Watchers
 
     private func add(_ watcher: ProxiedWatcher) {
-        if !watchers.isEmpty { all.savedWatches += 1 }
+        if !watchers.isEmpty { registry.savedWatches += 1 }
         watchers[ObjectIdentifier(watcher)] = watcher
         watcher.source = self
     }
@@ -106,7 +106,7 @@ final class SharedWatch {
     func remove(_ watcher: ProxiedWatcher) {
         guard watchers.removeValue(forKey: ObjectIdentifier(watcher)) != nil else { return }
         watcher.source = nil
-        if watchers.isEmpty { close() } else { all.savedWatches -= 1 }
+        if watchers.isEmpty { close() } else { registry.savedWatches -= 1 }
     }
 
     /// A watcher may remove itself and others in `body`.
@@ -115,7 +115,7 @@ final class SharedWatch {
     }
 
     private func close() {
-        if all.leading[interest] === self { all.leading[interest] = nil }
+        if registry.primaries[sharingKey] === self { registry.primaries[sharingKey] = nil }
         let isServed = !outage.isArmed
         deadlines.cancel(outage)
         guard let upstream else { return }
@@ -128,14 +128,14 @@ final class SharedWatch {
     /// still reads history, for which the others would have to wait.
     private func share(isCurrent: Bool) {
         guard !watchers.isEmpty else { return }
-        guard let leader = all.leading[interest] else {
-            if isCurrent { all.leading[interest] = self }
+        guard let primary = registry.primaries[sharingKey] else {
+            if isCurrent { registry.primaries[sharingKey] = self }
             return
         }
-        guard leader !== self, leader.next <= next, !leader.outage.isArmed else { return }
+        guard primary !== self, primary.next <= next, !primary.outage.isArmed else { return }
         forEachWatcher { watcher in
             remove(watcher)
-            leader.add(watcher)
+            primary.add(watcher)
             watcher.moved()
         }
     }
@@ -155,7 +155,7 @@ final class SharedWatch {
             forEachWatcher { $0.confirmed(header) }
         } else {
             let batch = EventBatch(header, response.events.map(namespace.event))
-            all.savedEvents += batch.events.count * (watchers.count - 1)
+            registry.savedEvents += batch.events.count * (watchers.count - 1)
             forEachWatcher { $0.deliver(batch) }
             share(isCurrent: next > createdAt ?? .zero)
         }
@@ -164,7 +164,7 @@ final class SharedWatch {
     private func failed(_ status: GRPCStatus) {
         let response = upstream?.lastResponse
         let next = next
-        if all.leading[interest] === self { all.leading[interest] = nil }
+        if registry.primaries[sharingKey] === self { registry.primaries[sharingKey] = nil }
         forEachWatcher { watcher in
             remove(watcher)
             // A watcher that is ahead may need none of the revisions that were compacted.

@@ -28,7 +28,7 @@ final class Gateway {
     }
 
     private var targets: [Target]
-    private var turn = 0
+    private var rotation = 0
     private let retryDelay: UInt64
     private let loop: EventLoop
     private let log: ServerLog
@@ -42,11 +42,11 @@ final class Gateway {
 
     /// Forwards a connection that has just been accepted.
     func forward(_ client: Socket) {
-        turn += 1
-        let inTurn = targets.indices.map { ($0 + turn) % targets.count }
+        rotation += 1
+        let rotated = targets.indices.map { ($0 + rotation) % targets.count }
         let now = loop.now
-        let preferred = inTurn.filter { targets[$0].avoidedUntil <= now }
-        connect(client, toFirstOf: sorted(preferred) + sorted(inTurn.filter { !preferred.contains($0) }))
+        let preferred = rotated.filter { targets[$0].avoidedUntil <= now }
+        connect(client, toFirstOf: sorted(preferred) + sorted(rotated.filter { !preferred.contains($0) }))
     }
 
     /// Sorts by priority, keeping the round-robin order among members with equal priority.
@@ -97,7 +97,7 @@ private final class ForwardingSocket: SocketHandler {
     /// How long to wait for a member to accept, in nanoseconds. The kernel would keep trying for two minutes.
     private static let connectTimeout: UInt64 = 3_000_000_000
     /// Backpressure: we stop reading from the other side once more than this many bytes are waiting to be sent.
-    private static let waitingBytes = 256 * 1024
+    private static let maxWaitingBytes = 256 * 1024
 
     private var socket: Socket!
     private var other: ForwardingSocket?
@@ -132,7 +132,7 @@ private final class ForwardingSocket: SocketHandler {
         guard let other else { return }
         other.waiting.append(bytes)
         other.socket.wantsFlush()
-        if other.waiting.count > Self.waitingBytes { socket.pauseReading() }
+        if other.waiting.count > Self.maxWaitingBytes { socket.pauseReading() }
     }
 
     func socket(_ socket: Socket, produce output: inout ByteBuffer, limit: Int) -> Bool {

@@ -107,24 +107,24 @@ package struct PeerTraffic {
     package mutating func countAppend(to member: MemberID) { followers[member, default: Follower()].appends += 1 }
 
     package mutating func add(roundTrip nanoseconds: UInt64, to member: MemberID) {
-        var one = followers[member] ?? Follower()
-        one.last = Double(nanoseconds) / 1e6
-        one.minimum = one.count == 0 ? one.last : min(one.minimum, one.last)
-        one.maximum = max(one.maximum, one.last)
-        one.count += 1
-        one.sum += one.last
-        one.sumOfSquares += one.last * one.last
-        followers[member] = one
+        var follower = followers[member] ?? Follower()
+        follower.last = Double(nanoseconds) / 1e6
+        follower.minimum = follower.count == 0 ? follower.last : min(follower.minimum, follower.last)
+        follower.maximum = max(follower.maximum, follower.last)
+        follower.count += 1
+        follower.sum += follower.last
+        follower.sumOfSquares += follower.last * follower.last
+        followers[member] = follower
     }
 
     /// The times are in nanoseconds since 1970.
     package func response(
-        of own: ClusterMember, startedAt: Int64, leader: MemberID, since: Int64, now: Int64
+        of member: ClusterMember, startedAt: Int64, leader: MemberID, since: Int64, now: Int64
     ) -> V2Response {
         V2Response(endsLine: false) { json in
-            json.field("name", text: own.name)
-            json.field("id", text: "\(own.id)")
-            json.field("state", text: leader == own.id ? "StateLeader" : "StateFollower")
+            json.field("name", text: member.name)
+            json.field("id", text: "\(member.id)")
+            json.field("state", text: leader == member.id ? "StateLeader" : "StateFollower")
             json.field("startTime", text: timeText(startedAt))
             json.key("leaderInfo")
             json.object {
@@ -140,12 +140,12 @@ package struct PeerTraffic {
     /// `failures` has the number of messages that each follower did not receive.
     package func response(ofLeader leader: MemberID, failures: [(MemberID, UInt64)]) -> V2Response {
         let reports = failures.map { id, failures in
-            let one = followers[id] ?? Follower()
-            let average = one.sum / max(one.count, 1)
-            let deviation = max(0, one.sumOfSquares / max(one.count, 1) - average * average).squareRoot()
+            let follower = followers[id] ?? Follower()
+            let average = follower.sum / max(follower.count, 1)
+            let deviation = max(0, follower.sumOfSquares / max(follower.count, 1) - average * average).squareRoot()
             return """
-                "\(id)":{"latency":{"current":\(one.last),"average":\(average),"standardDeviation":\(deviation),\
-                "minimum":\(one.minimum),"maximum":\(one.maximum)},"counts":{"fail":\(failures),"success":\(one.appends)}}
+                "\(id)":{"latency":{"current":\(follower.last),"average":\(average),"standardDeviation":\(deviation),\
+                "minimum":\(follower.minimum),"maximum":\(follower.maximum)},"counts":{"fail":\(failures),"success":\(follower.appends)}}
                 """
         }
         let text = #"{"leader":"\#(leader)","followers":{\#(reports.joined(separator: ","))}}"#

@@ -23,18 +23,18 @@ internal import Identifiers
 
 extension NodeChange {
     /// How many names a repeated attempt offers. Each one carries a copy of the value, so a long value has only one.
-    private var offeredNames: Int { request.value.count <= 16 << 10 ? 8 : 1 }
+    private var candidateCount: Int { request.value.count <= 16 << 10 ? 8 : 1 }
     private var hasParent: Bool { lookup.nodes.count >= node.path.depth - 1 }
 
     /// A full database rejects every transaction with a put, so there a removal does not record its action.
-    package func transaction(isRepeated: Bool, isFull: Bool) -> TxnRequest {
+    package func transaction(isRetry: Bool, isFull: Bool) -> TxnRequest {
         var guards = lookup.nodes.prefix(node.path.depth - 1).map { Compare(exists: $0.key) }
-        guards.append(Compare(LegacyAuth.key, isAt: lookup.formerAuth.revision))
+        guards.append(Compare(LegacyAuth.key, isAt: lookup.legacyAuth.revision))
         if request.isInOrder, hasParent {
-            let choice = inOrder(from: lookup.index.next, count: isRepeated ? offeredNames : 1)
+            let choice = inOrder(from: lookup.index.next, count: isRetry ? candidateCount : 1)
             return TxnRequest(compare: guards, success: [RequestOp(request: .requestTxn(choice))])
         }
-        if request.isBlind, hasParent {
+        if request.isUnconditionalSet, hasParent {
             guards.append(Compare(isMissing: node.path.key(isDirectory: true)))
         } else if let previous {
             guards.append(Compare(previous.key, isAt: previous.modified))
@@ -72,7 +72,7 @@ extension NodeChange {
             deletions.append(RequestOp(deleting: rest))
         }
         var puts = nodes.map(\.put)
-        puts[puts.count - 1].prevKV = request.isBlind && hasParent
+        puts[puts.count - 1].prevKV = request.isUnconditionalSet && hasParent
         return deletions + puts.map { RequestOp(request: .requestPut($0)) }
     }
 
@@ -88,12 +88,12 @@ extension NodeChange {
         var named = node
         named.path = request.path.appending(Self.name(at: index.rawValue))
         // Every such name begins with a zero.
-        let greater = named.path.key(isDirectory: false)..<request.path.appending("1").key(isDirectory: false)
-        let areOld = Compare(
-            result: .less, target: .create, key: greater.lowerBound, targetUnion: .createRevision(lookup.index.next),
-            rangeEnd: greater.upperBound)
+        let greaterNames = named.path.key(isDirectory: false)..<request.path.appending("1").key(isDirectory: false)
+        let noneCreatedSince = Compare(
+            result: .less, target: .create, key: greaterNames.lowerBound, targetUnion: .createRevision(lookup.index.next),
+            rangeEnd: greaterNames.upperBound)
         let next = count > 1 ? [RequestOp(request: .requestTxn(inOrder(from: index.next, count: count - 1)))] : []
-        return TxnRequest(compare: Self.isFree(named.path) + [areOld], success: writes(of: named), failure: next)
+        return TxnRequest(compare: Self.isFree(named.path) + [noneCreatedSince], success: writes(of: named), failure: next)
     }
 
     /// What the transaction has done. Nil if its guard failed.
@@ -109,7 +109,7 @@ extension NodeChange {
             }
             guard choice != nil else { return nil }
             event.node.path = request.path.appending(Self.name(at: name.rawValue))
-        } else if request.isBlind, case .responsePut(let put) = response.responses.last?.response {
+        } else if request.isUnconditionalSet, case .responsePut(let put) = response.responses.last?.response {
             event.previous = put.prevKV.flatMap { TreeNode($0) }
         }
         return event

@@ -78,7 +78,7 @@ package struct KeyRequest: Sendable {
     }
 
     /// Whether the request replaces a file, whatever it contains. Two such writes never conflict.
-    package var isBlind: Bool { action == .set && !isDirectory && !refreshes }
+    package var isUnconditionalSet: Bool { action == .set && !isDirectory && !refreshes }
 }
 
 /// The fields of `application/x-www-form-urlencoded` texts.

@@ -22,7 +22,7 @@ package struct NodeChange: Sendable {
     package var node: TreeNode
 
     package init(_ request: KeyRequest, after found: NodeLookup) throws(KeyError) {
-        try found.formerAuth.checkIsDisabled()
+        try found.legacyAuth.checkIsDisabled()
         self.request = request
         lookup = found
         if request.isInOrder { lookup.path = found.path.appending(Self.name(at: found.index.next.rawValue)) }

@@ -22,11 +22,11 @@ package struct NodeLookup: Sendable {
     package let index: Revision
     /// Whether the directory has children. Known only if the lookup has asked for them.
     let hasChildren: Bool
-    package let formerAuth: LegacyAuth
+    package let legacyAuth: LegacyAuth
 
     /// Reads the response to one of the transactions below.
     package init(_ path: NodePath, _ response: TxnResponse) {
-        formerAuth = LegacyAuth(response.responses.first?.range.kvs.first)
+        legacyAuth = LegacyAuth(response.responses.first?.range.kvs.first)
         let ranges = response.responses.dropFirst().map(\.range)
         self.path = path
         index = response.header?.revision ?? .zero
@@ -39,11 +39,11 @@ package struct NodeLookup: Sendable {
 
     /// The transaction that finds a node as it was at `revision`, or as it is now.
     package static func reading(
-        _ path: NodePath, at revision: Revision = .zero, isLocal: Bool = true, with more: RangeRequest? = nil
+        _ path: NodePath, at revision: Revision = .zero, isLocal: Bool = true, with extraRange: RangeRequest? = nil
     ) -> TxnRequest {
         let keys = (0..<path.depth).flatMap { depth in [true, false].map(path.prefix(depth + 1).key(isDirectory:)) }
         var ranges = ([LegacyAuth.key] + keys).map { RangeRequest(key: $0) }
-        if let more { ranges.append(more) }
+        if let extraRange { ranges.append(extraRange) }
         for position in ranges.indices {
             ranges[position].revision = revision
             ranges[position].serializable = isLocal
@@ -54,14 +54,14 @@ package struct NodeLookup: Sendable {
     /// The transaction that reads all that a request depends on. A local one may return old data.
     package static func reading(for request: KeyRequest, isLocal: Bool) -> TxnRequest {
         let path = request.path
-        var more: RangeRequest?
+        var extraRange: RangeRequest?
         if request.action == .get {
-            more = RangeRequest(request.isRecursive ? path.descendants : path.children)
+            extraRange = RangeRequest(request.isRecursive ? path.descendants : path.children)
         } else if request.action == .delete, request.isDirectory, !request.isRecursive {
-            more = RangeRequest(path.children)
-            more?.countOnly = true
+            extraRange = RangeRequest(path.children)
+            extraRange?.countOnly = true
         }
-        return reading(path, isLocal: isLocal, with: more)
+        return reading(path, isLocal: isLocal, with: extraRange)
     }
 
     /// The transaction that looks up the root. Its else branch never runs, but the member checks its permissions, too.
@@ -94,7 +94,7 @@ package struct NodeLookup: Sendable {
         let lookup = NodeLookup(path, response)
         let top: TreeNode
         do {
-            try lookup.formerAuth.checkIsDisabled()
+            try lookup.legacyAuth.checkIsDisabled()
             top = try lookup.existingNode()
         } catch { return error.response(at: lookup.index) }
         var children: [NodePath: [TreeNode]] = [:]

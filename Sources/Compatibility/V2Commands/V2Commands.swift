@@ -36,7 +36,7 @@ package enum V2Commands {
     package static func main() -> Never {
         ThisProcess.prepare()
         do throws(UnknownCommand) {
-            let words = try tool.sorted(ThisProcess.arguments.map { ShellWords.text($0) })
+            let words = try tool.normalized(ThisProcess.arguments.map { ShellWords.text($0) })
             ThisProcess.exit(tool.run(words, environment: ThisProcess.environment))
         } catch {
             StandardStream.error.write("No help topic for '\(error.name)'\n")
@@ -67,7 +67,7 @@ enum V2Failure: Error {
 
 extension Command {
     /// Defines a v2 command.
-    static func old(
+    static func v2(
         _ name: String, taking arguments: String = "", _ about: String, flags: [Flag] = [], example: String,
         isForKeys: Bool = false, run action: @escaping @Sendable (Invocation) throws(V2Failure) -> Void
     ) -> Command {

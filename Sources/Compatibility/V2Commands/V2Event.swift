@@ -18,11 +18,11 @@ struct V2Event {
     private let index: String
 
     /// Throws the server's error.
-    init(_ answer: V2ClientResponse) throws(V2Failure) {
-        guard let json = answer.json, json.members != nil else {
+    init(_ response: V2ClientResponse) throws(V2Failure) {
+        guard let json = response.json, json.members != nil else {
             throw .request("client: response is invalid json. The endpoint is probably not valid etcd cluster endpoint")
         }
-        guard answer.status == 200 || answer.status == 201, let node = json["node"] else {
+        guard response.status == 200 || response.status == 201, let node = json["node"] else {
             throw .request(
                 "\(json.number("errorCode")): \(json.text("message")) (\(json.text("cause"))) [\(json.number("index"))]"
             )
@@ -30,7 +30,7 @@ struct V2Event {
         action = json.text("action")
         self.node = V2PrintedNode(fields: node)
         previous = json["prevNode"].map(V2PrintedNode.init)
-        index = answer.index
+        index = response.index
     }
 
     func print(for invocation: Invocation) {

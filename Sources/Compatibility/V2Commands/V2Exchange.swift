@@ -50,9 +50,9 @@ struct V2ClientRequest {
 
     private static func escaped(_ text: String, keeping other: Character) -> String {
         ShellWords.bytes(text).array.map { byte in
-            let sign = Character(Unicode.Scalar(byte))
-            let isPlain = sign.isASCII && (sign.isLetter || sign.isNumber) || "-._~".contains(sign) || sign == other
-            return isPlain ? String(sign) : "%" + hex(UInt32(byte), width: 2).uppercased()
+            let character = Character(Unicode.Scalar(byte))
+            let isPlain = character.isASCII && (character.isLetter || character.isNumber) || "-._~".contains(character) || character == other
+            return isPlain ? String(character) : "%" + hex(UInt32(byte), width: 2).uppercased()
         }.joined()
     }
 }

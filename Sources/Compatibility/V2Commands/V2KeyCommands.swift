@@ -16,7 +16,7 @@ private let sort = Flag("sort", "sort the result")
 private let quorum = Flag("quorum", short: "q", "make sure that the result is not outdated")
 
 let keyCommands: [Command] = [
-    .old(
+    .v2(
         "set", taking: "<key> <value>", "Sets the value of a key",
         flags: [
             ttl, Flag("swap-with-value", .text, "only if the key has this value"),
@@ -25,7 +25,7 @@ let keyCommands: [Command] = [
     ) { (invocation) throws(V2Failure) in
         try write(invocation, if: invocation.conditions(value: "swap-with-value", index: "swap-with-index"))
     },
-    .old(
+    .v2(
         "mk", taking: "<key> <value>", "Creates a key that does not exist yet",
         flags: [ttl, Flag("in-order", "create a key with the next number in the directory <key>")],
         example: "mk /color blue", isForKeys: true
@@ -33,14 +33,14 @@ let keyCommands: [Command] = [
         let isInOrder = invocation.isOn("in-order")
         try write(invocation, method: isInOrder ? "POST" : "PUT", if: isInOrder ? [:] : ["prevExist": "false"])
     },
-    .old(
+    .v2(
         "update", taking: "<key> <value>", "Changes a key that exists", flags: [ttl], example: "update /color red",
         isForKeys: true
     ) { (invocation) throws(V2Failure) in try write(invocation, if: ["prevExist": "true"]) },
     directoryCommand("setdir", "Creates a directory, also in place of a key", mustExist: nil),
     directoryCommand("mkdir", "Creates a directory that does not exist yet", mustExist: false),
     directoryCommand("updatedir", "Changes the TTL of a directory", mustExist: true),
-    .old(
+    .v2(
         "get", taking: "<key>", "Prints the value of a key", flags: [sort, quorum], example: "get /color",
         isForKeys: true
     ) { (invocation) throws(V2Failure) in
@@ -48,7 +48,7 @@ let keyCommands: [Command] = [
         guard !event.node.isDirectory else { throw .plain("\(event.node.key): is a directory") }
         event.print(for: invocation)
     },
-    .old(
+    .v2(
         "ls", taking: "[key]", "Lists a directory",
         flags: [
             sort, quorum, Flag("recursive", short: "r", "also list the directories in it"),
@@ -60,7 +60,7 @@ let keyCommands: [Command] = [
         let nodes = event.node.isDirectory ? event.node.descendants : [event.node]
         printLines(nodes.map { $0.key + ($0.isDirectory && invocation.isOn("p") ? "/" : "") })
     },
-    .old(
+    .v2(
         "rm", taking: "<key>", "Deletes a key or a directory",
         flags: [
             Flag("dir", "also delete an empty directory"),
@@ -73,14 +73,14 @@ let keyCommands: [Command] = [
         for name in ["dir", "recursive"] where invocation.isOn(name) { query[name] = "true" }
         try change(V2ClientRequest("DELETE", keyPath(invocation.key()), query: query), invocation)
     },
-    .old("rmdir", taking: "<key>", "Deletes an empty directory or a key", example: "rmdir /colors", isForKeys: true) {
+    .v2("rmdir", taking: "<key>", "Deletes an empty directory or a key", example: "rmdir /colors", isForKeys: true) {
         (invocation) throws(V2Failure) in
         try change(V2ClientRequest("DELETE", keyPath(invocation.key()), query: ["dir": "true"]), invocation)
     },
 ]
 
 private func directoryCommand(_ name: String, _ about: String, mustExist: Bool?) -> Command {
-    .old(name, taking: "<key>", about, flags: [ttl], example: "\(name) /colors", isForKeys: true) {
+    .v2(name, taking: "<key>", about, flags: [ttl], example: "\(name) /colors", isForKeys: true) {
         (invocation) throws(V2Failure) in
         let query = ["dir": "true", "prevExist": mustExist.map { "\($0)" }]
         let call = V2ClientRequest(

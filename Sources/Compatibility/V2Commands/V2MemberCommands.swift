@@ -16,19 +16,19 @@ let memberCommands: [Command] = [
     Command(
         group: "member", "Lists and changes the members",
         [
-            .old("list", "Lists the members", example: "member list", run: listMembers),
-            .old(
+            .v2("list", "Lists the members", example: "member list", run: listMembers),
+            .v2(
                 "add", taking: "<name> <peerURL>",
                 "Adds a member and prints the environment variables to start it with",
                 example: "member add m4 http://10.0.0.4:2380", run: addMember),
-            .old(
+            .v2(
                 "remove", taking: "<memberID>", "Removes a member", example: "member remove 8e9e05c52164694d",
                 run: removeMember),
-            .old(
+            .v2(
                 "update", taking: "<memberID> <peerURLs>", "Changes the peer URLs of a member",
                 example: "member update 8e9e05c52164694d http://10.0.0.5:2380", run: updateMember),
         ]),
-    .old(
+    .v2(
         "cluster-health", "Asks each member whether it is healthy",
         flags: [Flag("forever", short: "f", "ask every 10 seconds until Ctrl-C")], example: "cluster-health",
         run: checkHealth),
@@ -102,9 +102,9 @@ private func removeMember(_ invocation: Invocation) throws(V2Failure) {
         throw .plain(advice.joined() + "Couldn't find a member in the cluster with an ID of \(id).")
     }
     do throws(V2Failure) {
-        let answer = try connection.send(V2ClientRequest("DELETE", "/v2/members/\(id)"))
+        let response = try connection.send(V2ClientRequest("DELETE", "/v2/members/\(id)"))
         // 410 means that another client has just removed it.
-        if answer.status != 410 { try answer.accepted() }
+        if response.status != 410 { try response.accepted() }
     } catch { throw .plain("Received an error trying to remove member \(id): \(error.text)") }
     printLines(["Removed member \(id) from cluster"])
 }

@@ -14,19 +14,19 @@ struct UnknownCommand: Error { let name: String }
 
 extension Tool {
     /// Rewrites a command line of the old syntax.
-    func sorted(_ words: [String]) throws(UnknownCommand) -> [String] {
+    func normalized(_ words: [String]) throws(UnknownCommand) -> [String] {
         var rest = words[...]
-        var sorted = [String]()
+        var normalized = [String]()
         var known = flags
         var choices = commands
         while !choices.isEmpty, let word = rest.popFirst() {
             if word.hasPrefix("-") {
-                sorted += word == "-v" ? ["--version"] : flag(word, of: known, takingValueFrom: &rest) ?? [word]
+                normalized += word == "-v" ? ["--version"] : flag(word, of: known, takingValueFrom: &rest) ?? [word]
             } else if word == "help" || word == "h" {
-                sorted.append("--help")
+                normalized.append("--help")
             } else {
                 guard let command = choices.first(where: { $0.name == word }) else { throw UnknownCommand(name: word) }
-                sorted.append(word)
+                normalized.append(word)
                 known = command.flags + flags.filter { $0.name == "help" }
                 choices = command.subcommands
             }
@@ -34,15 +34,15 @@ extension Tool {
         var arguments: [String] = []
         while let word = rest.popFirst(), word != "--" {
             if let flag = flag(word, of: known, takingValueFrom: &rest) {
-                sorted += flag
+                normalized += flag
             } else if arguments.isEmpty, word.hasPrefix("-"), word != "-" {
                 // CommandTree explains the mistake.
-                sorted.append("--" + word.drop { $0 == "-" })
+                normalized.append("--" + word.drop { $0 == "-" })
             } else {
                 arguments.append(word)
             }
         }
-        return sorted + ["--"] + arguments + rest
+        return normalized + ["--"] + arguments + rest
     }
 
     /// The flag with its long name and its value. Nil if the word is not one of these flags.

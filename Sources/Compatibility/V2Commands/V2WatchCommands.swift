@@ -17,12 +17,12 @@ private let watchFlags = [
 ]
 
 let watchCommands: [Command] = [
-    .old(
+    .v2(
         "watch", taking: "<key>", "Waits for a key to change and prints it",
         flags: watchFlags + [Flag("forever", short: "f", "continue until Ctrl-C")], example: "watch -f /color",
         isForKeys: true
     ) { (invocation) throws(V2Failure) in
-        var watch = try V2Changes(invocation)
+        var watch = try LongPollWatch(invocation)
         while true {
             let event = try watch.next()
             if event.node.isDirectory { continue }
@@ -31,13 +31,13 @@ let watchCommands: [Command] = [
             guard invocation.isOn("forever") else { return }
         }
     },
-    .old(
+    .v2(
         "exec-watch", taking: "<key> -- <command> [args...]", "Runs a command after each change to a key",
         flags: watchFlags, example: "exec-watch /color -- sh -c 'echo $ETCD_WATCH_VALUE'", isForKeys: true
     ) { (invocation) throws(V2Failure) in
         let command = Array(invocation.arguments.dropFirst().drop { $0 == "--" })
         guard !command.isEmpty else { throw .labelled("key and command to exec required", exitCode: 1) }
-        var watch = try V2Changes(invocation)
+        var watch = try LongPollWatch(invocation)
         while true { try run(command, after: watch.next()) }
     },
 ]
@@ -57,7 +57,7 @@ private func run(_ command: [String], after event: V2Event) throws(V2Failure) {
     }
 }
 
-private struct V2Changes {
+private struct LongPollWatch {
     private let connection: V2Connection
     private let path: String
     private let isRecursive: Bool
@@ -76,10 +76,10 @@ private struct V2Changes {
     mutating func next() throws(V2Failure) -> V2Event {
         while true {
             let query = ["wait": "true", "waitIndex": "\(index)", "recursive": "\(isRecursive)"]
-            let answer = try connection.send(V2ClientRequest("GET", path, query: query))
+            let response = try connection.send(V2ClientRequest("GET", path, query: query))
             // A server that shuts down ends its watches without a change.
-            if answer.status == 200, answer.isEmpty { continue }
-            let event = try V2Event(answer)
+            if response.status == 200, response.isEmpty { continue }
+            let event = try V2Event(response)
             index = UInt64(clamping: event.node.modifiedIndex) + 1
             return event
         }

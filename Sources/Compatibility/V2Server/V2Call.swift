@@ -37,7 +37,7 @@ final class V2Call: HTTPReceiver {
     let method: String
     private let resource: String
     /// The path after the resource, still with its percent signs.
-    private let rest: ByteSlice
+    private let subpath: ByteSlice
     let fields: [(String, String)]
     private var body = ByteBuffer()
     private var output: GatewayOutput?
@@ -52,7 +52,7 @@ final class V2Call: HTTPReceiver {
         let path = ByteSlice(copying: exchange.path.dropFirst("/v2/".count))
         let end = path.view.firstIndex(of: UInt8(ascii: "/")) ?? path.count
         resource = path.prefix(end).lossyText
-        rest = path.dropFirst(end)
+        subpath = path.dropFirst(end)
         guard Self.methods[resource] != nil else { return nil }
         self.exchange = exchange
         self.server = server
@@ -81,8 +81,8 @@ final class V2Call: HTTPReceiver {
         if let allowed = Self.methods[resource], !allowed.contains(method) {
             return respond(V2Response(allowing: allowed))
         }
-        guard rest.count <= 4 * NodePath.maximumBytes else { return reject(414, .tooLong, "Request URI Too Long") }
-        guard let path = try? rest.percentDecoded(isForm: false) else {
+        guard subpath.count <= 4 * NodePath.maximumBytes else { return reject(414, .tooLong, "Request URI Too Long") }
+        guard let path = try? subpath.percentDecoded(isForm: false) else {
             return respond(V2Response(400, text: "400 Bad Request"))
         }
         let names = NodePath(path).names.prefix(3).map(\.lossyText)
@@ -91,7 +91,7 @@ final class V2Call: HTTPReceiver {
         case "members" where method != "GET": authorize { [self] in changeMembers(names, body.slice()) }
         // A learner rejects the transaction that checks permissions, so it is left out where it decides nothing.
         case _ where !server.member.isAuthEnabled: respond(report(resource, names))
-        default: ask(.txn, NodeLookup.readingRoot) { [self] _ in respond(report(resource, names)) }
+        default: callMember(.txn, NodeLookup.readingRoot) { [self] _ in respond(report(resource, names)) }
         }
     }
 
@@ -124,13 +124,13 @@ final class V2Call: HTTPReceiver {
 
     /// Calls `proceed` if the client may read the whole tree. Otherwise, the client receives an error.
     private func authorize(then proceed: @escaping () -> Void) {
-        ask(.txn, NodeLookup.readingRoot) { [self] response in
-            if NodeLookup(.root, response).formerAuth.isEnabled { deny(LegacyAuth.refusal) } else { proceed() }
+        callMember(.txn, NodeLookup.readingRoot) { [self] response in
+            if NodeLookup(.root, response).legacyAuth.isEnabled { deny(LegacyAuth.refusal) } else { proceed() }
         }
     }
 
     /// Makes a call whose response is short. If it fails, the client receives the error.
-    func ask<Request: UnaryRequest>(
+    func callMember<Request: UnaryRequest>(
         _ method: Member.Method, _ request: Request, then done: @escaping (Request.Response) -> Void
     ) {
         server.callMember(method, request, as: credentials, for: exchange.connection) { [self] result in

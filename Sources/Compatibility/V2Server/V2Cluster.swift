@@ -53,16 +53,16 @@ extension V2Call {
         do throws(V2Response) {
             switch method {
             case "POST":
-                ask(.memberAdd, MemberAddRequest(peerURLs: try urls(in: body))) { [self] in
+                callMember(.memberAdd, MemberAddRequest(peerURLs: try urls(in: body))) { [self] in
                     respond(V2Response(201, member: $0.member ?? ClusterMember()))
                 }
             case "PUT":
                 let urls = try urls(in: body)
-                ask(.memberUpdate, MemberUpdateRequest(id: try member(names), peerURLs: urls)) { [self] _ in
+                callMember(.memberUpdate, MemberUpdateRequest(id: try member(names), peerURLs: urls)) { [self] _ in
                     respond(V2Response(204))
                 }
             default:
-                ask(.memberRemove, MemberRemoveRequest(id: try member(names))) { [self] _ in respond(V2Response(204)) }
+                callMember(.memberRemove, MemberRemoveRequest(id: try member(names))) { [self] _ in respond(V2Response(204)) }
             }
         } catch { respond(error) }
     }

@@ -46,7 +46,7 @@ final class V2Compactor {
     /// The size of the writes in progress, which the database does not have yet.
     private var reserved = 0
     /// The lowest number of bytes in use since the last compaction.
-    private var remainder = 0
+    private var baselineBytes = 0
     private var stage = Stage.idle
     /// A write can end at once. The next one must not begin deeper in the stack.
     private var isAdmitting = false
@@ -55,8 +55,8 @@ final class V2Compactor {
     private var isCompacting: Bool { stage != .idle || server.member.isCompacting }
     private var quota: Int { server.member.options.quotaBytes }
     private var used: Int { server.member.backendBytesInUse }
-    private var compactionMark: Int { max(quota / 4 * 3, quota / 2 + remainder / 2) }
-    private var waitingMark: Int { compactionMark / 2 + quota / 2 }
+    private var compactionThreshold: Int { max(quota / 4 * 3, quota / 2 + baselineBytes / 2) }
+    private var backpressureThreshold: Int { compactionThreshold / 2 + quota / 2 }
 
     /// Nil if the operator has chosen a retention.
     init?(of server: EtcdServer, _ feed: V2Feed) {
@@ -85,9 +85,9 @@ final class V2Compactor {
 
     private func proceed() {
         guard server.shutdown.signal == nil else { return admit() }
-        remainder = min(remainder, used)
+        baselineBytes = min(baselineBytes, used)
         let isFull = server.member.alarms.contains { $0.alarm == .nospace }
-        let needsSpace = isFull || used + (waiting.first?.bytes ?? 0) > compactionMark
+        let needsSpace = isFull || used + (waiting.first?.bytes ?? 0) > compactionThreshold
         let compacted = max(.zero, server.member.compacted)
         let newest = server.member.revision
         if needsSpace, !isCompacting, compacted < newest {
@@ -104,7 +104,7 @@ final class V2Compactor {
         isAdmitting = true
         defer { isAdmitting = false }
         while let next = waiting.first {
-            let fits = used + reserved + next.bytes <= waitingMark
+            let fits = used + reserved + next.bytes <= backpressureThreshold
             guard fits || reserved == 0 && !isCompacting || server.now >= next.deadline else { return }
             waiting.removeFirst()
             reserved += next.bytes
@@ -130,7 +130,7 @@ final class V2Compactor {
             if used > quota / 8 * 5, revision < newest {
                 stage = .planned(newest, orElse: newest)
             } else {
-                remainder = used
+                baselineBytes = used
             }
             admit()
         }

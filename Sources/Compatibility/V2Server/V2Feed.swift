@@ -25,7 +25,7 @@ internal import Watch
 
 final class V2Feed {
     /// After this many nanoseconds, the feed lets the event loop serve others.
-    private static let slice: UInt64 = 2_000_000
+    private static let timeSlice: UInt64 = 2_000_000
 
     private unowned let server: EtcdServer
     private let watchers: V2Watchers
@@ -35,7 +35,7 @@ final class V2Feed {
     private var events: ArraySlice<NodeEvent> = []
     private var isWorking = false
     private var sliceBegan: UInt64 = 0
-    private lazy var pause = Timer(on: server.loop) { [unowned self] in resume() }
+    private lazy var resumeTimer = Timer(on: server.loop) { [unowned self] in resume() }
     /// Earlier events happened before this process started, so the statistics do not count them.
     private let firstRevision: Revision
     /// A compaction up to this revision takes nothing that the feed still needs.
@@ -83,7 +83,7 @@ final class V2Feed {
         guard !isWorking else { return }
         isWorking = true
         // The responses of this turn leave first.
-        pause.start(after: 0)
+        resumeTimer.start(after: 0)
     }
 
     private func resume() {
@@ -93,7 +93,7 @@ final class V2Feed {
 
     private func readMore() {
         guard server.shutdown.signal == nil else { return }
-        guard EventLoop.preciseNow < sliceBegan + Self.slice else { return pause.start(after: 0) }
+        guard EventLoop.preciseNow < sliceBegan + Self.timeSlice else { return resumeTimer.start(after: 0) }
         if let event = events.popFirst() { return complete(event) }
         if let message = messages.popFirst() { return read(message) }
         isWorking = false
@@ -111,7 +111,7 @@ final class V2Feed {
             events = found[...]
             position = progress ?? position
             if compacted > .zero { open(from: compacted) }
-            if events.isEmpty { pause.start(after: 0) } else { readMore() }
+            if events.isEmpty { resumeTimer.start(after: 0) } else { readMore() }
         }
     }
 
@@ -128,7 +128,7 @@ final class V2Feed {
             let earlier = NodeLookup(path, reply.decoded(as: TxnResponse.self))
             guard let event = event.completed(with: earlier) else { return readMore() }
             if event.action == .expire { noteExpiry(event) }
-            guard !earlier.formerAuth.isEnabled else {
+            guard !earlier.legacyAuth.isEnabled else {
                 // The event is private, also for clients that began to wait before auth was enabled.
                 watchers.restart(from: event.index.next)
                 return readMore()

@@ -36,7 +36,7 @@ extension Compatibility {
 final class V2Server: V2Service {
     let watchers: V2Watchers
     let feed: V2Feed
-    let space: V2Compactor?
+    let compactor: V2Compactor?
     var requests = StoreCounts()
     var traffic = PeerTraffic()
     /// For each path with a write in progress, the writes that wait for it.
@@ -45,8 +45,8 @@ final class V2Server: V2Service {
     init(_ server: EtcdServer) {
         watchers = V2Watchers(on: server.loop)
         feed = V2Feed(of: server, watchers)
-        space = V2Compactor(of: server, feed)
-        server.warnAboutFormerAuth()
+        compactor = V2Compactor(of: server, feed)
+        server.warnAboutLegacyAuth()
     }
 
     var counts: StoreCounts {
@@ -106,10 +106,10 @@ extension V2Metrics {
 extension EtcdServer {
     /// Warns if the data had v2 authentication enabled (LegacyAuth.swift). The server keeps running, because the
     /// operator needs the v3 API to follow the warning's advice.
-    fileprivate func warnAboutFormerAuth() {
+    fileprivate func warnAboutLegacyAuth() {
         callMember(.txn, NodeLookup.readingRoot, as: .server, for: self) { [self] result in
             guard let response = try? result.get().decoded(as: TxnResponse.self) else { return }
-            if NodeLookup(.root, response).formerAuth.isEnabled { log.warn(LegacyAuth.refusal) }
+            if NodeLookup(.root, response).legacyAuth.isEnabled { log.warn(LegacyAuth.refusal) }
         }
     }
 

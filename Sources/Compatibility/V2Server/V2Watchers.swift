@@ -60,8 +60,8 @@ final class V2Watchers {
         let next = request.waitIndex > 0 ? Revision(rawValue: request.waitIndex) : current.next
         call.service.requests.watchRequests += 1
         do { try history.checkContains(next) } catch { return call.respond(error.response(at: current)) }
-        let own = [(":status", "200"), ("content-type", "application/json"), ("x-etcd-index", "\(current)")]
-        call.exchange.start(HeaderList(own + call.fields + call.raftFields))
+        let headers = [(":status", "200"), ("content-type", "application/json"), ("x-etcd-index", "\(current)")]
+        call.exchange.start(HeaderList(headers + call.fields + call.raftFields))
         guard call.server.shutdown.signal == nil, !call.exchange.isEnded else { return call.exchange.finish() }
         call.exchange.outputUse = .events
         let waiter = Waiter(call.exchange, request, from: next)

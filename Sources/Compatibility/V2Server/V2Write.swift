@@ -50,20 +50,20 @@ final class V2Write {
     }
 
     func begin() {
-        guard !request.isBlind else { return takeTurn() }
+        guard !request.isUnconditionalSet else { return reserveSpaceAndRun() }
         guard call.service.waitingWrites[request.path] == nil else {
             call.service.waitingWrites[request.path]?.append(self)
             return
         }
         call.service.waitingWrites[request.path] = Queue()
-        takeTurn()
+        reserveSpaceAndRun()
     }
 
-    private func takeTurn() {
+    private func reserveSpaceAndRun() {
         // A deletion must not wait for space, because it may be what frees some.
-        guard let space = call.service.space, !request.action.removes else { return lookUp(isLocal: true) }
+        guard let compactor = call.service.compactor, !request.action.removes else { return lookUp(isLocal: true) }
         let bytes = request.value.count + Self.overheadBytes
-        space.reserve(bytes, until: deadline) { [self] in
+        compactor.reserve(bytes, until: deadline) { [self] in
             reserved = bytes
             if server.now < deadline { lookUp(isLocal: true) } else { fail(APIError.timeout.status) }
         }
@@ -71,18 +71,18 @@ final class V2Write {
 
     /// Lets the next write to the same path begin.
     private func end() {
-        if reserved > 0 { call.service.space?.release(reserved) }
-        guard !request.isBlind else { return }
+        if reserved > 0 { call.service.compactor?.release(reserved) }
+        guard !request.isUnconditionalSet else { return }
         while let next = call.service.waitingWrites[request.path]?.popFirst() {
             if next.call.exchange.isEnded { continue }
-            if server.now < next.deadline { return next.takeTurn() }
+            if server.now < next.deadline { return next.reserveSpaceAndRun() }
             next.call.fail(APIError.timeout.status)
         }
         call.service.waitingWrites[request.path] = nil
     }
 
     private func lookUp(isLocal: Bool) {
-        ask(.txn, NodeLookup.reading(for: request, isLocal: isLocal)) { [self] reply in
+        callMember(.txn, NodeLookup.reading(for: request, isLocal: isLocal)) { [self] reply in
             let lookup = NodeLookup(request.path, reply.decoded(as: TxnResponse.self))
             do throws(KeyError) {
                 commit(try NodeChange(request, after: lookup))
@@ -103,8 +103,8 @@ final class V2Write {
             guard let lease else { return grantLease(ttl, for: change) }
             (change.node.lease, change.node.expiration) = lease
         }
-        ask(.txn, change.transaction(isRepeated: hasConflicted, isFull: isFull)) { [self, change] reply in
-            guard let event = change.event(after: reply.decoded(as: TxnResponse.self)) else { return repeatAttempt() }
+        callMember(.txn, change.transaction(isRetry: hasConflicted, isFull: isFull)) { [self, change] reply in
+            guard let event = change.event(after: reply.decoded(as: TxnResponse.self)) else { return retry() }
             // Each lease belongs to one version of one node.
             revoke(event.previous?.lease)
             let bytes = (event.node.value?.count ?? 0) + (event.previous?.value?.count ?? 0)
@@ -114,7 +114,7 @@ final class V2Write {
         }
     }
 
-    private func repeatAttempt() {
+    private func retry() {
         hasConflicted = true
         guard server.now >= deadline else { return lookUp(isLocal: true) }
         revoke(lease?.id)
@@ -124,7 +124,7 @@ final class V2Write {
     // MARK: Leases
 
     private func grantLease(_ ttl: Int64, for change: NodeChange) {
-        ask(.leaseGrant, LeaseGrantRequest(ttl: ttl)) { [self] reply in
+        callMember(.leaseGrant, LeaseGrantRequest(ttl: ttl)) { [self] reply in
             let granted = reply.decoded(as: LeaseGrantResponse.self)
             lease = (granted.id, SystemClock.wallNanoseconds + granted.ttl * 1_000_000_000)
             commit(change)
@@ -141,7 +141,7 @@ final class V2Write {
 
     // MARK: Calls and responses
 
-    private func ask(_ method: Member.Method, _ message: some WireMessage, then done: @escaping (InternalReply) -> Void)
+    private func callMember(_ method: Member.Method, _ message: some WireMessage, then done: @escaping (InternalReply) -> Void)
     {
         server.callMember(method, message, as: call.credentials, for: call.exchange.connection) { [self] result in
             switch result {
@@ -149,7 +149,7 @@ final class V2Write {
             case .failure(let status) where status.message == APIError.leaseNotFound.rawValue:
                 // The attempts have taken longer than the TTL.
                 lease = nil
-                repeatAttempt()
+                retry()
             case .failure(let status)
             where status.message == APIError.noSpace.rawValue && request.action.removes && !isFull:
                 isFull = true

@@ -48,7 +48,7 @@ extension StoppedMember {
             return "The newest snapshot file has the key \(path)."
         }
         for entry in contents.entries {
-            guard let request = entry.oldRequest, !request.path.hasPrefix("/0/"), request.method != "QGET"
+            guard let request = entry.v2Request, !request.path.hasPrefix("/0/"), request.method != "QGET"
             else { continue }
             return "Entry \(entry.index) of the log is \(request.method) \(request.path)."
         }
@@ -58,7 +58,7 @@ extension StoppedMember {
 
 extension Entry {
     /// The request to the v2 store, if this entry is one.
-    fileprivate var oldRequest: V2Request? {
+    fileprivate var v2Request: V2Request? {
         guard type == .normal else { return nil }
         guard let command = try? InternalRaftRequest(decoding: data).command else {
             return data.isEmpty ? nil : try? V2Request(decoding: data)
