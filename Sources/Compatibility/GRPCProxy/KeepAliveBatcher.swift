@@ -26,6 +26,12 @@ private typealias Renewals = [LeaseID: [ProxiedKeepAliveCall]]
 
 final class KeepAliveBatcher {
     static let path = "/etcdserverpb.Lease/LeaseKeepAlive"
+    /// In nanoseconds. A lease lasts at least two seconds, so this leaves time to try another member.
+    private static let initialTimeout: UInt64 = 1_000_000_000
+    private static let maxTimeoutDoublings = 3
+    /// Each consecutive failure adds this many nanoseconds to the delay before a retry.
+    private static let backoffStep: UInt64 = 25_000_000
+    private static let maxBackoffSteps = 10
 
     private let client: EtcdCaller
     /// The next round of each caller. There is an entry, which may be empty, while a round or a pause is in progress.
@@ -44,20 +50,20 @@ final class KeepAliveBatcher {
         let renewals = (waiting[caller] ?? [:]).mapValues { $0.filter { !$0.call.isEnded } }.filter { !$1.isEmpty }
         guard !renewals.isEmpty else { return waiting[caller] = nil }
         waiting[caller] = [:]
-        // A lease lasts at least two seconds, so there is time to try another member after one.
-        let timeout: UInt64 = 1_000_000_000 << min(failures, 3)
+        let timeout = Self.initialTimeout << min(failures, Self.maxTimeoutDoublings)
         Batch(renewals).send(for: caller, timeout: timeout, with: client) { [self] status, unanswered in
             if unanswered.isEmpty { return sendBatch(of: caller, failures: 0) }
             guard status.isUnavailable || [.deadlineExceeded, .ok].contains(status.code) else {
                 renewSeparately(unanswered, of: caller)
                 return sendBatch(of: caller, failures: 0)
             }
+
             let failures = unanswered.count < renewals.count ? 0 : failures + 1
             if status.apiError == .noLeader, failures >= client.settings.endpoints.count {
                 for call in unanswered.values.joined() where call.call.requiresLeader { call.call.finish(status) }
             }
             waiting[caller]?.merge(unanswered, uniquingKeysWith: +)
-            let pause = UInt64(min(failures, 10)) * 25_000_000
+            let pause = UInt64(min(failures, Self.maxBackoffSteps)) * Self.backoffStep
             client.loop.deadlines.arm(Deadline { self.sendBatch(of: caller, failures: failures) }, after: pause)
         }
     }
@@ -101,15 +107,19 @@ private final class Batch: GRPCClientHandler {
 
 /// A client's stream of keep-alives.
 final class ProxiedKeepAliveCall: GRPCCallHandler {
+    /// The approximate memory that a pending keepalive takes in its batch.
+    private static let bytesPerRequest = 100
+    private static let maxUnanswered = 10_000
+    private static let maxOutgoingBytes = 1 << 20
+
     fileprivate let call: GRPCServerCall
     fileprivate let caller: Caller
     private let batcher: KeepAliveBatcher
-    /// Each of these takes about 100 bytes in its round's table.
-    private var unanswered = 0 { didSet { call.queuedBytes = 100 * unanswered } }
+    private var unanswered = 0 { didSet { call.queuedBytes = Self.bytesPerRequest * unanswered } }
     private var isHalfClosed = false
 
-    /// While this is true, no further requests are read.
-    private var isFull: Bool { unanswered > 10_000 || call.outgoingBytes > 1 << 20 }
+    /// Backpressure: we stop reading requests while this is true.
+    private var isFull: Bool { unanswered > Self.maxUnanswered || call.outgoingBytes > Self.maxOutgoingBytes }
 
     init(_ call: GRPCServerCall, _ batcher: KeepAliveBatcher) {
         self.call = call

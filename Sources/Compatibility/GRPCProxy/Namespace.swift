@@ -29,16 +29,21 @@ struct Namespace {
         case RangeRequest.path, "/etcdserverpb.KV/RangeStream":
             return try recode(bytes) { (message: inout RangeRequest) in addPrefix(&message.key, &message.rangeEnd) }
         case DeleteRangeRequest.path:
-            return try recode(bytes) { (message: inout DeleteRangeRequest) in addPrefix(&message.key, &message.rangeEnd) }
+            return try recode(bytes) { (message: inout DeleteRangeRequest) in addPrefix(&message.key, &message.rangeEnd)
+            }
         case PutRequest.path: return try recode(bytes) { (message: inout PutRequest) in addPrefix(&message.key) }
         case TxnRequest.path: return try recode(bytes) { (message: inout TxnRequest) in addPrefix(&message) }
-        case LockRequest.path: return try recode(bytes) { (message: inout LockRequest) in message.name = key(message.name) }
+        case LockRequest.path:
+            return try recode(bytes) { (message: inout LockRequest) in message.name = key(message.name) }
         case UnlockRequest.path: return try recode(bytes) { (message: inout UnlockRequest) in addPrefix(&message.key) }
-        case CampaignRequest.path: return try recode(bytes) { (message: inout CampaignRequest) in message.name = key(message.name) }
+        case CampaignRequest.path:
+            return try recode(bytes) { (message: inout CampaignRequest) in message.name = key(message.name) }
         case LeaderRequest.path, "/v3electionpb.Election/Observe":
             return try recode(bytes) { (message: inout LeaderRequest) in message.name = key(message.name) }
-        case ProclaimRequest.path: return try recode(bytes) { (message: inout ProclaimRequest) in rewriteKeys(&message.leader, key) }
-        case ResignRequest.path: return try recode(bytes) { (message: inout ResignRequest) in rewriteKeys(&message.leader, key) }
+        case ProclaimRequest.path:
+            return try recode(bytes) { (message: inout ProclaimRequest) in rewriteKeys(&message.leader, key) }
+        case ResignRequest.path:
+            return try recode(bytes) { (message: inout ResignRequest) in rewriteKeys(&message.leader, key) }
         default: return bytes
         }
     }
@@ -60,7 +65,14 @@ struct Namespace {
 
     private func addPrefix(_ key: inout ByteSlice, _ end: inout ByteSlice) {
         addPrefix(&key)
-        if key.isEmpty { end = ByteSlice() } else if end == [0] { end = prefixRange(prefix).end } else { addPrefix(&end) }
+        if key.isEmpty {
+            end = ByteSlice()
+        } else if end == [0] {
+            // This means "up to the last key", which has to stop at the end of the namespace.
+            end = prefixRange(prefix).end
+        } else {
+            addPrefix(&end)
+        }
     }
 
     private func addPrefix(_ txn: inout TxnRequest) {
@@ -96,23 +108,29 @@ struct Namespace {
     func reply(_ bytes: ByteSlice, of path: String) throws(WireError) -> ByteSlice {
         guard !prefix.isEmpty else { return bytes }
         switch path {
-        case RangeRequest.path: return try recode(bytes) { (message: inout RangeResponse) in message.kvs = message.kvs.map(unprefixed) }
+        case RangeRequest.path:
+            return try recode(bytes) { (message: inout RangeResponse) in message.kvs = message.kvs.map(unprefixed) }
         case "/etcdserverpb.KV/RangeStream":
             return try recode(bytes) { (message: inout RangeStreamResponse) in
                 let keyValues = message.rangeResponse?.kvs ?? []
                 message.rangeResponse?.kvs = keyValues.map(unprefixed)
             }
-        case PutRequest.path: return try recode(bytes) { (message: inout PutResponse) in message.prevKV = message.prevKV.map(unprefixed) }
+        case PutRequest.path:
+            return try recode(bytes) { (message: inout PutResponse) in message.prevKV = message.prevKV.map(unprefixed) }
         case DeleteRangeRequest.path:
-            return try recode(bytes) { (message: inout DeleteRangeResponse) in message.prevKVs = message.prevKVs.map(unprefixed) }
+            return try recode(bytes) { (message: inout DeleteRangeResponse) in
+                message.prevKVs = message.prevKVs.map(unprefixed)
+            }
         case TxnRequest.path: return try recode(bytes) { (message: inout TxnResponse) in stripPrefix(&message) }
         case LeaseTimeToLiveRequest.path:
             return try recode(bytes) { (message: inout LeaseTimeToLiveResponse) in
                 message.keys = message.keys.filter { $0.view.starts(with: prefix.view) }.map(unprefixedKey)
             }
-        case LockRequest.path: return try recode(bytes) { (message: inout LockResponse) in message.key = unprefixedKey(message.key) }
+        case LockRequest.path:
+            return try recode(bytes) { (message: inout LockResponse) in message.key = unprefixedKey(message.key) }
         case CampaignRequest.path:
-            return try recode(bytes) { (message: inout CampaignResponse) in rewriteKeys(&message.leader, unprefixedKey) }
+            return try recode(bytes) { (message: inout CampaignResponse) in rewriteKeys(&message.leader, unprefixedKey)
+            }
         case LeaderRequest.path, "/v3electionpb.Election/Observe":
             return try recode(bytes) { (message: inout LeaderResponse) in message.kv = message.kv.map(unprefixed) }
         default: return bytes
@@ -122,7 +140,8 @@ struct Namespace {
     func event(_ event: Event) -> Event {
         guard !prefix.isEmpty else { return event }
         var event = event
-        (event.kv, event.prevKV) = (event.kv.map(unprefixed), event.prevKV.map(unprefixed))
+        event.kv = event.kv.map(unprefixed)
+        event.prevKV = event.prevKV.map(unprefixed)
         return event
     }
 
@@ -156,7 +175,8 @@ struct Namespace {
 
     private func rewriteKeys(_ leader: inout LeaderKey?, _ change: (ByteSlice) -> ByteSlice) {
         guard var changed = leader else { return }
-        (changed.name, changed.key) = (change(changed.name), change(changed.key))
+        changed.name = change(changed.name)
+        changed.key = change(changed.key)
         leader = changed
     }
 

@@ -24,6 +24,9 @@ internal import Work
 final class ProxiedWatchCall: GRPCCallHandler {
     /// While more than this waits to be sent, the stream takes neither requests nor events.
     private static let blockAboveBytes = threshold(4 << 20, atLeast: 100)
+    private static let maxProgressRounds = 3
+    /// An allowance for the start revision and framing that the proxy adds to a create request.
+    private static let createOverheadBytes = 32
 
     let call: GRPCServerCall
     let proxy: GRPCProxy
@@ -72,7 +75,7 @@ final class ProxiedWatchCall: GRPCCallHandler {
                 guard let watcher = watchers[cancel.watchID] else { break }
                 end(watcher, WatchResponse(header: watcher.header, canceled: true))
             case .progressRequest:
-                roundsLeft = 3
+                roundsLeft = Self.maxProgressRounds
                 planRound()
             case nil: break
             }
@@ -108,19 +111,23 @@ final class ProxiedWatchCall: GRPCCallHandler {
                 WatchResponse(header: other.header, watchID: -1, created: true, canceled: true, cancelReason: reason))
         }
         let watcher = ProxiedWatcher(request, of: self)
-        // The proxy adds a start revision and the frame of the request.
-        let bytes = watcher.sharingKey.request.encodedSize + 32
+        let bytes = watcher.sharingKey.request.encodedSize + Self.createOverheadBytes
         if let sizeError = proxy.sizeError(withRequestOf: bytes) { return call.finish(sizeError) }
         pendingWatcher = watcher
         watcher.open()
     }
 
-    /// A member has accepted the watcher that `pendingWatcher` holds.
-    func accept(_ watcher: ProxiedWatcher, wanting wanted: Int64) {
-        while wanted == 0, watchers[nextID] != nil { nextID += 1 }
-        let id = wanted == 0 ? nextID : wanted
-        if wanted == 0 { nextID += 1 }
-        (watcher.id, watchers[id], pendingWatcher) = (id, watcher, nil)
+    /// Registers the pending watcher once a member has accepted it. If `requestedID` is 0, it gets the next free ID.
+    func accept(_ watcher: ProxiedWatcher, requestedID: Int64) {
+        var id = requestedID
+        if id == 0 {
+            while watchers[nextID] != nil { nextID += 1 }
+            id = nextID
+            nextID += 1
+        }
+        watcher.id = id
+        watchers[id] = watcher
+        pendingWatcher = nil
         if !unconfirmed.isEmpty { unconfirmed.insert(id) }
         call.send(WatchResponse(header: watcher.header, watchID: id, created: true))
         takeRequests()
@@ -147,6 +154,7 @@ final class ProxiedWatchCall: GRPCCallHandler {
         if memory.used + account.held[.events] + bytes <= memory.reservable || account.total + bytes <= smallUsage {
             return true
         }
+
         // More than a little, so that it does not begin at once. What never fits is sent all the same.
         waitsForMemory = call.exchange.reserve(max(bytes, smallUsage + 1), for: .events) { [self] in
             waitsForMemory = false

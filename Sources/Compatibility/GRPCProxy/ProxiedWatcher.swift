@@ -41,7 +41,7 @@ final class ProxiedWatcher {
         if id == nil {
             self.header = header
             next = first
-            stream.accept(self, wanting: request.watchID)
+            stream.accept(self, requestedID: request.watchID)
         }
         moved()
     }

@@ -90,6 +90,12 @@ package enum ProxyCommand {
 }
 
 private struct ProxyStartup {
+    private static let minimumMemoryBytes = 16 << 20
+    private static let minimumKeepaliveNanoseconds: UInt64 = 10_000_000_000
+    private static let defaultKeepaliveTimeoutNanoseconds: UInt64 = 20_000_000_000
+    /// File descriptors that clients can't use up, so that we can still connect to the members.
+    private static let reservedDescriptors = 50
+
     let flags: Invocation
     private var log: ServerLog { ServerLog(level: flags.isOn("debug") ? .debug : .info) }
 
@@ -104,7 +110,8 @@ private struct ProxyStartup {
         let discovery = ProxyDiscovery(client, address: flags["advertise-client-url"], prefix: prefix, log)
         let cache = ReadCache(
             lifetime: flags.duration("cache-ttl"), keepsOrder: flags.isOn("experimental-serializable-ordering"))
-        let memory = ClientMemory(limit: max(Int(flags.integer("max-client-memory-bytes")), 16 << 20), on: loop)
+        let memoryLimit = max(Int(flags.integer("max-client-memory-bytes")), Self.minimumMemoryBytes)
+        let memory = ClientMemory(limit: memoryLimit, on: loop)
         log.reportPressure(of: memory)
         let servers = try listen(
             for: GRPCProxy(client, namespace: namespace, discovery: discovery, cache: cache, memory: memory))
@@ -112,6 +119,7 @@ private struct ProxyStartup {
         discovery.register(seconds: flags.integer("resolver-ttl"))
         let interval = flags.duration("endpoints-auto-sync-interval")
         if interval > 0 { discovery.followMembers(every: interval) }
+
         // The first process of a container ignores the signals that it does not handle.
         let signals = [Signal.interrupt, .terminate].map { signal in
             SignalWatch(signal, on: loop) { ThisProcess.terminate(bySignal: signal.rawValue) }
@@ -122,30 +130,36 @@ private struct ProxyStartup {
     }
 
     private func validateFlags() throws(CommandFailure) {
+        let versions = [flags["tls-min-version"], flags["tls-max-version"]]
+        if let unknown = versions.first(where: { !["", "TLS1.2", "TLS1.3"].contains($0) }) {
+            throw CommandFailure("unexpected TLS version \"\(unknown)\" (must be one of: TLS1.2, TLS1.3)")
+        }
+        if versions == ["TLS1.3", "TLS1.2"] {
+            throw CommandFailure("min version (TLS1.3) is greater than max version (TLS1.2)")
+        }
+        if let argument = flags.arguments.first {
+            throw CommandFailure("unknown command \"\(argument)\" for \"etcd grpc-proxy start\"")
+        }
+
         let hasPrefix = !flags["resolver-prefix"].isEmpty
         let seconds = flags.integer("resolver-ttl")
-        let versions = [flags["tls-min-version"], flags["tls-max-version"]]
-        let unknown = versions.first { !["", "TLS1.2", "TLS1.3"].contains($0) }
-        let mistakes = [
-            (unknown != nil, "unexpected TLS version \"\(unknown ?? "")\" (must be one of: TLS1.2, TLS1.3)"),
-            (versions == ["TLS1.3", "TLS1.2"], "min version (TLS1.3) is greater than max version (TLS1.2)"),
-            (
-                !flags.arguments.isEmpty,
-                "unknown command \"\(flags.arguments.first ?? "")\" for \"etcd grpc-proxy start\""
-            ),
-            (hasPrefix && seconds < 1, "invalid resolver-ttl \(seconds): --resolver-prefix needs at least 1"),
-            (!hasPrefix && seconds > 0, "invalid resolver-prefix \"\": --resolver-ttl needs a prefix"),
-            (hasPrefix && flags["advertise-client-url"].isEmpty, "invalid advertise-client-url \"\""),
-            (
-                flags.isOn("auto-tls") && !(1...1000 ~= flags.integer("self-signed-cert-validity")),
-                "--self-signed-cert-validity must be between 1 and 1000 years"
-            ),
-            (
-                !flags["experimental-leasing-prefix"].isEmpty,
-                "--experimental-leasing-prefix is not supported. Without it, the members answer linearizable reads"
-            ),
-        ]
-        if let mistake = mistakes.first(where: \.0) { throw CommandFailure(mistake.1) }
+        if hasPrefix, seconds < 1 {
+            throw CommandFailure("invalid resolver-ttl \(seconds): --resolver-prefix needs at least 1")
+        }
+        if !hasPrefix, seconds > 0 {
+            throw CommandFailure("invalid resolver-prefix \"\": --resolver-ttl needs a prefix")
+        }
+        if hasPrefix, flags["advertise-client-url"].isEmpty {
+            throw CommandFailure("invalid advertise-client-url \"\"")
+        }
+
+        if flags.isOn("auto-tls"), !(1...1000).contains(flags.integer("self-signed-cert-validity")) {
+            throw CommandFailure("--self-signed-cert-validity must be between 1 and 1000 years")
+        }
+        if !flags["experimental-leasing-prefix"].isEmpty {
+            throw CommandFailure(
+                "--experimental-leasing-prefix is not supported. Without it, the members answer linearizable reads")
+        }
         for flag in ["enable-pprof", "experimental-enable-grpc-logging"] where flags.isOn(flag) {
             log.warn("--\(flag) has no effect")
         }
@@ -172,12 +186,13 @@ private struct ProxyStartup {
         }
         let timeout = flags.duration("dial-keepalive-timeout")
         settings.keepalive = ClientKeepalive(
-            time: max(10_000_000_000, flags.duration("dial-keepalive-time")),
-            timeout: timeout > 0 ? timeout : 20_000_000_000)
+            time: max(Self.minimumKeepaliveNanoseconds, flags.duration("dial-keepalive-time")),
+            timeout: timeout > 0 ? timeout : Self.defaultKeepaliveTimeoutNanoseconds)
         settings.keepalive.permitsWithoutStream = flags.isOn("permit-without-stream")
         // Otherwise, the watchers of one client could use all streams, and the calls of the others would wait forever.
         settings.addsConnections = true
-        (settings.maxRequestBytes, settings.maxReplyBytes) = (limit("max-send-bytes"), limit("max-recv-bytes"))
+        settings.maxRequestBytes = limit("max-send-bytes")
+        settings.maxReplyBytes = limit("max-recv-bytes")
         return settings
     }
 
@@ -235,8 +250,7 @@ private struct ProxyStartup {
         limits.widenWindow(forRequestsOf: limit("max-send-bytes"))
         let streams = limit("max-concurrent-streams")
         if streams < Int32.max { limits.concurrentStreams = UInt32(streams) }
-        // Some files remain for the connections to the members.
-        limits.connections = min(limits.connections, max(1, ThisProcess.raiseFileLimit() - 50))
+        limits.connections = min(limits.connections, max(1, ThisProcess.raiseFileLimit() - Self.reservedDescriptors))
         return limits
     }
 

@@ -22,6 +22,8 @@ internal import Identifiers
 internal import JSON
 
 final class ProxyDiscovery {
+    private static let retryNanoseconds: UInt64 = 1_000_000_000
+
     private let client: EtcdCaller
     private let log: ServerLog
     /// What clients use to reach this proxy.
@@ -72,7 +74,7 @@ final class ProxyDiscovery {
         guard let prefix else { return }
         func failed(_ status: GRPCStatus) {
             log.warn("failed to register this proxy; trying again") { $0.error(status) }
-            client.loop.deadlines.arm(Deadline { self.register(seconds: seconds) }, after: 1_000_000_000)
+            client.loop.deadlines.arm(Deadline { self.register(seconds: seconds) }, after: Self.retryNanoseconds)
         }
         client.call(LeaseGrantRequest(ttl: seconds)) { [self] result in
             guard case .success(let lease) = result else { return result.ifFailed(failed) }

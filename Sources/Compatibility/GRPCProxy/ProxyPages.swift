@@ -19,6 +19,9 @@ internal import JSON
 internal import TLS
 
 final class ProxyPages: HTTPService {
+    /// How long a member gets to answer a health check or a metrics request, in nanoseconds.
+    private static let memberTimeout: UInt64 = 3_000_000_000
+
     private let proxy: GRPCProxy
     /// For the pages of the members.
     private let tls: TLSContext?
@@ -43,7 +46,7 @@ final class ProxyPages: HTTPService {
     }
 
     private func checkHealth(_ exchange: HTTPExchange) {
-        proxy.client.call(RangeRequest(key: "health", countOnly: true), timeout: 3_000_000_000) { result in
+        proxy.client.call(RangeRequest(key: "health", countOnly: true), timeout: Self.memberTimeout) { result in
             var reason = ""
             // The proxy has no token. A cluster that asks for one is running.
             if case .failure(let status) = result, status.apiError != .permissionDenied, status.apiError != .userEmpty {
@@ -61,7 +64,7 @@ final class ProxyPages: HTTPService {
     private func scrape(_ endpoints: ArraySlice<Endpoint>) {
         guard let endpoint = endpoints.first else { return finishScrapes(adding: "") }
         let member = HTTPClient(to: endpoint, tls: tls, serverName: proxy.client.settings.serverName, on: proxy.loop)
-        member.fetch("GET", "/metrics", timeout: 3_000_000_000) { [self] reply in
+        member.fetch("GET", "/metrics", timeout: Self.memberTimeout) { [self] reply in
             member.close()
             guard case .reply(200, _, let body) = reply else { return scrape(endpoints.dropFirst()) }
             // A member of etcd lists the metrics of the proxy, too, with the value 0.
@@ -93,7 +96,7 @@ final class ProxyPages: HTTPService {
                 "watchers_coalescing_total", "gauge", "Watchers that share another watcher's watch.",
                 proxy.watches.savedWatches
             ),
-        ].map { Self.metric("etcd_grpc_proxy_" + $0, $1, $2, "\($3)") }.joined()
+        ].map { name, type, help, value in Self.metric("etcd_grpc_proxy_" + name, type, help, "\(value)") }.joined()
             + MemoryReport.metrics(of: proxy.memory, prefix: "etcd_grpc_proxy_")
     }
 

@@ -47,6 +47,8 @@ struct ReadCache {
 
     private static let maxEntries = threshold(2048, atLeast: 2)
     private static let maxBytes = threshold(64 << 20, atLeast: 4096)
+    /// A larger response isn't cached, since it would evict too many others.
+    private static let maxReplyBytes = maxBytes / 4
     private static let maxOperations = threshold(16, atLeast: 1)
 
     /// In nanoseconds.
@@ -86,7 +88,8 @@ struct ReadCache {
         misses += 1
         var range = range
         // A slice would keep the whole request in memory, with any number of unknown fields.
-        (range.key, range.rangeEnd) = (ByteSlice(copying: range.key.view), ByteSlice(copying: range.rangeEnd.view))
+        range.key = ByteSlice(copying: range.key.view)
+        range.rangeEnd = ByteSlice(copying: range.rangeEnd.view)
         let entry = Entry(CacheKey(caller: caller, range: range), at: now, after: newest)
         entries[entry.key] = entry
         grow(by: entry.bytes)
@@ -95,8 +98,8 @@ struct ReadCache {
 
     mutating func fill(_ entry: Entry, with reply: ByteSlice, of revision: Revision) {
         guard entries[entry.key] === entry, entry.reply == nil else { return }
-        // A member that lags may not have a write yet that the proxy has already confirmed.
-        guard revision >= entry.oldestAllowed, reply.count < Self.maxBytes / 4 else { return remove(entry) }
+        // A lagging member may be missing a write that the proxy has already acknowledged.
+        guard revision >= entry.oldestAllowed, reply.count < Self.maxReplyBytes else { return remove(entry) }
         entry.reply = reply
         entry.revision = revision
         grow(by: reply.count)
@@ -164,6 +167,8 @@ struct ReadCache {
 
     /// Whether the range has `other` or a later key. Two ranges overlap if each reaches the first key of the other.
     private static func range(_ key: ByteSlice, _ end: ByteSlice, reaches other: ByteSlice) -> Bool {
-        end.isEmpty ? other <= key : other < end || end.count == 1 && end[0] == 0
+        if end.isEmpty { return other <= key }
+        // An end of a single zero byte means that the range is unbounded.
+        return other < end || (end.count == 1 && end[0] == 0)
     }
 }

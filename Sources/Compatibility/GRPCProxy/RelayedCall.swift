@@ -34,6 +34,8 @@ final class RelayedCall: GRPCCallHandler, GRPCClientHandler {
     private static let windowBytes: Int32 = 1 << 20
     /// The most that a call with many replies holds: those bytes, its window at the member, and two more replies.
     private static let streamBytes = 4 << 20
+    /// A response that needs no more memory than this doesn't reserve any.
+    private static let unreservedBytes = 32 << 10
     private static let maxAttempts = 10
 
     private let call: GRPCServerCall
@@ -81,7 +83,10 @@ final class RelayedCall: GRPCCallHandler, GRPCClientHandler {
         newest = proxy.cache.newest
         if schema.path == RangeRequest.path, let range = try? RangeRequest(decoding: request), range.serializable {
             let found = proxy.cache.entry(for: range, of: Caller(call), at: proxy.loop.now)
-            if let reply = found.reply { return hasMemory(for: reply.count) ? respond(reply) : () }
+            if let reply = found.reply {
+                if hasMemory(for: reply.count) { respond(reply) }
+                return
+            }
             entry = found
         }
         send()
@@ -99,7 +104,8 @@ final class RelayedCall: GRPCCallHandler, GRPCClientHandler {
         // The reply is copied from one buffer to the next.
         let bytes = 2 * replyBytes
         let exchange = call.exchange
-        guard bytes > max(reservedBytes, 32 << 10) else { return true }
+        guard bytes > max(reservedBytes, Self.unreservedBytes) else { return true }
+
         let hasWaited = reservedBytes > 0
         reservedBytes = bytes
         if hasWaited || exchange.mayReserve(bytes) || !isRead {
@@ -175,6 +181,7 @@ final class RelayedCall: GRPCCallHandler, GRPCClientHandler {
         if attempt.reachedServer { proxy.cache.remove(changedBy: request, schema) }
         if status.code == .ok, let reply { return succeeded(reply) }
         reply = nil
+
         // Only the client can replace a token that is too old.
         let mayRetry =
             status.isUnavailable && status.allowsRetry(schema.path, wasSent: attempt.reachedServer)

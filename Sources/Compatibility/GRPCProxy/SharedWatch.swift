@@ -48,8 +48,10 @@ final class SharedWatches {
     let client: EtcdCaller
     /// For each interest, the watch to which others move.
     fileprivate var primaries: [SharedWatchKey: SharedWatch] = [:]
-    /// The number of watchers that need no watch of their own, and of the events that they have received.
-    fileprivate(set) var (savedWatches, savedEvents) = (0, 0)
+    /// How many upstream watches sharing currently avoids.
+    fileprivate(set) var savedWatches = 0
+    /// How many events the members haven't had to send thanks to sharing.
+    fileprivate(set) var savedEvents = 0
 
     init(_ client: EtcdCaller) { self.client = client }
 }

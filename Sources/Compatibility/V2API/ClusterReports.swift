@@ -95,8 +95,14 @@ package struct StoreCounts {
 package struct PeerTraffic {
     private struct Follower {
         var appends = 0
-        /// Of the round-trip times, in milliseconds.
-        var count = 0.0, last = 0.0, sum = 0.0, sumOfSquares = 0.0, minimum = 0.0, maximum = 0.0
+
+        // Statistics over the measured round-trip times, which are in milliseconds.
+        var count = 0.0
+        var last = 0.0
+        var sum = 0.0
+        var sumOfSquares = 0.0
+        var minimum = 0.0
+        var maximum = 0.0
     }
 
     private var followers: [MemberID: Follower] = [:]
@@ -145,7 +151,8 @@ package struct PeerTraffic {
             let deviation = max(0, follower.sumOfSquares / max(follower.count, 1) - average * average).squareRoot()
             return """
                 "\(id)":{"latency":{"current":\(follower.last),"average":\(average),"standardDeviation":\(deviation),\
-                "minimum":\(follower.minimum),"maximum":\(follower.maximum)},"counts":{"fail":\(failures),"success":\(follower.appends)}}
+                "minimum":\(follower.minimum),"maximum":\(follower.maximum)},\
+                "counts":{"fail":\(failures),"success":\(follower.appends)}}
                 """
         }
         let text = #"{"leader":"\#(leader)","followers":{\#(reports.joined(separator: ","))}}"#

@@ -34,6 +34,7 @@ extension NodeChange {
             let choice = inOrder(from: lookup.index.next, count: isRetry ? candidateCount : 1)
             return TxnRequest(compare: guards, success: [RequestOp(request: .requestTxn(choice))])
         }
+
         if request.isUnconditionalSet, hasParent {
             guards.append(Compare(isMissing: node.path.key(isDirectory: true)))
         } else if let previous {
@@ -90,10 +91,12 @@ extension NodeChange {
         // Every such name begins with a zero.
         let greaterNames = named.path.key(isDirectory: false)..<request.path.appending("1").key(isDirectory: false)
         let noneCreatedSince = Compare(
-            result: .less, target: .create, key: greaterNames.lowerBound, targetUnion: .createRevision(lookup.index.next),
+            result: .less, target: .create, key: greaterNames.lowerBound,
+            targetUnion: .createRevision(lookup.index.next),
             rangeEnd: greaterNames.upperBound)
         let next = count > 1 ? [RequestOp(request: .requestTxn(inOrder(from: index.next, count: count - 1)))] : []
-        return TxnRequest(compare: Self.isFree(named.path) + [noneCreatedSince], success: writes(of: named), failure: next)
+        return TxnRequest(
+            compare: Self.isFree(named.path) + [noneCreatedSince], success: writes(of: named), failure: next)
     }
 
     /// What the transaction has done. Nil if its guard failed.

@@ -71,7 +71,10 @@ package struct KeyRequest: Sendable {
         let compares = previousIndex > 0 || !previousValue.isEmpty
         switch method {
         case "POST": return .create
-        case "PUT": return mustExist == false ? .create : compares ? .compareAndSwap : mustExist == nil ? .set : .update
+        case "PUT":
+            if mustExist == false { return .create }
+            if compares { return .compareAndSwap }
+            return mustExist == nil ? .set : .update
         case "DELETE": return compares ? .compareAndDelete : .delete
         default: return .get
         }

@@ -50,7 +50,8 @@ package struct NodeEvent: Sendable {
         } else {
             guard let node = revision.first?.kv.flatMap({ TreeNode($0) }) else { return nil }
             let isCompared = put?.value.lossyText == NodeAction.compareAndDelete.rawValue
-            self.init(put == nil ? .expire : isCompared ? .compareAndDelete : .delete, node, index: node.modified)
+            let deletion: NodeAction = isCompared ? .compareAndDelete : .delete
+            self.init(put == nil ? .expire : deletion, node, index: node.modified)
         }
     }
 

@@ -42,6 +42,8 @@ package struct NodeHistory {
     /// As many as etcd keeps.
     package static let maximumEvents = 1000
     private static let maximumBytes = 64 << 20
+    /// How many evicted entries may stay in the storage of `entries` before we copy it to free them.
+    private static let maximumEvictedEntries = 16
 
     /// No event from this index on is missing.
     package private(set) var start: Revision
@@ -58,8 +60,7 @@ package struct NodeHistory {
             bytes -= oldest.line.count
             start = oldest.index.next
         }
-        // A slice keeps the elements that were removed from it.
-        if entries.startIndex > 16 { entries = Array(entries)[...] }
+        if entries.startIndex > Self.maximumEvictedEntries { entries = Array(entries)[...] }
     }
 
     package func checkContains(_ index: Revision) throws(KeyError) {

@@ -30,6 +30,7 @@ package struct NodeLookup: Sendable {
         let ranges = response.responses.dropFirst().map(\.range)
         self.path = path
         index = response.header?.revision ?? .zero
+
         hasChildren = ranges.count > 2 * path.depth && ranges[2 * path.depth].count > 0
         for depth in 0..<path.depth where nodes.count == depth && nodes.last?.isDirectory != false {
             let stored = ranges[2 * depth].kvs.first ?? ranges[2 * depth + 1].kvs.first
@@ -75,7 +76,8 @@ package struct NodeLookup: Sendable {
     }
 
     package var node: TreeNode? {
-        path.isRoot ? TreeNode(path, value: nil) : nodes.count == path.depth ? nodes.last : nil
+        if path.isRoot { return TreeNode(path, value: nil) }
+        return nodes.count == path.depth ? nodes.last : nil
     }
 
     /// Throws if the path leads through a file.

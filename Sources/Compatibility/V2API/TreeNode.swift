@@ -27,6 +27,9 @@ package enum NodeAction: String, CaseIterable, Sendable {
 }
 
 package struct TreeNode: Sendable {
+    /// How far into a value we look for the end of the metadata line.
+    private static let maximumMetadataBytes = 64
+
     package var path: NodePath
     /// Nil for a directory.
     package var value: ByteSlice?
@@ -50,19 +53,23 @@ package struct TreeNode: Sendable {
         self.init(path, value: stored.value)
         created = stored.modRevision
         modified = stored.modRevision
-        let start = stored.value.prefix(min(stored.value.count, 64))
-        if let end = start.view.firstIndex(of: UInt8(ascii: "\n")),
-            case let words = start.prefix(end).lossyText.split(separator: " "), words.count == 3,
-            let action = NodeAction(rawValue: String(words[0])), let created = Int64(words[1]),
-            let expiration = Int64(words[2]), expiration >= 0
-        {
-            self.action = action
-            self.expiration = expiration
-            lease = stored.lease
-            if created > 0 { self.created = Revision(rawValue: created) }
-            value = stored.value.dropFirst(end + 1)
-        }
+        parseMetadata(of: stored)
         if NodePath.isDirectory(key: stored.key) { value = nil }
+    }
+
+    /// Applies the metadata line and strips it from `value`. Does nothing if there's no valid one.
+    private mutating func parseMetadata(of stored: KeyValue) {
+        let start = stored.value.prefix(min(stored.value.count, Self.maximumMetadataBytes))
+        guard let lineEnd = start.view.firstIndex(of: UInt8(ascii: "\n")) else { return }
+        let words = start.prefix(lineEnd).lossyText.split(separator: " ")
+        guard words.count == 3, let action = NodeAction(rawValue: String(words[0])) else { return }
+        guard let created = Int64(words[1]), let expiration = Int64(words[2]), expiration >= 0 else { return }
+
+        self.action = action
+        self.expiration = expiration
+        lease = stored.lease
+        if created > 0 { self.created = Revision(rawValue: created) }
+        value = stored.value.dropFirst(lineEnd + 1)
     }
 
     package var isDirectory: Bool { value == nil }

@@ -41,6 +41,8 @@ final class V2Connection {
     ]
     /// A year, in nanoseconds.
     private static let forever: UInt64 = 365 * 86_400 * 1_000_000_000
+    private static let maxConnectNanoseconds: UInt64 = 30_000_000_000
+    private static let maxResponseBytes = 1 << 30
 
     let loop = EventLoop()
     private let invocation: Invocation
@@ -147,8 +149,8 @@ final class V2Connection {
         let data = call.body.map { " -d " + GoText.quoted($0.text) } ?? ""
         debug("cURL Command: curl -X \(call.method) \(url)\(call.target)\(data)")
         let client = try client(for: url)
-        // If this limit is reached first, it is certain that the request was not sent.
-        client.connectTimeout = min(timeout / 4 * 3, 30_000_000_000)
+        // Make connecting time out before the request does, so we can tell that the request was never sent.
+        client.connectTimeout = min(timeout / 4 * 3, Self.maxConnectNanoseconds)
         let fields = call.body.map { [("content-type", $0.type)] } ?? []
         // The loop has not run since the last request, so it has not noticed connections that were closed meanwhile.
         loop.runTurn()
@@ -179,7 +181,7 @@ final class V2Connection {
             let client = HTTPClient(
                 to: try settings.parsedEndpoints()[0], tls: try settings.tlsContext(for: "http/1.1"),
                 serverName: serverName, on: loop)
-            client.maxBodyBytes = 1 << 30
+            client.maxBodyBytes = Self.maxResponseBytes
             clients[url.exact] = client
             return client
         } catch { throw .plain(error.description) }

@@ -51,7 +51,9 @@ struct V2ClientRequest {
     private static func escaped(_ text: String, keeping other: Character) -> String {
         ShellWords.bytes(text).array.map { byte in
             let character = Character(Unicode.Scalar(byte))
-            let isPlain = character.isASCII && (character.isLetter || character.isNumber) || "-._~".contains(character) || character == other
+            let isPlain =
+                character.isASCII && (character.isLetter || character.isNumber) || "-._~".contains(character)
+                || character == other
             return isPlain ? String(character) : "%" + hex(UInt32(byte), width: 2).uppercased()
         }.joined()
     }

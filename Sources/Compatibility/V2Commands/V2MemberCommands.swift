@@ -127,6 +127,10 @@ private func peerURLs(_ urls: [String]) throws(V2Failure) -> JSONValue {
 
 // MARK: - cluster-health
 
+private let healthIntervalNanoseconds: UInt64 = 10_000_000_000
+/// This is generous because a member takes several seconds to discover that it has lost quorum.
+private let healthTimeoutNanoseconds: UInt64 = 15_000_000_000
+
 private func checkHealth(_ invocation: Invocation) throws(V2Failure) {
     let connection = try V2Connection(invocation, syncs: false)
     let members: [V2Member]
@@ -138,13 +142,17 @@ private func checkHealth(_ invocation: Invocation) throws(V2Failure) {
     while true {
         var healthy = 0
         for member in members where try isHealthy(member, connection) { healthy += 1 }
-        printLines(["cluster is " + (healthy == members.count ? "healthy" : healthy == 0 ? "unavailable" : "degraded")])
+        switch healthy {
+        case members.count: printLines(["cluster is healthy"])
+        case 0: printLines(["cluster is unavailable"])
+        default: printLines(["cluster is degraded"])
+        }
         guard invocation.isOn("forever") else {
             if healthy == members.count { return }
             throw .labelled("", exitCode: 5)
         }
         printLines(["", "next check after 10 second...", ""])
-        connection.loop.deadlines.arm(Deadline { connection.loop.stop() }, after: 10_000_000_000)
+        connection.loop.deadlines.arm(Deadline { connection.loop.stop() }, after: healthIntervalNanoseconds)
         connection.loop.run()
     }
 }
@@ -153,8 +161,7 @@ private func checkHealth(_ invocation: Invocation) throws(V2Failure) {
 private func isHealthy(_ member: V2Member, _ connection: V2Connection) throws(V2Failure) -> Bool {
     for url in member.clientURLs {
         var problem = "the response is not JSON"
-        // A member without a majority takes several seconds to find that out.
-        switch try connection.fetch(V2ClientRequest("GET", "/health"), from: url, timeout: 15_000_000_000) {
+        switch try connection.fetch(V2ClientRequest("GET", "/health"), from: url, timeout: healthTimeoutNanoseconds) {
         case .failed(let reason, _): problem = "Get \"\(url)/health\": \(reason)"
         case .reply(_, _, let body):
             guard let json = try? JSONValue(parsing: body.view) else { break }

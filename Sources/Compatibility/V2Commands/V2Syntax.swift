@@ -19,9 +19,12 @@ extension Tool {
         var normalized = [String]()
         var known = flags
         var choices = commands
+
         while !choices.isEmpty, let word = rest.popFirst() {
-            if word.hasPrefix("-") {
-                normalized += word == "-v" ? ["--version"] : flag(word, of: known, takingValueFrom: &rest) ?? [word]
+            if word == "-v" {
+                normalized.append("--version")
+            } else if word.hasPrefix("-") {
+                normalized += flag(word, of: known, takingValueFrom: &rest) ?? [word]
             } else if word == "help" || word == "h" {
                 normalized.append("--help")
             } else {
@@ -31,6 +34,7 @@ extension Tool {
                 choices = command.subcommands
             }
         }
+
         var arguments: [String] = []
         while let word = rest.popFirst(), word != "--" {
             if let flag = flag(word, of: known, takingValueFrom: &rest) {
@@ -54,6 +58,8 @@ extension Tool {
         guard let flag else { return nil }
         let value = text[name.endIndex...]
         let takesNext = value.isEmpty && flag.kind != .boolean
-        return ["--" + flag.name + value] + (takesNext ? rest.popFirst().map { [$0] } ?? [] : [])
+        let longForm = "--" + flag.name + value
+        if takesNext, let next = rest.popFirst() { return [longForm, next] }
+        return [longForm]
     }
 }

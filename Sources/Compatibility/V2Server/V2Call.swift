@@ -25,6 +25,10 @@ internal import ServerSettings
 internal import V2API
 
 final class V2Call: HTTPReceiver {
+    /// The size limit for a request body, not counting a node's value.
+    private static let baseBodyBytes = 1 << 16
+    /// A successful response larger than this is sent in chunks.
+    private static let chunkAboveBytes = 1 << 20
     /// The methods of each resource. /v2/auth only says what has replaced it.
     private static let methods = [
         "keys": ["HEAD", "GET", "PUT", "POST", "DELETE"], "members": ["GET", "POST", "DELETE", "PUT"],
@@ -68,9 +72,9 @@ final class V2Call: HTTPReceiver {
         body.append(bytes)
         exchange.hold(body.capacity, for: .requests)
         if exchange.isRefusedMemory() { return exchange.refuse() }
-        // A form can need three bytes for each byte of a value. The member checks the exact limit.
-        let limit = resource == "keys" ? 3 * Int(server.settings.maxRequestBytes) + 1 << 16 : 1 << 16
-        if body.count > limit {
+        // Percent-encoding can triple a value's size. The member checks the exact limit later.
+        let valueLimit = resource == "keys" ? 3 * Int(server.settings.maxRequestBytes) : 0
+        if body.count > valueLimit + Self.baseBodyBytes {
             reject(413, KeyError(.invalidForm, "http: POST too large"), "Request Entity Too Large")
         }
     }
@@ -173,7 +177,8 @@ final class V2Call: HTTPReceiver {
 
     func respond(_ response: V2Response) {
         let all = response.fields + fields + (resource == "keys" && response.status < 400 ? raftFields : [])
-        guard response.status == 200, response.body.count > 1 << 20, method != "HEAD", !exchange.isEnded else {
+        let isLarge = response.body.count > Self.chunkAboveBytes
+        guard response.status == 200, isLarge, method != "HEAD", !exchange.isEnded else {
             return exchange.respond(response.status, all, body: response.body.view)
         }
         output = GatewayOutput(exchange, on: server.loop, sendsParts: true)

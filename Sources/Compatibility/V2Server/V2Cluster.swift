@@ -62,7 +62,9 @@ extension V2Call {
                     respond(V2Response(204))
                 }
             default:
-                callMember(.memberRemove, MemberRemoveRequest(id: try member(names))) { [self] _ in respond(V2Response(204)) }
+                callMember(.memberRemove, MemberRemoveRequest(id: try member(names))) { [self] _ in
+                    respond(V2Response(204))
+                }
             }
         } catch { respond(error) }
     }

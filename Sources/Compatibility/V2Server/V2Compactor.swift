@@ -57,6 +57,8 @@ final class V2Compactor {
     private var used: Int { server.member.backendBytesInUse }
     private var compactionThreshold: Int { max(quota / 4 * 3, quota / 2 + baselineBytes / 2) }
     private var backpressureThreshold: Int { compactionThreshold / 2 + quota / 2 }
+    /// A compaction should get down to this size. Stopping just below `compactionThreshold` would soon trigger another.
+    private var targetBytes: Int { quota / 8 * 5 }
 
     /// Nil if the operator has chosen a retention.
     init?(of server: EtcdServer, _ feed: V2Feed) {
@@ -105,7 +107,8 @@ final class V2Compactor {
         defer { isAdmitting = false }
         while let next = waiting.first {
             let fits = used + reserved + next.bytes <= backpressureThreshold
-            guard fits || reserved == 0 && !isCompacting || server.now >= next.deadline else { return }
+            let waitingCannotHelp = reserved == 0 && !isCompacting
+            guard fits || waitingCannotHelp || server.now >= next.deadline else { return }
             waiting.removeFirst()
             reserved += next.bytes
             next.write()
@@ -126,8 +129,7 @@ final class V2Compactor {
                 $0.number("bytes-in-use", used)
                 $0.text("advice", "--enable-v2 causes this. To choose what is kept, set --auto-compaction-retention")
             }
-            // Just below the mark, the next compaction would follow at once.
-            if used > quota / 8 * 5, revision < newest {
+            if used > targetBytes, revision < newest {
                 stage = .planned(newest, orElse: newest)
             } else {
                 baselineBytes = used

@@ -43,7 +43,8 @@ final class V2Watchers {
     }
 
     /// One turn of the event loop serves this many waiters, or sends this many bytes.
-    private static let waitersPerTurn = 100, bytesPerTurn = 1 << 20
+    private static let waitersPerTurn = 100
+    private static let bytesPerTurn = 1 << 20
 
     private let loop: EventLoop
     private var history = NodeHistory(from: .zero)
@@ -147,8 +148,13 @@ final class V2Watchers {
         let rest = entry.line.view.dropFirst(waiter.sentBytes)
         let part = rest.prefix(min(rest.count, InternalReply.longBytes))
         let isComplete = part.count == rest.count
-        (waiter.next, waiter.sentBytes) =
-            isComplete ? (entry.index.next, 0) : (entry.index, waiter.sentBytes + part.count)
+        if isComplete {
+            waiter.next = entry.index.next
+            waiter.sentBytes = 0
+        } else {
+            waiter.next = entry.index
+            waiter.sentBytes += part.count
+        }
         exchange.send(part)
         if request.streams || !isComplete { wake(waiter) } else { end(waiter) }
         return part.count

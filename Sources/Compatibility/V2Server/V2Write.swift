@@ -101,7 +101,8 @@ final class V2Write {
         var change = decided
         if let ttl = request.ttl, !request.action.removes {
             guard let lease else { return grantLease(ttl, for: change) }
-            (change.node.lease, change.node.expiration) = lease
+            change.node.lease = lease.id
+            change.node.expiration = lease.expiration
         }
         callMember(.txn, change.transaction(isRetry: hasConflicted, isFull: isFull)) { [self, change] reply in
             guard let event = change.event(after: reply.decoded(as: TxnResponse.self)) else { return retry() }
@@ -141,8 +142,9 @@ final class V2Write {
 
     // MARK: Calls and responses
 
-    private func callMember(_ method: Member.Method, _ message: some WireMessage, then done: @escaping (InternalReply) -> Void)
-    {
+    private func callMember(
+        _ method: Member.Method, _ message: some WireMessage, then done: @escaping (InternalReply) -> Void
+    ) {
         server.callMember(method, message, as: call.credentials, for: call.exchange.connection) { [self] result in
             switch result {
             case .success(let reply): done(reply)

@@ -58,6 +58,8 @@ extension Command {
 }
 
 extension StoppedMember {
+    private static let maxCopyAttempts = 10
+
     /// Copies the database and the snapshot files to `target`, and the log to `targetLog`.
     fileprivate func copy(to target: String, log: String, to targetLog: String, withV3: Bool) throws(CommandFailure) {
         let disk = FileSystem()
@@ -97,7 +99,7 @@ extension StoppedMember {
     /// `target` and `targetLog` must be empty.
     fileprivate func copyV2Keys(to target: String, log: String, to targetLog: String) throws {
         let disk = FileSystem()
-        for _ in 1...10 {
+        for _ in 1...Self.maxCopyAttempts {
             let before = try metaPages()
             try copyFiles(to: target, log: log, to: targetLog)
             // A log that grows while it is copied can have a hole in the copy. Damage to the original is an error.
