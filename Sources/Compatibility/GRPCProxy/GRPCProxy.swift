@@ -4,11 +4,11 @@
 // the load comes from many clients asking for the same thing, and a proxy can ask once on behalf of them all. It has no
 // persistent state, so you can run as many proxies as you need.
 //
-//     clients                           proxy                       members
-//     1,000 watches of /config   --->   SharedWatch.swift    --->   one watch
-//     lease keepalives           --->   KeepAliveBatcher.swift  --->   one per lease, batched into one call
-//     serializable reads         --->   ReadCache.swift      --->   one per second
-//     all other calls            --->   RelayedCall.swift    --->   the same calls
+//     clients                           proxy                           members
+//     1,000 watches of /config   --->   SharedWatch.swift        --->   one watch
+//     lease keepalives           --->   KeepAliveBatcher.swift   --->   one per lease, batched into one call
+//     serializable reads         --->   ReadCache.swift          --->   one per second
+//     all other calls            --->   RelayedCall.swift        --->   the same calls
 //
 // The proxy also hides member failures from its clients. Watches and lease renewals fail over to another member, and
 // reads are retried.

@@ -1,14 +1,15 @@
-// KeepAliveBatcher.swift: renews the leases of many clients together.
+// KeepAliveBatcher.swift: batches the lease keepalives of the proxy's clients.
 //
-// Keep-alives are sent like the writes of a group commit. While one ROUND is at a member, new ones collect. The next
-// round is a single call that names each of their leases once, and each reply goes to all clients that asked for it:
+// Batching works like group commit. While one batch is in flight, new keepalives accumulate. The next batch is a single
+// call that renews each of their leases once, and each response goes to every client that asked for it. For example,
+// with leases 7 and 9:
 //
 //     clients     7 | 7  9  7  7 |
 //     member      7 ------------>| 7, 9 ------->
 //
-// A keep-alive never takes the reply of a round that is already on its way. Its client counts the TTL from the moment
-// when it sent the request (LeaseKeeper.swift), so the renewal must not be earlier. And the proxy renews nothing by
-// itself: the lease of a client that has crashed expires as it does without a proxy.
+// A keepalive never shares the response of a batch that's already in flight. Its client counts the TTL from when it
+// sent the request (LeaseKeeper.swift), so the renewal mustn't happen before that. The proxy also never renews a lease
+// on its own, so a crashed client's lease expires as usual.
 //
 // READ NEXT  Namespace.swift
 
@@ -34,7 +35,7 @@ final class KeepAliveBatcher {
     private static let maxBackoffSteps = 10
 
     private let client: EtcdCaller
-    /// The next round of each caller. There is an entry, which may be empty, while a round or a pause is in progress.
+    /// Each caller's next batch. A caller has an entry, possibly empty, while a batch is in flight or awaiting a retry.
     private var waiting: [Caller: Renewals] = [:]
 
     init(_ client: EtcdCaller) { self.client = client }
@@ -45,7 +46,7 @@ final class KeepAliveBatcher {
         if isIdle { sendBatch(of: call.caller, failures: 0) }
     }
 
-    /// `failures` counts the rounds before this one that got no reply at all.
+    /// Sends the caller's waiting keepalives. `failures` counts the consecutive batches that got no response at all.
     private func sendBatch(of caller: Caller, failures: Int) {
         let renewals = (waiting[caller] ?? [:]).mapValues { $0.filter { !$0.call.isEnded } }.filter { !$1.isEmpty }
         guard !renewals.isEmpty else { return waiting[caller] = nil }
@@ -58,6 +59,8 @@ final class KeepAliveBatcher {
                 return sendBatch(of: caller, failures: 0)
             }
 
+            // The failure is temporary, so retry the unanswered renewals with the next batch. Clients that require a
+            // leader get the error instead, once we've failed as many times as there are endpoints.
             let failures = unanswered.count < renewals.count ? 0 : failures + 1
             if status.apiError == .noLeader, failures >= client.settings.endpoints.count {
                 for call in unanswered.values.joined() where call.call.requiresLeader { call.call.finish(status) }
@@ -68,7 +71,8 @@ final class KeepAliveBatcher {
         }
     }
 
-    /// A member has rejected a round, and does not say because of which lease. Only the clients of that one must fail.
+    /// Retries each lease of a rejected batch on its own. The error doesn't say which lease caused it, and only that
+    /// lease's clients should fail.
     private func renewSeparately(_ renewals: Renewals, of caller: Caller) {
         for (lease, calls) in renewals {
             Batch([lease: calls]).send(for: caller, timeout: client.settings.requestTimeout, with: client) {

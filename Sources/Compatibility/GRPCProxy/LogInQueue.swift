@@ -1,8 +1,8 @@
-// LogInQueue.swift: lets the connections take turns with their logins.
+// LogInQueue.swift: shares login capacity fairly among the proxy's client connections.
 //
-// A member compares about 40 passwords per second, and lets its connections take turns. But to a member, the proxy is
-// one connection: if it passed on a thousand wrong passwords of one client, the logins of all its other clients would
-// wait for them, or be rejected. The logins therefore wait here, and only a few are at the members.
+// A member can check only about 40 passwords per second, and serves its connections in round-robin order. But it sees
+// the whole proxy as one connection. If we forwarded a thousand wrong passwords from one client, everyone else's logins
+// would be delayed or rejected. So logins wait in a fair queue here, and we forward only a few at a time.
 //
 // READ NEXT  ReadCache.swift
 
@@ -13,7 +13,7 @@ internal import HTTP
 final class LogInQueue {
     private static let maxRunning = 16
 
-    /// How to begin each login that waits, by the `tag` of its call. A cancelled one leaves only its tag in `order`.
+    /// The closure that starts each queued login, by its call's `tag`. Tags of canceled logins stay in `order`.
     private var waiting: [UInt64: () -> Void] = [:]
     private var order = FairQueue<Int, UInt64>()
     private var running: Set<UInt64> = []
@@ -36,7 +36,7 @@ final class LogInQueue {
     }
 
     private func beginNext() {
-        // A login can fail at once, and thousands of them would otherwise overflow the stack.
+        // A login that fails immediately reenters this function. Thousands of those would overflow the stack.
         guard !exchange(&isBeginning, with: true) else { return }
         defer { isBeginning = false }
         while running.count < Self.maxRunning, let (_, tag) = order.popFirst() {

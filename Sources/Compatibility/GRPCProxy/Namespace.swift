@@ -1,6 +1,7 @@
-// Namespace.swift: `--namespace`, which gives the clients of a proxy a part of the keys as if it were all of them.
+// Namespace.swift: `--namespace`, which confines a proxy's clients to the keys under one prefix.
 //
-// The proxy puts a prefix before each key of a request, and removes it from each key of a reply:
+// The proxy adds the prefix to every key in a request and strips it from every key in a response, so clients appear to
+// have the keyspace to themselves:
 //
 //     the client asks for       with the prefix app/, the member receives
 //     color                     app/color
@@ -23,6 +24,7 @@ struct Namespace {
 
     // MARK: Requests
 
+    /// Adds the prefix to the keys in an encoded request for the gRPC method at `path`.
     func request(_ bytes: ByteSlice, of path: String) throws(WireError) -> ByteSlice {
         guard !prefix.isEmpty else { return bytes }
         switch path {
@@ -51,13 +53,13 @@ struct Namespace {
     func watch(_ request: WatchCreateRequest) -> WatchCreateRequest {
         guard !prefix.isEmpty else { return request }
         var request = request
-        // For a member, the empty key of a watch is the smallest one.
+        // A member treats an empty watch key as the smallest possible key.
         if request.key.isEmpty { request.key = [0] }
         addPrefix(&request.key, &request.rangeEnd)
         return request
     }
 
-    /// The key in the cluster.
+    /// Converts a client's key to the key stored in the cluster.
     func key(_ key: ByteSlice) -> ByteSlice { ByteSlice(prefix.array + key.array) }
 
     /// An empty key stays empty, so that the member rejects the request.
@@ -105,6 +107,7 @@ struct Namespace {
 
     // MARK: Replies
 
+    /// Strips the prefix from the keys in an encoded response from the gRPC method at `path`.
     func reply(_ bytes: ByteSlice, of path: String) throws(WireError) -> ByteSlice {
         guard !prefix.isEmpty else { return bytes }
         switch path {

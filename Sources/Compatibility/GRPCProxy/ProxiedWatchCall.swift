@@ -1,13 +1,12 @@
 // ProxiedWatchCall.swift: a client's watch stream at the proxy.
 //
-// A client matches the responses to its create requests by their order, but the watches of one stream may be at
-// different members, which respond in any order. To keep the order, each request waits until the one before it was
-// answered.
+// One stream carries many watchers. The client matches responses to its create requests by their order, but the watches
+// may be on different members, which respond in any order. So we handle one create request at a time.
 //
-// A PROGRESS REQUEST asks for a revision up to which all watchers of the stream have received everything. The proxy
-// asks each of their members, and takes the lowest revision. If a watcher is already past it, the client would go back
-// to it after a broken connection and receive events twice. Then the proxy asks again, and after three rounds it gives
-// no response, like a member whose watchers lag.
+// A progress request asks for a revision up to which every watcher on the stream has received all its events. The proxy
+// asks each watcher's member and takes the lowest revision. We can't report that if a watcher is already past it,
+// because the client would resume from there after a disconnect and get duplicate events. In that case we run another
+// round. After three rounds we send no response, just like a member whose watchers are lagging.
 //
 // READ NEXT  ProxiedWatcher.swift
 
@@ -22,7 +21,7 @@ internal import Protobuf
 internal import Work
 
 final class ProxiedWatchCall: GRPCCallHandler {
-    /// While more than this waits to be sent, the stream takes neither requests nor events.
+    /// Backpressure: the stream accepts no requests or events while more than this is waiting to be sent.
     private static let blockAboveBytes = threshold(4 << 20, atLeast: 100)
     private static let maxProgressRounds = 3
     /// An allowance for the start revision and framing that the proxy adds to a create request.
@@ -38,11 +37,12 @@ final class ProxiedWatchCall: GRPCCallHandler {
     private var paused: [ProxiedWatcher] = []
     private var nextID: Int64 = 0
 
-    /// Many progress requests at once cause one round.
+    /// Defers the next round, so that a burst of progress requests shares one.
     private let nextRound = Deadline()
     private var roundsLeft = 0
-    /// The IDs of the watchers whose members have not responded in this round, and the lowest response of the others.
+    /// The IDs of the watchers whose members haven't responded in this round.
     private var unconfirmed: Set<Int64> = []
+    /// The header with the lowest revision so far in this round.
     private var lowest: ResponseHeader?
 
     private var waitsForMemory = false
@@ -133,15 +133,15 @@ final class ProxiedWatchCall: GRPCCallHandler {
         takeRequests()
     }
 
-    /// A member has rejected it.
+    /// Tells the client that a member has rejected the pending watcher.
     func reject(with response: WatchResponse) {
         pendingWatcher = nil
         call.send(response)
         takeRequests()
     }
 
-    /// One event is copied to thousands of streams at once, which could exceed any budget. If this returns false, the
-    /// stream is blocked until there is memory, and its watchers then get their events from a member again.
+    /// Whether there's memory to send `batch`. Copying one event to thousands of streams could exceed any budget. If
+    /// not, the stream blocks until memory is free, and its watchers then fetch their events from a member again.
     func hasMemory(for batch: EventBatch) -> Bool {
         if exchange(&hasReservation, with: false) {
             call.exchange.hold(0, for: .events)
@@ -155,7 +155,8 @@ final class ProxiedWatchCall: GRPCCallHandler {
             return true
         }
 
-        // More than a little, so that it does not begin at once. What never fits is sent all the same.
+        // Small reservations are granted immediately, so ask for enough to have to wait. A batch that could never fit
+        // is sent anyway.
         waitsForMemory = call.exchange.reserve(max(bytes, smallUsage + 1), for: .events) { [self] in
             waitsForMemory = false
             hasReservation = true
@@ -205,6 +206,7 @@ final class ProxiedWatchCall: GRPCCallHandler {
     private func endRoundIfComplete() {
         guard unconfirmed.isEmpty, let lowest, !call.isEnded else { return }
         if watchers.values.allSatisfy({ $0.next <= lowest.revision.next }), !isBlocked {
+            // A watch ID of -1 addresses all watchers on the stream.
             call.send(WatchResponse(header: lowest, watchID: -1))
         } else if roundsLeft > 0 {
             planRound()

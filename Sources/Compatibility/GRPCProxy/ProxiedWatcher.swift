@@ -1,4 +1,7 @@
-// ProxiedWatcher.swift: one watcher of a client, which takes its new events from a shared watch.
+// ProxiedWatcher.swift: delivers the events of a shared watch to one client watcher.
+//
+// A watcher can move between upstream watches (SharedWatch.swift), so it tracks the next revision its client needs and
+// skips events it has already delivered. If the client falls behind, the watcher pauses and later resumes from there.
 //
 // READ NEXT  KeepAliveBatcher.swift
 
@@ -10,7 +13,7 @@ internal import Protobuf
 internal import Work
 
 final class ProxiedWatcher {
-    /// The size at which a response is split for a client that asks for fragments. It is a member's default.
+    /// The fragment size for clients that ask for large responses to be split: 1.5 MiB, a member's default.
     private static let fragmentBytes = threshold(3 << 19, atLeast: 100)
 
     let sharingKey: SharedWatchKey
@@ -20,7 +23,7 @@ final class ProxiedWatcher {
     var source: SharedWatch?
     /// The first revision whose events the client has not received. Zero, at first, means "from now on".
     private(set) var next: Revision
-    /// Of the latest response.
+    /// The header of the latest response.
     private(set) var header: ResponseHeader?
     private let request: WatchCreateRequest
     private let stream: ProxiedWatchCall
@@ -34,7 +37,7 @@ final class ProxiedWatcher {
 
     func open() { SharedWatch.open(for: self, in: stream.proxy.namespace, stream.proxy.watches) }
 
-    // MARK: What its watch reports
+    // MARK: Callbacks from the shared watch
 
     /// A member has created the watch, for the first time or after a failure. `first` is the watch's `next`.
     func created(_ header: ResponseHeader, next first: Revision) {
@@ -46,14 +49,14 @@ final class ProxiedWatcher {
         moved()
     }
 
-    /// The new member has not received the progress request that the client may be waiting for.
+    /// Resends any pending progress request after a move, since the new upstream watch hasn't received it.
     func moved() { if let id, stream.awaitsProgress(of: id) { source?.requestProgress() } }
 
     func confirmed(_ header: ResponseHeader) { if let id { stream.confirm(id, header) } }
 
     func lacksLeader() { if stream.call.requiresLeader { stream.call.finish(.noLeader) } }
 
-    /// `response` is the one with which a member has ended the watch.
+    /// Handles the end of the upstream watch. `response` is the member's cancellation, if it sent one.
     func failed(_ status: GRPCStatus, _ response: WatchResponse?) {
         guard let response else { return stream.call.finish(status) }
         if id == nil { return stream.reject(with: response) }
@@ -62,10 +65,11 @@ final class ProxiedWatcher {
         stream.call.finish(GRPCStatus(.unavailable, "the proxy cannot continue a watch: \(response.cancelReason)"))
     }
 
+    /// Sends the events the client hasn't seen yet, or pauses the watcher if its stream can't take them.
     func deliver(_ batch: EventBatch) {
         guard let id else { return }
         guard !stream.isBlocked, stream.hasMemory(for: batch) else {
-            // No earlier event is missing, so a compaction before this one does no harm.
+            // Resume from this batch. We have all earlier events, so compacting them mustn't cancel the watch.
             next = max(next, batch.events.first?.revision ?? next)
             return stream.pause(self)
         }
@@ -75,7 +79,7 @@ final class ProxiedWatcher {
         header = batch.header
         next = last.revision.next
         if unseen.count == batch.events.count, !request.fragment || batch.encoded.count <= Self.fragmentBytes {
-            // Two encoded messages after each other are one message with the fields of both.
+            // Reuse the shared encoding and append our watch ID. Concatenating protobuf messages merges their fields.
             return stream.call.send {
                 $0.append(batch.encoded)
                 WatchResponse(watchID: id).encode(into: &$0)

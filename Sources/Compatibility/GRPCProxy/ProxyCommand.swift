@@ -1,4 +1,4 @@
-// ProxyCommand.swift: the command line of `etcd grpc-proxy start`.
+// ProxyCommand.swift: parses the flags of `etcd grpc-proxy start` and starts the proxy.
 //
 // The proxy is a client and a server at once, so it has two sets of flags for TLS:
 //
@@ -89,6 +89,7 @@ package enum ProxyCommand {
     ]
 }
 
+/// Builds and runs a proxy from the parsed flags.
 private struct ProxyStartup {
     private static let minimumMemoryBytes = 16 << 20
     private static let minimumKeepaliveNanoseconds: UInt64 = 10_000_000_000
@@ -99,7 +100,7 @@ private struct ProxyStartup {
     let flags: Invocation
     private var log: ServerLog { ServerLog(level: flags.isOn("debug") ? .debug : .info) }
 
-    /// Returns only with an error.
+    /// Runs the proxy until the process is killed. Throws if it can't start.
     func run() throws {
         try validateFlags()
         let loop = EventLoop()
@@ -120,7 +121,7 @@ private struct ProxyStartup {
         let interval = flags.duration("endpoints-auto-sync-interval")
         if interval > 0 { discovery.followMembers(every: interval) }
 
-        // The first process of a container ignores the signals that it does not handle.
+        // Handle these signals explicitly, because PID 1 in a container would otherwise ignore them.
         let signals = [Signal.interrupt, .terminate].map { signal in
             SignalWatch(signal, on: loop) { ThisProcess.terminate(bySignal: signal.rawValue) }
         }
@@ -165,7 +166,7 @@ private struct ProxyStartup {
         }
     }
 
-    // MARK: Towards the members
+    // MARK: Connecting to the members
 
     private func clusterSettings() throws -> ClientSettings {
         var settings = ClientSettings(endpoints: flags.list("endpoints"))
@@ -201,7 +202,7 @@ private struct ProxyStartup {
         Int(flags.integer(flag) > 0 ? Int32(clamping: flags.integer(flag)) : .max)
     }
 
-    // MARK: Towards the clients
+    // MARK: Listening for clients
 
     private func listen(for proxy: GRPCProxy) throws -> [HTTPServer] {
         var options = GRPCServer.Options()

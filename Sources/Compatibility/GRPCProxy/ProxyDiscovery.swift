@@ -1,8 +1,8 @@
 // ProxyDiscovery.swift: how clients find the proxies, and how a proxy finds the members.
 //
-// Many clients ask their endpoint for the list of members, and then connect to all of them. That would lead them past
-// the proxy, so it lists proxies instead. Without `--resolver-prefix`, it knows only itself. With it, each proxy writes
-// a key whose lease it keeps alive, and the list has all proxies that are running:
+// Many clients fetch the member list from their endpoint and then connect to every member. That would bypass the proxy,
+// so it returns a list of proxies instead. By default it lists only itself. With `--resolver-prefix`, each proxy
+// registers under a key whose lease it keeps alive, so the list includes all running proxies:
 //
 //     PREFIX/10.0.0.7:23790    {"Op":0,"Addr":"10.0.0.7:23790","Metadata":"{\"name\":\"host7\"}"}
 //
@@ -28,11 +28,11 @@ final class ProxyDiscovery {
     private let log: ServerLog
     /// What clients use to reach this proxy.
     private let address: String
-    /// The beginning of the keys of all proxies, with the slash. Nil if they do not register.
+    /// The key prefix under which proxies register, including the slash. Nil if registration is off.
     private let prefix: ByteSlice?
     private let hostName: String
 
-    /// With an empty address, clients get the list of the members.
+    /// Whether member lists show proxies. With no advertised address, clients get the real members.
     var replacesMembers: Bool { !address.isEmpty }
 
     init(_ client: EtcdCaller, address: String, prefix: ByteSlice?, _ log: ServerLog) {
@@ -47,6 +47,7 @@ final class ProxyDiscovery {
 
     // MARK: The proxies
 
+    /// Lists the registered proxies as if they were members, falling back to this proxy alone.
     func list(_ done: @escaping (MemberListResponse) -> Void) {
         let thisProxy = Self.member(hostName, at: address)
         guard let prefix else { return done(MemberListResponse(header: ResponseHeader(), members: [thisProxy])) }
@@ -69,7 +70,7 @@ final class ProxyDiscovery {
         ClusterMember(name: name, clientURLs: [address])
     }
 
-    /// Writes the key of this proxy, and writes it again whenever its lease is lost.
+    /// Registers this proxy with a TTL of `seconds`, and registers it again whenever the lease is lost.
     func register(seconds: Int64) {
         guard let prefix else { return }
         func failed(_ status: GRPCStatus) {
@@ -105,7 +106,7 @@ final class ProxyDiscovery {
 
     // MARK: The members
 
-    /// Replaces the endpoints by the URLs of the voting members, again and again. `interval` is in nanoseconds.
+    /// Updates our endpoints to the voting members' client URLs every `interval` nanoseconds.
     func followMembers(every interval: UInt64) {
         let next = Deadline { [self] in
             client.call(MemberListRequest()) { [self] result in

@@ -1,7 +1,7 @@
-// ProxyPages.swift: the HTTP pages of the proxy.
+// ProxyPages.swift: the gRPC proxy's HTTP endpoints for health checks and metrics.
 //
 //     /health, /proxy/health     whether a linearizable read through this proxy succeeds
-//     /proxy/metrics             what the proxy has saved the members
+//     /proxy/metrics             the proxy's own metrics, such as cache hits and shared watches
 //     /metrics                   the same, followed by the metrics of one member
 //
 // READ NEXT  ProxyCommand.swift
@@ -23,7 +23,7 @@ final class ProxyPages: HTTPService {
     private static let memberTimeout: UInt64 = 3_000_000_000
 
     private let proxy: GRPCProxy
-    /// For the pages of the members.
+    /// Used to fetch the members' metrics. Nil without TLS.
     private let tls: TLSContext?
     /// The requests for /metrics that wait for a member. They share its response.
     private var scrapes: [HTTPExchange] = []
@@ -48,7 +48,7 @@ final class ProxyPages: HTTPService {
     private func checkHealth(_ exchange: HTTPExchange) {
         proxy.client.call(RangeRequest(key: "health", countOnly: true), timeout: Self.memberTimeout) { result in
             var reason = ""
-            // The proxy has no token. A cluster that asks for one is running.
+            // The proxy has no auth token, but an auth error still shows that the cluster is up.
             if case .failure(let status) = result, status.apiError != .permissionDenied, status.apiError != .userEmpty {
                 reason = "GET ERROR:\(status.message)"
             }
@@ -67,7 +67,7 @@ final class ProxyPages: HTTPService {
         member.fetch("GET", "/metrics", timeout: Self.memberTimeout) { [self] reply in
             member.close()
             guard case .reply(200, _, let body) = reply else { return scrape(endpoints.dropFirst()) }
-            // A member of etcd lists the metrics of the proxy, too, with the value 0.
+            // etcd members also export the proxy's metrics, as zeros. Drop those to avoid duplicates.
             let lines = body.lossyText.split(separator: "\n").filter { !$0.contains("etcd_grpc_proxy_") }
             finishScrapes(adding: lines.map { $0 + "\n" }.joined())
         }

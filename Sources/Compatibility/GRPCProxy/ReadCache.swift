@@ -1,16 +1,16 @@
-// ReadCache.swift: replies to serializable reads, for the next client that asks the same.
+// ReadCache.swift: the gRPC proxy's cache of responses to serializable reads.
 //
-// The proxy may repeat an earlier reply, because any member answers a serializable read alone, and it may return old
-// data anyway. A reply is removed when a write to one of its keys passes through. Since the proxy does not notice
-// writes that take another way, expired leases or revoked permissions, each reply is used for a limited time only.
+// Serializable reads are allowed to return stale data, so the proxy can reuse an earlier response. A write through the
+// proxy invalidates the responses that cover its keys. We don't see other writes, lease expiries or revoked
+// permissions, so entries also expire after a fixed lifetime.
 //
-// A read can overtake a write, and then its reply is outdated when it arrives:
+// A read can race with a write, so that its response is already stale when it arrives:
 //
 //     read sent --- member reads "red" ------------------------------------ reply "red" arrives
 //                         put "blue" sent --- executed --- confirmed
 //
-// For this reason an entry is added, still empty, when the read is sent. The write removes it, and the late reply finds
-// no entry to fill.
+// To avoid caching that response, we add an empty entry when the read is sent. The write removes the entry, and the
+// late response finds nothing to fill.
 //
 // COST  Each write, and each new entry of a full cache, looks at all entries. There are at most 2,048.
 // READ NEXT  SharedWatch.swift
@@ -29,9 +29,9 @@ struct ReadCache {
 
     final class Entry {
         fileprivate let key: CacheKey
-        /// On the clock of the event loop.
+        /// When the read was sent, in nanoseconds on the event loop's clock.
         fileprivate let sentAt: UInt64
-        /// `newest` at that time.
+        /// The value of `newest` when the read was sent. A response older than this isn't cached.
         fileprivate let oldestAllowed: Revision
         /// Nil until a member has replied.
         fileprivate(set) var reply: ByteSlice?
@@ -49,9 +49,10 @@ struct ReadCache {
     private static let maxBytes = threshold(64 << 20, atLeast: 4096)
     /// A larger response isn't cached, since it would evict too many others.
     private static let maxReplyBytes = maxBytes / 4
+    /// A transaction with more operations clears the whole cache.
     private static let maxOperations = threshold(16, atLeast: 1)
 
-    /// In nanoseconds.
+    /// How long an entry may be used, in nanoseconds.
     private let lifetime: UInt64
     /// Whether no read may return an older revision than an earlier one (`--experimental-serializable-ordering`).
     let keepsOrder: Bool
@@ -71,7 +72,7 @@ struct ReadCache {
 
     // MARK: Reads
 
-    /// If the entry has no reply, the caller sends the read to a member, and then calls `fill`.
+    /// Finds or creates the entry for a read. If it has no reply, send the read to a member and then call `fill`.
     mutating func entry(for range: RangeRequest, of caller: Caller, at now: UInt64) -> Entry {
         if let entry = entries[CacheKey(caller: caller, range: range)] {
             let isFresh = now - entry.sentAt < lifetime
@@ -123,14 +124,14 @@ struct ReadCache {
 
     mutating func recordRevision(_ revision: Revision) { newest = max(newest, revision) }
 
-    /// The cluster has gone back to an earlier revision.
+    /// Empties the cache and resets `newest`, which can move backward if the cluster was restored from a snapshot.
     mutating func restart(at revision: Revision) {
         entries = [:]
         bytes = 0
         newest = revision
     }
 
-    /// Call this when a call has ended, before its client learns that.
+    /// Invalidates the entries that `request` may have changed. Call this before responding to its client.
     mutating func remove(changedBy request: ByteSlice, _ schema: CallSchema) {
         guard !entries.isEmpty else { return }
         switch schema.path {

@@ -1,18 +1,18 @@
-// RelayedCall.swift: a call with one request, which the proxy passes on to a member.
+// RelayedCall.swift: forwards a unary or server-streaming call from the proxy to a member.
 //
 //     request --> namespace --> in the cache? --no--> member --> reply --> namespace --> client
 //                                                       ^   \--> error --> safe to repeat? --no--> client
 //                                                       +--------- pause ---------+
 //
-// The proxy repeats a call by the same rules as any client (UnaryCall.swift): a write whose member has failed ends
-// with an error, because the member may have executed it.
+// The proxy retries by the same rules as any client (UnaryCall.swift). If a member fails during a write, the client
+// gets an error, because the write may have been executed.
 //
-// A snapshot has many replies. If its client reads slowly, the proxy stops reading this stream from the member. Such a
-// call has a connection of its own, because a member holds back the large responses of a connection that does not read.
+// Snapshots and range streams have many responses. If the client reads slowly, we stop reading from the member. Such a
+// call gets a dedicated connection, because a member delays all large responses on a connection that isn't being read.
 //
-// MEMORY. The proxy receives a whole reply before it passes it on, and learns its size only from its first bytes. If a
-// read has a long reply for which there is no memory now, the proxy cancels it, waits, and asks the member again
-// (HTTP/Limits/ClientMemory.swift). Reading it slowly instead would make the member hold back the replies of all other clients.
+// We buffer each response in full, and only learn its size when it starts to arrive. If there's no memory for a read's
+// response, we cancel the read, wait for memory (ClientMemory.swift) and send it again. Reading it slowly instead would
+// delay the responses for all other clients.
 //
 // READ NEXT  LogInQueue.swift
 
@@ -32,7 +32,7 @@ final class RelayedCall: GRPCCallHandler, GRPCClientHandler {
     private static let holdAboveBytes = threshold(1 << 20, atLeast: 1)
     /// How much the member may still send after that.
     private static let windowBytes: Int32 = 1 << 20
-    /// The most that a call with many replies holds: those bytes, its window at the member, and two more replies.
+    /// The memory reserved for a streaming call: `holdAboveBytes`, `windowBytes` and two more responses.
     private static let streamBytes = 4 << 20
     /// A response that needs no more memory than this doesn't reserve any.
     private static let unreservedBytes = 32 << 10
@@ -95,17 +95,18 @@ final class RelayedCall: GRPCCallHandler, GRPCClientHandler {
     private func respond(_ reply: ByteSlice) {
         self.reply = nil
         call.reply { $0.append(reply) }
-        // From now on, the send buffer counts.
+        // Release the reservation, since the response is now accounted for in the send buffer.
         if reservedBytes > 0 { call.exchange.hold(0, for: .responses) }
     }
 
-    /// Holds the memory for a reply. If it returns false, the call has ended, or begins again when the memory is free.
+    /// Reserves memory for a response. If this returns false, the call has failed or will restart once memory is free.
     private func hasMemory(for replyBytes: Int) -> Bool {
-        // The reply is copied from one buffer to the next.
+        // The response exists twice while it's copied between buffers.
         let bytes = 2 * replyBytes
         let exchange = call.exchange
         guard bytes > max(reservedBytes, Self.unreservedBytes) else { return true }
 
+        // Only a read can safely be canceled and sent again, and we do that at most once.
         let hasWaited = reservedBytes > 0
         reservedBytes = bytes
         if hasWaited || exchange.mayReserve(bytes) || !isRead {
@@ -134,9 +135,9 @@ final class RelayedCall: GRPCCallHandler, GRPCClientHandler {
 
     func callEnded(_ call: GRPCServerCall, _ status: GRPCStatus) {
         if schema.path == AuthenticateRequest.path { proxy.loginQueue.remove(call) }
-        // A reply that has begun can be cancelled at once: a member does not count that as a flood of resets.
+        // Once the response has started, we can cancel immediately without the member suspecting a reset flood.
         if reservedBytes > 0 { attempt?.cancel() }
-        // The member has to learn that the client is gone, or it would keep its place in the queue of a lock.
+        // Tell the member that the client is gone, or it would keep the client's place in a lock's queue.
         guard let attempt else { return }
         let age = proxy.loop.now - attemptedAt
         guard age < GRPCProxy.minimumCallDuration else { return attempt.cancel() }
@@ -174,15 +175,15 @@ final class RelayedCall: GRPCCallHandler, GRPCClientHandler {
 
     func callEnded(_ attempt: GRPCClientCall, _ status: GRPCStatus, trailers: HeaderList?) {
         self.attempt = nil
-        // The connection is still in the middle of reporting this.
+        // Defer closing the connection, because we're inside one of its callbacks.
         if let channel = dedicatedChannel.take() { proxy.loop.deadlines.arm(Deadline { channel.close() }, after: 0) }
         if waitsForMemory { return }
-        // A write that has failed may have been executed, too.
+        // Invalidate the cache even after an error, since a failed write may still have been executed.
         if attempt.reachedServer { proxy.cache.remove(changedBy: request, schema) }
         if status.code == .ok, let reply { return succeeded(reply) }
         reply = nil
 
-        // Only the client can replace a token that is too old.
+        // Retry only if the member was unavailable. An expired token, for example, is for the client to replace.
         let mayRetry =
             status.isUnavailable && status.allowsRetry(schema.path, wasSent: attempt.reachedServer)
         guard mayRetry, !call.exchange.hasStarted, backoff.failures < Self.maxAttempts else {
@@ -192,9 +193,9 @@ final class RelayedCall: GRPCCallHandler, GRPCClientHandler {
     }
 
     private func succeeded(_ reply: ByteSlice) {
-        // The revocation of a lease deletes keys, too.
+        // Track revisions for KV calls and all replicated calls. Revoking a lease, for example, also deletes keys.
         guard schema.path.hasPrefix("/etcdserverpb.KV/") || schema.served == .replicated else { return respond(reply) }
-        // Each reply begins with the same header, and this message has nothing else.
+        // Every response starts with the same header, so decode it as a message that has nothing but the header.
         let revision = (try? CompactionResponse(decoding: reply))?.header?.revision ?? .zero
         let isRange = schema.path == RangeRequest.path
         if proxy.cache.keepsOrder, isRange, revision < newest, retryAsLinearizable() { return }

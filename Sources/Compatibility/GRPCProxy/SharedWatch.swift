@@ -1,8 +1,8 @@
-// SharedWatch.swift: one watch at a member, whose events go to many watchers.
+// SharedWatch.swift: fans out the events of one upstream watch to many of the proxy's watchers.
 //
-// Every watcher begins with a watch of its own, so that a member checks its permissions, tells it the current revision,
-// and sends it the history that it asks for. Then the watcher moves to an equal watch that already runs, and its own
-// one is closed.
+// Every watcher starts with its own upstream watch, so that a member checks its permissions, reports the current
+// revision and sends any history it asked for. Then it moves to the primary watch, an equivalent one that's already
+// running, and its own is closed.
 //
 // Both the watch and the watcher know `next`, the first revision whose events they have not received. A watcher may
 // move if the other watch is not ahead of it, and skips the events that it already has (GRPCProxy-P2):
@@ -12,8 +12,8 @@
 //     watcher A        x   x   x   |            next = 10: it moves, and will skip 9
 //     watcher B        x   |                    next = 8: it would miss 8, so it stays until it has caught up
 //
-// The proxy keeps no events. A watcher whose client reads too slowly leaves its watch, and later begins again with one
-// of its own at `next`. The member's history is its queue.
+// The proxy doesn't buffer events for slow clients. Their watchers leave the shared watch and later open a new one at
+// `next`, catching up from the member's history.
 //
 // READ NEXT  ProxiedWatchCall.swift
 
@@ -33,20 +33,20 @@ struct SharedWatchKey: Hashable {
 
     init(_ wanted: WatchCreateRequest, of caller: Caller) {
         var request = wanted
-        // Progress notifications advance `next` for a key that rarely changes. A compaction could overtake it
-        // otherwise.
         request.startRevision = .zero
         request.watchID = 0
         request.fragment = false
+        // Progress notifications advance `next` even if the key rarely changes, so that compaction doesn't overtake it.
         request.progressNotify = true
         self.caller = caller
         self.request = request
     }
 }
 
+/// The proxy's registry of watches that can be shared.
 final class SharedWatches {
     let client: EtcdCaller
-    /// For each interest, the watch to which others move.
+    /// The watch that watchers with each key move to.
     fileprivate var primaries: [SharedWatchKey: SharedWatch] = [:]
     /// How many upstream watches sharing currently avoids.
     fileprivate(set) var savedWatches = 0
@@ -126,8 +126,8 @@ final class SharedWatch {
         deadlines.arm(Deadline { upstream.cancel() }, after: GRPCProxy.minimumCallDuration)
     }
 
-    /// Moves the watchers to the leading watch if they miss nothing there. Without one, this watch leads, unless it
-    /// still reads history, for which the others would have to wait.
+    /// Moves our watchers to the primary watch if they'd miss no events there. If there's no primary, this watch
+    /// becomes it, unless it's still replaying history that others would have to wait for.
     private func share(isCurrent: Bool) {
         guard !watchers.isEmpty else { return }
         guard let primary = registry.primaries[sharingKey] else {
@@ -154,6 +154,7 @@ final class SharedWatch {
             forEachWatcher { [next] in $0.created(header, next: next) }
             share(isCurrent: next == header.revision.next)
         } else if response.watchID == -1 {
+            // This ID marks the response to a progress request.
             forEachWatcher { $0.confirmed(header) }
         } else {
             let batch = EventBatch(header, response.events.map(namespace.event))

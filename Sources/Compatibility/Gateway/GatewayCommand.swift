@@ -1,4 +1,6 @@
-// GatewayCommand.swift: the command line of `etcd gateway start`.
+// GatewayCommand.swift: parses the flags of `etcd gateway start` and runs the gateway.
+//
+// The members to forward to are either listed explicitly or discovered through DNS SRV records:
 //
 //     etcd gateway start --endpoints=10.0.0.1:2379,10.0.0.2:2379 --listen-addr=127.0.0.1:23790
 //     etcd gateway start --discovery-srv=example.com --trusted-ca-file=ca.pem
@@ -118,8 +120,8 @@ package struct GatewayCommand {
         return targets
     }
 
-    /// Whether the server at an endpoint from DNS has a certificate for the domain. Then the DNS response was not
-    /// forged.
+    /// Whether the server at a discovered endpoint has a certificate for the domain. This protects against forged DNS
+    /// responses.
     private func isTrusted(_ url: String, _ log: ServerLog) -> Bool {
         var settings = ClientSettings(endpoints: [url])
         settings.tls.trustedCA = self["trusted-ca-file"]

@@ -1,6 +1,6 @@
-// ClusterReports.swift: the JSON of /v2/members and /v2/stats.
+// ClusterReports.swift: builds the JSON for /v2/members and /v2/stats.
 //
-// Each member counts for itself, since its start:
+// The statistics aren't replicated. Each member reports what it has counted since it started:
 //
 //     /v2/stats/store    the requests to /v2/keys that it has served, and the nodes that have expired
 //     /v2/stats/self     its role, its leader, and the Append messages that it has sent and received
@@ -38,7 +38,7 @@ extension JSONWriter {
     }
 }
 
-/// Reads the body of a request that adds or updates a member.
+/// Parses the peer URLs from a request to add or update a member. `type` is the request's Content-Type.
 package func peerURLs(in body: ByteSlice, ofType type: String) throws(V2Response) -> [String] {
     let type = type.prefix { $0 != ";" }
     guard type.lowercased().split(separator: " ") == ["application/json"] else {
@@ -47,7 +47,7 @@ package func peerURLs(in body: ByteSlice, ofType type: String) throws(V2Response
     guard let fields = (try? JSONValue(parsing: body.view))?.members else {
         throw V2Response(400, message: "Invalid JSON in request body.")
     }
-    // As in Go, the name matches in any case.
+    // Go's JSON decoder matches field names case-insensitively, so we do too.
     let urls = fields.last { $0.name.lowercased() == "peerurls" }?.value.elements ?? []
     guard !urls.isEmpty, urls.allSatisfy({ $0.string != nil }) else {
         throw V2Response(400, message: "no valid URLs given")
@@ -55,6 +55,7 @@ package func peerURLs(in body: ByteSlice, ofType type: String) throws(V2Response
     return urls.compactMap(\.string)
 }
 
+/// The request counters behind /v2/stats/store.
 package struct StoreCounts {
     private var successes: [NodeAction: Int] = [:]
     private var failures: [NodeAction: Int] = [:]
@@ -92,6 +93,7 @@ package struct StoreCounts {
     }
 }
 
+/// The replication statistics behind /v2/stats/self and /v2/stats/leader.
 package struct PeerTraffic {
     private struct Follower {
         var appends = 0
@@ -123,7 +125,7 @@ package struct PeerTraffic {
         followers[member] = follower
     }
 
-    /// The times are in nanoseconds since 1970.
+    /// Builds /v2/stats/self. Times are in nanoseconds since 1970.
     package func response(
         of member: ClusterMember, startedAt: Int64, leader: MemberID, since: Int64, now: Int64
     ) -> V2Response {
@@ -143,7 +145,7 @@ package struct PeerTraffic {
         }
     }
 
-    /// `failures` has the number of messages that each follower did not receive.
+    /// Builds /v2/stats/leader. `failures` has the number of messages that couldn't be sent to each follower.
     package func response(ofLeader leader: MemberID, failures: [(MemberID, UInt64)]) -> V2Response {
         let reports = failures.map { id, failures in
             let follower = followers[id] ?? Follower()

@@ -1,7 +1,8 @@
-// GuardedWrite.swift: the transaction that makes a change, if the reasons for the change still hold.
+// GuardedWrite.swift: builds the v3 transaction that applies a v2 write.
 //
-// The guard repeats what the decision relied on, and nothing more. Writes to different files never conflict, and
-// neither do two plain sets of one file.
+// A write is validated against a lookup (NodeChange.swift), but other clients can change the tree before it commits.
+// The transaction therefore has a guard: comparisons that recheck exactly what the validation relied on. Writes to
+// different files never conflict, and neither do two unconditional sets of one file. The guard checks that:
 //
 //     the directories on the path     still exist
 //     the first missing name          is still free
@@ -9,10 +10,10 @@
 //     a directory to delete           is still empty, unless the request is recursive
 //     the key of `LegacyAuth`         still has the same revision
 //
-// IN-ORDER KEYS are named after the next revision that the lookup expects. Locks and queues rely on the order: a key
-// must never appear before one that a client has already seen. For this, the guard also says that no greater name was
-// created since the lookup. Under load, a follower would always lose this race to the leader, which learns of each
-// revision first. A repeated attempt therefore offers several names, and the first one whose guard holds is taken.
+// A POST creates an in-order key, named after the revision that follows the lookup. Locks and queues rely on a new key
+// never sorting before one that a client has already seen, so the guard also checks that no greater name has been
+// created since the lookup. Under load, a follower would always lose that race to the leader, which learns of each
+// revision first. A retry therefore offers several candidate names and takes the first whose guard holds.
 //
 // RULES    V2API-W1  A transaction that creates a directory deletes the orphans of an earlier one with the same path.
 // READ NEXT  NodeEvent.swift
@@ -22,11 +23,12 @@ package import EtcdAPI
 internal import Identifiers
 
 extension NodeChange {
-    /// How many names a repeated attempt offers. Each one carries a copy of the value, so a long value has only one.
+    /// How many in-order names a retry offers. Each carries a copy of the value, so a value over 16 KiB gets only one.
     private var candidateCount: Int { request.value.count <= 16 << 10 ? 8 : 1 }
     private var hasParent: Bool { lookup.nodes.count >= node.path.depth - 1 }
 
-    /// A full database rejects every transaction with a put, so there a removal does not record its action.
+    /// Builds the guarded transaction. Pass `isFull` if the database is out of space: it then rejects any transaction
+    /// with a put, so a deletion omits the put that records its action.
     package func transaction(isRetry: Bool, isFull: Bool) -> TxnRequest {
         var guards = lookup.nodes.prefix(node.path.depth - 1).map { Compare(exists: $0.key) }
         guards.append(Compare(LegacyAuth.key, isAt: lookup.legacyAuth.revision))
@@ -35,6 +37,7 @@ extension NodeChange {
             return TxnRequest(compare: guards, success: [RequestOp(request: .requestTxn(choice))])
         }
 
+        // Guard the node itself. An unconditional set only requires that it isn't a directory.
         if request.isUnconditionalSet, hasParent {
             guards.append(Compare(isMissing: node.path.key(isDirectory: true)))
         } else if let previous {
@@ -51,7 +54,7 @@ extension NodeChange {
         [true, false].map { Compare(isMissing: path.key(isDirectory: $0)) }
     }
 
-    /// The last operation puts the node itself.
+    /// The operations that create any missing parent directories and then, last of all, put the node.
     private func writes(of node: TreeNode) -> [RequestOp] {
         var nodes = (min(lookup.nodes.count + 1, node.path.depth)..<node.path.depth).map { depth in
             var parent = TreeNode(node.path.prefix(depth), value: nil)
@@ -64,7 +67,8 @@ extension NodeChange {
             deletions.append(RequestOp(deleting: previous.key))
         }
         if nodes[0].isDirectory, previous?.isDirectory != true {
-            // V2API-W1. A transaction must not delete a key that it puts, so the range is cut around these keys.
+            // Delete orphans left by an earlier directory at this path (V2API-W1). A transaction can't both put and
+            // delete a key, so we split the range around the keys we're putting.
             var rest = nodes[0].path.descendants
             for key in nodes.dropFirst().map(\.key).sorted() {
                 deletions.append(RequestOp(deleting: rest.lowerBound..<key))
@@ -77,7 +81,8 @@ extension NodeChange {
         return deletions + puts.map { RequestOp(request: .requestPut($0)) }
     }
 
-    /// Watchers take the first deleted key for the node, so it precedes its descendants.
+    /// The operations that delete the node and record the action. The node comes before its descendants, because watch
+    /// events are built from the first deleted key (NodeEvent.swift).
     private var removal: [RequestOp] {
         let record = PutRequest(key: V2Keys.removal, value: ByteSlice(utf8: request.action.rawValue))
         return [RequestOp(deleting: node.key)] + (node.isDirectory ? [RequestOp(deleting: node.path.descendants)] : [])
@@ -88,7 +93,7 @@ extension NodeChange {
     private func inOrder(from index: Revision, count: Int) -> TxnRequest {
         var named = node
         named.path = request.path.appending(Self.name(at: index.rawValue))
-        // Every such name begins with a zero.
+        // In-order names are zero-padded, so they all sort before "1".
         let greaterNames = named.path.key(isDirectory: false)..<request.path.appending("1").key(isDirectory: false)
         let noneCreatedSince = Compare(
             result: .less, target: .create, key: greaterNames.lowerBound,
@@ -99,11 +104,12 @@ extension NodeChange {
             compare: Self.isFree(named.path) + [noneCreatedSince], success: writes(of: named), failure: next)
     }
 
-    /// What the transaction has done. Nil if its guard failed.
+    /// The event that describes the transaction's effect, or nil if its guard failed.
     package func event(after response: TxnResponse) -> NodeEvent? {
         guard response.succeeded, let index = response.header?.revision else { return nil }
         var event = NodeEvent(request.action, node, previous: previous, index: index)
         if request.isInOrder, hasParent {
+            // Follow the nested else branches to find out which candidate name was used.
             var choice = response.inner
             var name = lookup.index.next
             while choice?.succeeded == false {

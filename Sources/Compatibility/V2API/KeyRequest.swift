@@ -1,4 +1,4 @@
-// KeyRequest.swift: a request to /v2/keys, read from its URL and its form.
+// KeyRequest.swift: parses and validates a request to /v2/keys.
 //
 // The method and three fields select the action:
 //
@@ -7,7 +7,7 @@
 //     DELETE                        compareAndDelete                          delete
 //     POST        always create, with a name that is greater than those of earlier POSTs
 //
-// The fields are checked in etcd's order, so that a request with two mistakes gets the same error.
+// Fields are validated in the same order as in etcd, so a request with several invalid fields gets the same error.
 //
 // READ NEXT  NodeLookup.swift
 
@@ -65,6 +65,7 @@ package struct KeyRequest: Sendable {
         guard (isInOrder ? path.appending(NodeChange.name(at: 0)) : path).isWithinLimits else { throw .tooLong }
     }
 
+    /// Whether the request creates a child of `path` with a generated, increasing name.
     package var isInOrder: Bool { method == "POST" }
 
     package var action: NodeAction {
@@ -84,7 +85,7 @@ package struct KeyRequest: Sendable {
     package var isUnconditionalSet: Bool { action == .set && !isDirectory && !refreshes }
 }
 
-/// The fields of `application/x-www-form-urlencoded` texts.
+/// The fields parsed from `application/x-www-form-urlencoded` data.
 private struct KeyForm {
     /// Other fields are not kept, so a form costs no more memory than its text.
     private static let names: Set<ByteSlice> = [

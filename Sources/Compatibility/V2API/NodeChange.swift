@@ -1,14 +1,16 @@
-// NodeChange.swift: the rules of the tree, which decide what a write does or why it fails.
+// NodeChange.swift: validates a v2 write against the current tree and decides what to store.
+//
+// Each action has its own rules:
 //
 //     set                creates or replaces a file. The node is new: it gets a new createdIndex
 //     create             fails if the node exists
-//     update             fails if it does not; keeps the createdIndex. Of a directory, only the TTL can change
+//     update             fails if the node is missing; keeps the createdIndex. A directory can only change its TTL
 //     compareAndSwap     an update of a file whose value or modifiedIndex must match
 //     delete             needs `dir` for an empty directory, and `recursive` for any other
 //     compareAndDelete   deletes a file whose value or modifiedIndex must match
 //
-// Set and create also make the directories that are missing on the way. Each write replaces the TTL, so a write without
-// one makes the node permanent.
+// Set and create also create missing parent directories. Every write replaces the TTL, so a write without one makes the
+// node permanent.
 //
 // READ NEXT  GuardedWrite.swift
 
@@ -37,7 +39,7 @@ package struct NodeChange: Sendable {
         node.action = request.refreshes && action != .create ? .refresh : action
     }
 
-    /// The name of an in-order key. With leading zeros, names sort like their numbers.
+    /// The name of an in-order key. It's zero-padded to 20 digits, enough for 64 bits, so names sort numerically.
     static func name(at index: Int64) -> ByteSlice {
         let digits = String(index)
         return ByteSlice(utf8: String(repeating: "0", count: 20 - digits.count) + digits)
@@ -73,6 +75,7 @@ package struct NodeChange: Sendable {
         if lookup.hasChildren { throw KeyError(.notEmpty, node.path.text) }
     }
 
+    /// Checks the request's prevValue and prevIndex conditions. The error lists each mismatch.
     private func compare(with old: TreeNode) throws(KeyError) {
         guard let value = old.value else { throw KeyError(.notAFile, old.path.text) }
         var cause: [ByteSlice] = []

@@ -1,12 +1,12 @@
-// NodeEvent.swift: a change of the tree, as the client that made it and all watchers receive it.
+// NodeEvent.swift: describes a change to the v2 tree, for the client that made it and for watchers.
 //
 //     {"action":"set","node":{"key":"/color","value":"red",...},"prevNode":{"key":"/color","value":"blue",...}}
 //
 // A watcher's event is reconstructed from the v3 events of one revision:
 //
 //     a put of a node                         the action in the first line of its value
-//     deletions, and a put of the record      the action in the record: delete or compareAndDelete
-//     a deletion alone                        the lease has ended: expire
+//     deletions and a put of `removal`        the action stored in that key: delete or compareAndDelete
+//     a deletion alone                        expire, since the node's lease has ended
 //
 // READ NEXT  V2Response.swift
 
@@ -28,7 +28,7 @@ package struct NodeEvent: Sendable {
         self.index = index
     }
 
-    /// The events in a response of a v3 watch, at most one for each revision. They still have to be `completed`.
+    /// Converts a v3 watch response into at most one event per revision. Call `completed` on each before using it.
     package static func all(in response: WatchResponse) -> [NodeEvent] {
         var events: [NodeEvent] = []
         var rest = response.events[...]
@@ -40,6 +40,7 @@ package struct NodeEvent: Sendable {
         return events
     }
 
+    /// Reconstructs an event from one revision's v3 events. Returns nil for changes that watchers don't see.
     private init?(_ revision: ArraySlice<Event>) {
         let put = revision.last { $0.type == .put }?.kv
         if let put, put.key != V2Keys.removal {

@@ -25,7 +25,7 @@ package struct NodeHistory {
         package let line: ByteSlice
 
         package init(_ event: NodeEvent, at now: Int64) {
-            // The names of the event keep a whole message of the watch in memory, so they are copied.
+            // Copy the path. Its names are slices that would keep the whole watch response in memory.
             index = event.index
             path = NodePath(event.node.path.text)
             removesDirectory = event.action.removes && event.node.isDirectory
@@ -39,13 +39,13 @@ package struct NodeHistory {
         }
     }
 
-    /// As many as etcd keeps.
+    /// The same limit as in etcd.
     package static let maximumEvents = 1000
     private static let maximumBytes = 64 << 20
     /// How many evicted entries may stay in the storage of `entries` before we copy it to free them.
     private static let maximumEvictedEntries = 16
 
-    /// No event from this index on is missing.
+    /// The history is complete from this index onward.
     package private(set) var start: Revision
     private var entries: ArraySlice<Entry> = []
     private var bytes = 0

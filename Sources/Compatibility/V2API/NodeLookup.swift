@@ -1,11 +1,11 @@
-// NodeLookup.swift: finding a node, and listing a directory.
+// NodeLookup.swift: finds a v2 node or lists a directory by reading the v3 store.
 //
-// One read-only transaction asks for every name of the path, as a file and as a directory. All answers are from the
-// same revision. Before the names, it reads the key that can forbid the request (LegacyAuth.swift).
+// One read-only transaction looks up every component of the path, both as a directory and as a file, so all results
+// come from the same revision. Its first operation reads the legacy auth key (LegacyAuth.swift).
 //
-// ORPHANS. When the lease of a directory ends, the store deletes only the directory's own key. Its descendants remain
-// for a moment, until a member deletes them (GuardedWrite.swift). No client sees them, because every lookup and every
-// listing walks down from the root and stops at the first directory that is missing.
+// When a directory's lease expires, the store deletes only the directory's own key. Its descendants briefly remain as
+// orphans, until a member deletes them (GuardedWrite.swift). Clients never see them, because lookups and listings walk
+// down from the root and stop at the first missing directory.
 //
 // READ NEXT  NodeChange.swift
 
@@ -24,13 +24,14 @@ package struct NodeLookup: Sendable {
     let hasChildren: Bool
     package let legacyAuth: LegacyAuth
 
-    /// Reads the response to one of the transactions below.
+    /// Parses the response to a transaction built by `reading`.
     package init(_ path: NodePath, _ response: TxnResponse) {
         legacyAuth = LegacyAuth(response.responses.first?.range.kvs.first)
         let ranges = response.responses.dropFirst().map(\.range)
         self.path = path
         index = response.header?.revision ?? .zero
 
+        // There are two ranges per path component (directory, then file), and optionally one more for the children.
         hasChildren = ranges.count > 2 * path.depth && ranges[2 * path.depth].count > 0
         for depth in 0..<path.depth where nodes.count == depth && nodes.last?.isDirectory != false {
             let stored = ranges[2 * depth].kvs.first ?? ranges[2 * depth + 1].kvs.first
@@ -52,7 +53,7 @@ package struct NodeLookup: Sendable {
         return TxnRequest(success: ranges.map { RequestOp(request: .requestRange($0)) })
     }
 
-    /// The transaction that reads all that a request depends on. A local one may return old data.
+    /// The transaction that reads everything a request depends on. With `isLocal`, it may return stale data.
     package static func reading(for request: KeyRequest, isLocal: Bool) -> TxnRequest {
         let path = request.path
         var extraRange: RangeRequest?
@@ -75,6 +76,7 @@ package struct NodeLookup: Sendable {
         return transaction
     }
 
+    /// The node at `path`, or nil if it doesn't exist.
     package var node: TreeNode? {
         if path.isRoot { return TreeNode(path, value: nil) }
         return nodes.count == path.depth ? nodes.last : nil

@@ -1,6 +1,7 @@
-// NodePath.swift: the path of a node, and the key under which the v3 store keeps it.
+// NodePath.swift: maps the path of a v2 node to its key in the v3 store.
 //
-// The store can only read ranges of keys. A second slash before the last name makes both kinds of listing one range:
+// The store has a flat keyspace and can only read key ranges. We double the slash before the last name, so that both a
+// directory's direct children and all of its descendants form contiguous ranges:
 //
 //     node                        key
 //     directory /app              /_v2/keys//app/               the key of a directory ends with a slash

@@ -1,12 +1,12 @@
-// TreeNode.swift: a file or a directory, and the value that stores it.
+// TreeNode.swift: a v2 file or directory, and its encoding as a v3 value.
 //
-// The first line of the value holds what the v3 store does not know:
+// The value's first line holds the metadata that the v3 store doesn't track:
 //
 //     compareAndSwap 5 1798761600000000000      the action that wrote it, its createdIndex, its expiration
 //     81                                        the value of a file
 //
 // A transaction cannot know its own revision in advance, so a createdIndex of 0 means "the revision of this write".
-// The expiration is only shown to clients. It is the lease of the key that deletes the node.
+// The expiration is only for display. What actually deletes an expired node is the lease attached to its key.
 //
 // READ NEXT  KeyRequest.swift
 
@@ -47,7 +47,8 @@ package struct TreeNode: Sendable {
         self.value = value
     }
 
-    /// Nil if the key is not that of a node. A value that a v3 client wrote without the first line is taken as it is.
+    /// Decodes a stored node, or returns nil if the key isn't a node's. A value with no metadata line, such as one
+    /// written by a v3 client, is used as is.
     init?(_ stored: KeyValue) {
         guard let path = NodePath(key: stored.key) else { return nil }
         self.init(path, value: stored.value)
@@ -93,7 +94,8 @@ extension JSONWriter {
         }
         guard node.expiration > 0 else { return }
         field("expiration", text: timeText(node.expiration))
-        // A new leader extends all leases, so a node can outlive its expiration.
+        // Round up to whole seconds, and report at least 1. A new leader extends all leases, so a node can outlive its
+        // expiration.
         field("ttl", number: max(0, node.expiration - now - 1) / 1_000_000_000 + 1)
     }
 
@@ -124,7 +126,7 @@ extension JSONWriter {
     }
 }
 
-/// Nanoseconds since 1970 as Go writes them: RFC 3339 without zeros at the end of the fraction.
+/// Formats nanoseconds since 1970 as Go does: RFC 3339, without trailing zeros in the fraction.
 func timeText(_ nanoseconds: Int64) -> String {
     var text = wallClockText(nanoseconds).dropLast()
     while text.last == "0" { text.removeLast() }

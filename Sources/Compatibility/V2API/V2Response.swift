@@ -1,4 +1,6 @@
-// V2Response.swift: the responses of the v2 API, and its two forms of errors.
+// V2Response.swift: HTTP responses and errors of the v2 API.
+//
+// Clients expect one of two error formats, depending on the path:
 //
 //     /v2/keys      {"errorCode":100,"message":"Key not found","cause":"/color","index":7}
 //     other paths   {"message":"No such member: 272e204152"}
@@ -40,13 +42,13 @@ package struct V2Response: Error {
         self.init(status, body: ByteSlice(utf8: text), type: "text/plain; charset=utf-8")
     }
 
-    /// The response to a method that is not one of these.
+    /// A 405 response that lists the allowed methods.
     package init(allowing methods: [String]) {
         self.init(405, text: "Method Not Allowed\n")
         fields += [("allow", methods.joined(separator: ",")), ("x-content-type-options", "nosniff")]
     }
 
-    /// Tells the client after which index it can wait for further changes.
+    /// Adds the X-Etcd-Index header, which tells the client where to start watching for later changes.
     func at(_ index: Revision) -> V2Response {
         var response = self
         response.fields.append(("x-etcd-index", "\(index)"))
@@ -54,6 +56,7 @@ package struct V2Response: Error {
     }
 }
 
+/// An error from /v2/keys. The codes are etcd's own, and aren't HTTP status codes.
 package struct KeyError: Error {
     package enum Code: Int, Sendable {
         case notFound = 100, compareFailed = 101, notAFile = 102, notADirectory = 104, exists = 105

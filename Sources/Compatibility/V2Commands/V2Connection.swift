@@ -1,11 +1,11 @@
-// V2Connection.swift: sends the requests of the old API to a member that responds.
+// V2Connection.swift: sends etcdctl's v2 requests, failing over between members.
 //
 // The tool first asks one of its endpoints for the list of members, and then uses the URLs that they advertise, which
 // is why one endpoint is enough to reach all members. `--no-sync` skips this step, for example if the URLs are only
 // valid in another network.
 //
-// If a member fails, a read goes to the next one. A write does so only if no connection could be made, because the
-// member may have executed it otherwise (EtcdCaller.swift has the same rule).
+// If a member fails, a read is retried on the next one. A write is only retried if we couldn't connect, because
+// otherwise it may have been executed (EtcdCaller.swift has the same rule).
 //
 // READ NEXT  V2Exchange.swift
 
@@ -46,7 +46,7 @@ final class V2Connection {
 
     let loop = EventLoop()
     private let invocation: Invocation
-    /// URLs. The first one has responded last.
+    /// The URLs in the order we'll try them. The one that responded most recently is first.
     private var endpoints: [String] = []
     private var serverName: String?
     private var clients: [ByteSlice: HTTPClient] = [:]
@@ -60,7 +60,7 @@ final class V2Connection {
         debug("Cluster-Endpoints: \(endpoints.joined(separator: ", "))")
     }
 
-    /// Makes Ctrl-C a normal end, for commands that run until then.
+    /// Makes Ctrl-C exit with status 0, for commands that run until interrupted.
     func endOnInterrupt() { interrupt = SignalWatch(.interrupt, on: loop) { ThisProcess.exit(0) } }
 
     private func debug(_ line: String) { if invocation.isOn("debug") { StandardStream.error.write(line + "\n") } }
@@ -84,6 +84,7 @@ final class V2Connection {
         return secure
     }
 
+    /// Replaces the endpoints with the client URLs that the members advertise.
     private func sync() throws(V2Failure) {
         debug("start to sync cluster using endpoints(\(endpoints.joined(separator: ",")))")
         switch try attempt(V2ClientRequest("GET", "/v2/members")) {
@@ -193,7 +194,7 @@ private struct MemberFailures: Error, CustomStringConvertible {
     var reasons: [String] = []
     var areUnreachable = true
 
-    /// Like the original, it has each reason twice.
+    /// Lists each reason twice, as etcdctl 3.4 does.
     var description: String {
         let lines = reasons.enumerated().map { "error #\($0): \($1)\n" }
         return "client: etcd cluster is unavailable or misconfigured" + lines.map { "; " + $0 }.joined() + "\n"

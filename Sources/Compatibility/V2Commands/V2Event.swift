@@ -1,6 +1,6 @@
-// V2Event.swift: the response to a request for a key, and its three output formats.
+// V2Event.swift: parses a response from /v2/keys and prints it in etcdctl's three output formats.
 //
-// Reads, writes and watches all receive the same structure. A NODE is a file or a directory:
+// Reads, writes and watches all return the same structure, in which a node is a file or a directory:
 //
 //     {"action":"set", "node":{"key":"/color","value":"blue","modifiedIndex":8,...}, "prevNode":{...}}
 //
@@ -17,7 +17,7 @@ struct V2Event {
     private let previous: V2PrintedNode?
     private let index: String
 
-    /// Throws the server's error.
+    /// Parses a response, throwing the server's error if it reports one.
     init(_ response: V2ClientResponse) throws(V2Failure) {
         guard let json = response.json, json.members != nil else {
             throw .request("client: response is invalid json. The endpoint is probably not valid etcd cluster endpoint")
@@ -54,7 +54,7 @@ struct V2Event {
 }
 
 struct V2PrintedNode {
-    /// As the server has sent them.
+    /// The node's JSON object, as the server sent it.
     let fields: JSONValue
 
     var key: String { fields.text("key") }
@@ -69,7 +69,7 @@ struct V2PrintedNode {
     /// Each directory comes before its content.
     var descendants: [V2PrintedNode] { (children ?? []).flatMap { [$0] + $0.descendants } }
 
-    /// The original tool prints some fields that the server leaves out, and has another order.
+    /// The node as etcdctl 3.4 prints it, which reorders the fields and includes some that the server omits.
     var json: JSONValue {
         JSONValue(fields: [
             "key": .string(key), "dir": isDirectory ? .bool(true) : nil, "value": .string(value),

@@ -1,4 +1,4 @@
-// V2Exchange.swift: one request of the old API, and its response.
+// V2Exchange.swift: encodes etcdctl's v2 requests and decodes the responses.
 //
 // Requests for keys carry their conditions in the query and their value in a form. All other bodies are JSON:
 //
@@ -17,7 +17,7 @@ struct V2ClientRequest {
     /// The path and the query.
     let target: String
     private(set) var body: (type: String, text: String)?
-    /// Whether the response may take any time.
+    /// Whether this is a watch, which is exempt from timeouts.
     let waits: Bool
 
     /// Parameters whose value is nil are left out.
@@ -48,6 +48,7 @@ struct V2ClientRequest {
             .map { "\($0.key)=" + escaped($0.value, keeping: " ").replacing(" ", with: "+") }.joined(separator: "&")
     }
 
+    /// Percent-encodes everything except unreserved URL characters and `other`.
     private static func escaped(_ text: String, keeping other: Character) -> String {
         ShellWords.bytes(text).array.map { byte in
             let character = Character(Unicode.Scalar(byte))

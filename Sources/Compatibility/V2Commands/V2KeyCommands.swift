@@ -1,4 +1,4 @@
-// V2KeyCommands.swift: the commands for files and directories.
+// V2KeyCommands.swift: etcdctl's v2 commands for reading, writing and deleting files and directories.
 //
 // Six of them send the same PUT request. They differ in what they create, and in whether it may exist already:
 //
@@ -90,7 +90,7 @@ private func directoryCommand(_ name: String, _ about: String, mustExist: Bool?)
     }
 }
 
-/// `..` cannot lead out of the keys, for example to the list of members.
+/// The URL path for a key. We resolve `..` first, so that a key can't escape to another endpoint such as /v2/members.
 func keyPath(_ key: String) -> String { "/v2/keys" + V2ClientRequest.canonical(key) }
 
 private func read(_ key: String, _ invocation: Invocation, isRecursive: Bool) throws(V2Failure) -> V2Event {
@@ -99,7 +99,7 @@ private func read(_ key: String, _ invocation: Invocation, isRecursive: Bool) th
         V2Connection(invocation).send(V2ClientRequest("GET", keyPath(key), query: query.mapValues { "\($0)" })))
 }
 
-/// Without a second argument, the value is the input.
+/// Writes a file. The value is the second argument, or standard input if there is none.
 private func write(_ invocation: Invocation, method: String = "PUT", if query: [String: String?]) throws(V2Failure) {
     let key = try invocation.key()
     let given = invocation.arguments.dropFirst().first

@@ -1,6 +1,6 @@
-// V2MemberCommands.swift: `member` and `cluster-health`.
+// V2MemberCommands.swift: etcdctl's v2 commands `member` and `cluster-health`.
 //
-// Both APIs change the same list of members. The old one cannot add a learner.
+// The v2 and v3 APIs manage the same membership, but v2 can't add a learner. The output matches etcdctl 3.4.
 //
 // READ NEXT  V2StoreFiles.swift
 
@@ -157,7 +157,7 @@ private func checkHealth(_ invocation: Invocation) throws(V2Failure) {
     }
 }
 
-/// Asks at the first URL that responds, and prints the result.
+/// Checks a member's health at the first of its URLs that responds, and prints the result.
 private func isHealthy(_ member: V2Member, _ connection: V2Connection) throws(V2Failure) -> Bool {
     for url in member.clientURLs {
         var problem = "the response is not JSON"

@@ -1,10 +1,10 @@
-// V2Syntax.swift: the syntax of the old commands, which differs a little from that of the new ones.
+// V2Syntax.swift: converts v2 command lines to the syntax that our argument parser expects.
 //
 //     etcdctl -o json set a -3 -ttl 5      as it is typed
 //     --output json set --ttl 5 -- a -3    as CommandTree reads it
 //
-// One dash means the same as two. Flags of the tool come before the command. After the first argument, a word that is
-// not a flag of the command is another argument, even if it begins with a dash.
+// In the v2 syntax, one dash means the same as two, and global flags come before the command. After the first argument,
+// any word that isn't one of the command's flags is another argument, even if it starts with a dash.
 //
 // READ NEXT  V2Connection.swift
 
@@ -13,13 +13,14 @@ internal import CommandTree
 struct UnknownCommand: Error { let name: String }
 
 extension Tool {
-    /// Rewrites a command line of the old syntax.
+    /// Rewrites a v2 command line so that flags have their long names and all arguments follow a `--`.
     func normalized(_ words: [String]) throws(UnknownCommand) -> [String] {
         var rest = words[...]
         var normalized = [String]()
         var known = flags
         var choices = commands
 
+        // Consume global flags and command names until we reach a command with no subcommands.
         while !choices.isEmpty, let word = rest.popFirst() {
             if word == "-v" {
                 normalized.append("--version")
@@ -35,12 +36,13 @@ extension Tool {
             }
         }
 
+        // Separate the command's flags from its arguments.
         var arguments: [String] = []
         while let word = rest.popFirst(), word != "--" {
             if let flag = flag(word, of: known, takingValueFrom: &rest) {
                 normalized += flag
             } else if arguments.isEmpty, word.hasPrefix("-"), word != "-" {
-                // CommandTree explains the mistake.
+                // Pass an unknown flag through, so that CommandTree reports it.
                 normalized.append("--" + word.drop { $0 == "-" })
             } else {
                 arguments.append(word)

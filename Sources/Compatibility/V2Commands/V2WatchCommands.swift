@@ -1,7 +1,7 @@
-// V2WatchCommands.swift: `watch` and `exec-watch`.
+// V2WatchCommands.swift: etcdctl's v2 commands `watch` and `exec-watch`.
 //
-// A watch of the old API is a request whose response waits for one change. The next request names the index after that
-// change, so the server finds in its history what has happened between the two:
+// A v2 watch uses long polling: the server holds each request until there's one change to report. The next request asks
+// for the index after that change, so the server's history supplies anything that happened in between:
 //
 //     GET /v2/keys/color?wait=true&waitIndex=0     ...     the change with the index 8
 //     GET /v2/keys/color?wait=true&waitIndex=9     ...     the change with the index 12
@@ -42,7 +42,7 @@ let watchCommands: [Command] = [
     },
 ]
 
-/// Waits for the end of the command, so that the commands see the changes in their order.
+/// Runs `command` for one event and waits for it to exit, so that changes are handled in order.
 private func run(_ command: [String], after event: V2Event) throws(V2Failure) {
     guard !event.node.isDirectory else {
         StandardStream.error.write("Ignored dir \(event.node.key) change\n")
@@ -57,6 +57,7 @@ private func run(_ command: [String], after event: V2Event) throws(V2Failure) {
     }
 }
 
+/// Polls for the changes to a key, one at a time.
 private struct LongPollWatch {
     private let connection: V2Connection
     private let path: String

@@ -1,12 +1,12 @@
-// V2Call.swift: one request to a path below /v2.
+// V2Call.swift: handles one HTTP request to the v2 API.
 //
 //     body complete --> parse --> check permissions --> read, wait or write
 //
-// AUTH. The nodes are keys of the v3 store, so the v2 API must not open a way around v3 auth. Every call to the member
-// carries the client's v3 credentials, a certificate or a token, and never those of the server. The v2 API has no users
-// of its own, and refuses data that such users have protected (LegacyAuth.swift).
+// Nodes are stored as v3 keys, so the v2 API mustn't offer a way around v3 auth. Every call to the member carries the
+// client's v3 credentials (a certificate or token), never the server's. We don't support v2 users, and refuse to serve
+// data that they once protected (LegacyAuth.swift).
 //
-// Long forms and long responses are converted on another thread, as in the JSON gateway.
+// Large forms and responses are converted on another thread, as in the JSON gateway.
 //
 // READ NEXT  V2Write.swift
 // SHOWN BY   Tests/Processes/Compatibility/test_v2_api.py
@@ -29,7 +29,7 @@ final class V2Call: HTTPReceiver {
     private static let baseBodyBytes = 1 << 16
     /// A successful response larger than this is sent in chunks.
     private static let chunkAboveBytes = 1 << 20
-    /// The methods of each resource. /v2/auth only says what has replaced it.
+    /// The HTTP methods that each resource allows. /v2/auth always responds that it has been removed.
     private static let methods = [
         "keys": ["HEAD", "GET", "PUT", "POST", "DELETE"], "members": ["GET", "POST", "DELETE", "PUT"],
         "machines": ["GET", "HEAD"], "stats": ["GET"], "auth": [],
@@ -40,7 +40,7 @@ final class V2Call: HTTPReceiver {
     let service: V2Server
     let method: String
     private let resource: String
-    /// The path after the resource, still with its percent signs.
+    /// The path after the resource, still percent-encoded.
     private let subpath: ByteSlice
     let fields: [(String, String)]
     private var body = ByteBuffer()
@@ -93,7 +93,7 @@ final class V2Call: HTTPReceiver {
         switch resource {
         case "keys": parseKeyRequest(at: path)
         case "members" where method != "GET": authorize { [self] in changeMembers(names, body.slice()) }
-        // A learner rejects the transaction that checks permissions, so it is left out where it decides nothing.
+        // Skip the permission check if auth is off. It uses a transaction, which a learner would reject.
         case _ where !server.member.isAuthEnabled: respond(report(resource, names))
         default: callMember(.txn, NodeLookup.readingRoot) { [self] _ in respond(report(resource, names)) }
         }
@@ -120,7 +120,7 @@ final class V2Call: HTTPReceiver {
     var credentials: Credentials {
         guard server.member.isAuthEnabled else { return .none }
         let token = exchange.head["authorization"]
-        // An old client may still send the password of a v2 user, which must not hide its certificate.
+        // Ignore a v2 password that an old client may still send, so that its certificate is used instead.
         let isPassword = token?.lossyText.lowercased().hasPrefix("basic ") == true
         return server.authenticator.credentials(
             token: isPassword ? nil : token, commonName: exchange.connection.clientCommonName)
@@ -133,7 +133,7 @@ final class V2Call: HTTPReceiver {
         }
     }
 
-    /// Makes a call whose response is short. If it fails, the client receives the error.
+    /// Calls the member and decodes the response, which must be small. On failure, the client receives the error.
     func callMember<Request: UnaryRequest>(
         _ method: Member.Method, _ request: Request, then done: @escaping (Request.Response) -> Void
     ) {

@@ -1,7 +1,7 @@
-// V2Cluster.swift: /v2/members, /v2/machines and /v2/stats.
+// V2Cluster.swift: serves /v2/members, /v2/machines and /v2/stats.
 //
-// Reports come from this member's own state. A change of members is the same call as in the v3 API, with the same
-// checks.
+// Reads are answered from this member's local state. Membership changes are translated into v3 calls, so they go
+// through the same checks.
 //
 // This is the last file of the module.
 
@@ -49,6 +49,7 @@ extension V2Call {
         }
     }
 
+    /// Adds (POST), updates (PUT) or removes (DELETE) a member. `names` is the path after /v2/members.
     func changeMembers(_ names: [String], _ body: ByteSlice) {
         do throws(V2Response) {
             switch method {

@@ -1,18 +1,18 @@
 // V2Compactor.swift: compacts the history before the writes of the v2 API fill the quota.
 //
-// etcd's v2 store has no history, so its clients overwrite a key forever and never compact. Here each write is a
-// revision that stays. v3 clients share this history and may need it, so it is kept until the quota comes near:
+// etcd's v2 store has no history, so v2 clients never compact. Here, though, every write adds a revision. v3 clients
+// share that history and may need it, so we only compact when the database approaches its quota:
 //
 //     pages in use     0 ----------------------------- 3/4 ------- 7/8 ------- quota
 //                                                       |           |
 //                      compact the older half of the revisions,     v2 writes wait for
 //                      and the other half if that is not enough     the compaction
 //
-// If the keys that exist need most of the quota, compacting at every write would only take the history from v3 clients.
-// The first mark is therefore at least halfway between the quota and what the last compaction has left.
+// If live data takes up most of the quota, we'd compact on every write and gain almost nothing. So the first threshold
+// is at least halfway between the quota and the size after the last compaction.
 //
 // A compaction frees pages but does not shorten the file, so only the pages in use count for the quota (Quota.swift).
-// None of this happens if the operator has chosen a retention.
+// All of this is disabled if the operator has configured a compaction retention.
 //
 // READ NEXT  V2Feed.swift
 // SHOWN BY   Tests/Processes/Compatibility/test_v2_api.py
@@ -28,7 +28,7 @@ internal import Member
 internal import ServerSettings
 
 final class V2Compactor {
-    /// Of a compaction. `orElse` is the revision for a second one, if the first does not free enough.
+    /// The progress of a compaction. `orElse` is the revision for a second one, if the first doesn't free enough.
     private enum Stage: Equatable {
         case idle
         /// The feed has not reached the revision yet. A compaction that overtook it would disconnect watchers.
@@ -36,7 +36,7 @@ final class V2Compactor {
         case proposed
     }
 
-    /// In nanoseconds. Writes of v3 clients and of other members bypass `reserve`, so a timer notices them.
+    /// How often we check the size, in nanoseconds. Writes from v3 clients and other members bypass `reserve`.
     private static let interval: UInt64 = 100_000_000
 
     private unowned let server: EtcdServer
@@ -48,10 +48,10 @@ final class V2Compactor {
     /// The lowest number of bytes in use since the last compaction.
     private var baselineBytes = 0
     private var stage = Stage.idle
-    /// A write can end at once. The next one must not begin deeper in the stack.
+    /// Prevents recursion in `admit` when a write finishes immediately.
     private var isAdmitting = false
 
-    /// Also if another member has asked for it.
+    /// Whether a compaction is under way, including one that another member requested.
     private var isCompacting: Bool { stage != .idle || server.member.isCompacting }
     private var quota: Int { server.member.options.quotaBytes }
     private var used: Int { server.member.backendBytesInUse }
@@ -85,6 +85,7 @@ final class V2Compactor {
         proceed()
     }
 
+    /// Plans or starts a compaction if space is short, then starts the writes that may run.
     private func proceed() {
         guard server.shutdown.signal == nil else { return admit() }
         baselineBytes = min(baselineBytes, used)
@@ -101,6 +102,7 @@ final class V2Compactor {
         admit()
     }
 
+    /// Starts waiting writes in arrival order, until one has to keep waiting.
     private func admit() {
         guard !isAdmitting else { return }
         isAdmitting = true

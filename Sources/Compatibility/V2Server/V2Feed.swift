@@ -1,4 +1,4 @@
-// V2Feed.swift: follows the changes of the tree with one v3 watch, and turns them into events of the v2 API.
+// V2Feed.swift: watches the whole v2 tree with one v3 watch, and converts its changes into v2 events.
 //
 //     v3 watch --> messages --> one event for each revision --> look up the node one revision earlier --> history
 //
@@ -24,21 +24,21 @@ internal import V2API
 internal import Watch
 
 final class V2Feed {
-    /// After this many nanoseconds, the feed lets the event loop serve others.
+    /// How long the feed may run before it yields to the event loop, in nanoseconds.
     private static let timeSlice: UInt64 = 2_000_000
 
     private unowned let server: EtcdServer
     private let watchers: V2Watchers
     private var stream = WatchStreamID(rawValue: 0)
     private var messages = Queue<InternalReply>()
-    /// The rest of the current message.
+    /// The unprocessed events from the current message.
     private var events: ArraySlice<NodeEvent> = []
     private var isWorking = false
     private var sliceBegan: UInt64 = 0
     private lazy var resumeTimer = Timer(on: server.loop) { [unowned self] in resume() }
     /// Earlier events happened before this process started, so the statistics do not count them.
     private let firstRevision: Revision
-    /// A compaction up to this revision takes nothing that the feed still needs.
+    /// The revision up to which it's safe to compact without removing history that the feed still needs.
     private(set) var position = Revision.zero
     private(set) var expiries = 0
 
@@ -82,7 +82,7 @@ final class V2Feed {
         messages.append(message())
         guard !isWorking else { return }
         isWorking = true
-        // The responses of this turn leave first.
+        // Defer the work, so that pending client responses are sent first.
         resumeTimer.start(after: 0)
     }
 
@@ -91,6 +91,7 @@ final class V2Feed {
         readMore()
     }
 
+    /// Processes the next event or message. Once there are none left, it asks the member for more.
     private func readMore() {
         guard server.shutdown.signal == nil else { return }
         guard EventLoop.preciseNow < sliceBegan + Self.timeSlice else { return resumeTimer.start(after: 0) }
@@ -105,6 +106,7 @@ final class V2Feed {
     private func read(_ message: InternalReply) {
         server.convert(isLong: message.isLong, for: self) {
             let response = message.decoded(as: WatchResponse.self)
+            // A watch ID of -1 marks the response to a progress request.
             let progress = response.watchID == -1 ? response.header?.revision : nil
             return (NodeEvent.all(in: response), response.compactRevision, progress)
         } then: { [self] found, compacted, progress in
@@ -115,13 +117,14 @@ final class V2Feed {
         }
     }
 
+    /// Looks up the node's previous state, adds it to the event and publishes the result.
     private func complete(_ event: NodeEvent) {
         let path = event.node.path
         position = event.index.previous
         server.callMember(.txn, NodeLookup.reading(path, at: event.index.previous), as: .server, for: self) {
             [self] result in
             guard case .success(let reply) = result else {
-                // A compaction was faster than the feed.
+                // The previous revision has been compacted, so the history has a gap.
                 watchers.restart(from: event.index.next)
                 return readMore()
             }
@@ -129,7 +132,7 @@ final class V2Feed {
             guard let event = event.completed(with: earlier) else { return readMore() }
             if event.action == .expire { noteExpiry(event) }
             guard !earlier.legacyAuth.isEnabled else {
-                // The event is private, also for clients that began to wait before auth was enabled.
+                // Legacy auth protects this event, even from clients that started waiting before it was enabled.
                 watchers.restart(from: event.index.next)
                 return readMore()
             }

@@ -5,8 +5,8 @@
 // responses.
 //
 //     V2Call        handles one HTTP request (body, credentials and response), including reads and waits
-//     V2Writing     runs a write: look up, decide, commit, and retry after a conflict
-//     V2Space       compacts old revisions as the database nears its quota, since v2 clients never compact
+//     V2Write       runs a write: look up, decide, commit, and retry after a conflict
+//     V2Compactor   compacts old revisions as the database nears its quota, since v2 clients never compact
 //     V2Feed        follows the whole tree with one v3 watch, and records a history of recent events
 //     V2Watchers    tracks the clients that are waiting for an event
 //     V2Cluster     serves the member list and statistics

@@ -1,15 +1,15 @@
-// V2Watchers.swift: the clients that wait for a change, with `wait=true`.
+// V2Watchers.swift: delivers events to v2 clients that are long polling with `wait=true`.
 //
-// A waiter is only a position in the history. It is idle until an event concerns it, and then due until it has received
-// all its events:
+// Each waiting client is a cursor into the shared event history (NodeHistory.swift). It's idle until a matching event
+// arrives. Then it's due, which means queued for delivery, until it has caught up:
 //
 //     idle --an event concerns it--> due --its turn--> send the next event --> end the response
 //       ^                             ^                        |
 //       |                             +----- stream=true ------+
 //       +------------------ no further event ------------------+
 //
-// A client that does not read costs little memory, because its events stay in the history, and a large one is sent in
-// parts. If the history moves past its position, its response ends, and its next request receives the error 401.
+// A slow client costs little memory, because its events stay in the history and large ones are sent in chunks. If its
+// next event is evicted from the history, we end the response, and its next request gets v2 error code 401.
 //
 // READ NEXT  V2Cluster.swift
 
@@ -33,6 +33,7 @@ final class V2Watchers {
         fileprivate var sentBytes = 0
         fileprivate var isIdle = false
         fileprivate var isQueued = false
+        /// False once the client has closed its sending side (see `stopWaiting`).
         fileprivate var mayWait = true
 
         fileprivate init(_ exchange: HTTPExchange, _ request: KeyRequest, from next: Revision) {
@@ -55,7 +56,7 @@ final class V2Watchers {
 
     init(on loop: EventLoop) { self.loop = loop }
 
-    /// Sends the head of the response at once, and the event when it has happened.
+    /// Starts a watch. The response headers are sent immediately, and the body follows when there's an event.
     func add(_ call: V2Call, _ request: KeyRequest) {
         let current = call.server.member.revision
         let next = request.waitIndex > 0 ? Revision(rawValue: request.waitIndex) : current.next
@@ -79,7 +80,7 @@ final class V2Watchers {
         if waiters[waiter.request.path]?.isEmpty == true { waiters[waiter.request.path] = nil }
     }
 
-    /// Call this also when a client has read everything that was sent to it.
+    /// Queues a waiter for delivery unless it's idle. Also call this when its send buffer drains.
     func wake(_ waiter: Waiter) {
         guard !waiter.isIdle, !waiter.isQueued else { return }
         waiter.isQueued = true
@@ -87,8 +88,8 @@ final class V2Watchers {
         due.append(waiter)
     }
 
-    /// Ends the response after the events that have happened. Only a write would show whether a client that has closed
-    /// its sending side is gone, and the next event may never come.
+    /// Ends the response once existing events are delivered. We can only tell whether a half-closed client is gone by
+    /// writing to it, and another event may never come.
     func stopWaiting(_ waiter: Waiter) {
         waiter.mayWait = false
         if waiter.isIdle { end(waiter) }
@@ -99,6 +100,7 @@ final class V2Watchers {
 
     // MARK: Events
 
+    /// Records an event and wakes the matching waiters: on its path, on an ancestor, or inside a deleted directory.
     func publish(_ entry: NodeHistory.Entry) {
         history.append(entry)
         var paths = (0...entry.path.depth).map(entry.path.prefix)

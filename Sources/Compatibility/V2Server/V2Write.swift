@@ -1,16 +1,16 @@
-// V2Write.swift: one write of the v2 API, from its lookup to its response.
+// V2Write.swift: runs one v2 write, retrying if it conflicts with another.
 //
 //     look up --> decide --> grant a lease, once --> guarded transaction --> respond
 //        ^           |                                      |
 //        +-----------+-- rejected, but on old data          |
 //        +--------------------------------------------------+-- the guard has failed
 //
-// The first lookup reads this member's data, which may be old. That is safe, because the guard is checked in the log.
-// A rejection has no guard, so it counts only after a linearizable lookup. Otherwise a client could read that a key
-// does not exist, after it has created the key at another member.
+// The first lookup reads local data, which may be stale. That's safe, because the transaction's guard rechecks it when
+// the write is applied (GuardedWrite.swift). A rejection has no guard, so we confirm it with a linearizable lookup.
+// Otherwise a client could be told that a key doesn't exist just after creating it through another member.
 //
-// Writes to one path take turns on each member, because all but one of them would fail their guards. At most one write
-// for each member then competes for a node, however many clients there are.
+// Each member queues conditional writes to the same path, since all but one would fail their guards if they ran
+// concurrently. At most one per member then competes for a node, however many clients there are.
 //
 // READ NEXT  V2Compactor.swift
 
@@ -38,7 +38,7 @@ final class V2Write {
     private let deadline: Int64
     private var lease: (id: LeaseID, expiration: Int64)?
     private var hasConflicted = false
-    /// Whether the alarm NOSPACE has rejected an attempt.
+    /// Whether an attempt was rejected because of the NOSPACE alarm.
     private var isFull = false
     /// The bytes to release in `V2Compactor`.
     private var reserved = 0
@@ -49,6 +49,7 @@ final class V2Write {
         deadline = call.server.now + Int64(call.server.settings.requestMilliseconds)
     }
 
+    /// Starts the write, or queues it behind another one to the same path.
     func begin() {
         guard !request.isUnconditionalSet else { return reserveSpaceAndRun() }
         guard call.service.waitingWrites[request.path] == nil else {
@@ -87,7 +88,8 @@ final class V2Write {
             do throws(KeyError) {
                 commit(try NodeChange(request, after: lookup))
             } catch {
-                // After a conflict, this member has applied an entry that was proposed after the request arrived.
+                // Confirm the rejection with a linearizable lookup. That's unnecessary after a conflict, because this
+                // member has then applied an entry that was proposed after the request arrived.
                 if isLocal, !hasConflicted { return lookUp(isLocal: false) }
                 revoke(lease?.id)
                 respond(isLong: reply.isLong || request.previousValue.count > InternalReply.longBytes) {
@@ -106,7 +108,7 @@ final class V2Write {
         }
         callMember(.txn, change.transaction(isRetry: hasConflicted, isFull: isFull)) { [self, change] reply in
             guard let event = change.event(after: reply.decoded(as: TxnResponse.self)) else { return retry() }
-            // Each lease belongs to one version of one node.
+            // Each lease belongs to one version of one node, so the previous version's is no longer needed.
             revoke(event.previous?.lease)
             let bytes = (event.node.value?.count ?? 0) + (event.previous?.value?.count ?? 0)
             respond(isLong: bytes > InternalReply.longBytes) { [request] in
@@ -132,7 +134,7 @@ final class V2Write {
         }
     }
 
-    /// Ends a lease that has no key. If this fails, the lease expires by itself.
+    /// Revokes a lease that has no key attached. If this fails, the lease will still expire.
     private func revoke(_ id: LeaseID?) {
         guard let id, id != .none else { return }
         server.callMember(.leaseRevoke, LeaseRevokeRequest(id: id), as: call.credentials, for: call.exchange.connection)

@@ -1,14 +1,14 @@
-// V2Backup.swift: `backup`, which copies a directory with its log, or only the keys of the old API.
+// V2Backup.swift: the `backup` command, which copies a data directory and can keep only its v2 keys.
 //
-// In etcd, the old API has a store of its own, and `--with-v3=false` leaves out the database. Here, its keys are in the
-// database, below /_v2/, so the copy has everything, and its log ends with a transaction that deletes all other keys.
-// Their history remains until the next compaction.
+// etcd has a separate v2 store, so `--with-v3=false` simply omits the database. Our v2 keys are in the database, under
+// /_v2/. We therefore copy everything, and append a transaction to the copy's WAL that deletes all other keys. Their
+// history remains until the next compaction.
 //
-// The other members do not have this entry. The entries before it remove those members, as `--force-new-cluster` does,
-// because a copy that could join them might become their leader and delete their keys, too.
+// If the copy rejoined the original cluster, it could become the leader and replicate that deletion. To prevent this,
+// we first append entries that remove the other members, as `--force-new-cluster` does.
 //
-// Scripts make this backup while the member is running. A commit writes only to free pages, and then to a meta page. If
-// the meta pages have not changed during the copy, it is like the directory after a crash.
+// Scripts take v2 backups while the member is running. A database commit writes only to free pages and then to a meta
+// page, so if the meta pages didn't change while we copied, the copy is as consistent as a directory after a crash.
 
 internal import Backend
 internal import Bytes
@@ -60,7 +60,7 @@ extension Command {
 extension StoppedMember {
     private static let maxCopyAttempts = 10
 
-    /// Copies the database and the snapshot files to `target`, and the log to `targetLog`.
+    /// Copies the database and the snapshot files to `target`, and the WAL to `targetLog`.
     fileprivate func copy(to target: String, log: String, to targetLog: String, withV3: Bool) throws(CommandFailure) {
         let disk = FileSystem()
         for path in [target, targetLog] where disk.contains(path) && (try? disk.list(path)) != [] {
@@ -75,7 +75,7 @@ extension StoppedMember {
                 try attempt { try copyV2Keys(to: target, log: log, to: targetLog) }
             }
         } catch {
-            // A part of the files would look like a backup.
+            // Remove a partial copy, which could be mistaken for a complete backup.
             for path in [target, targetLog] where disk.contains(path) { try? disk.removeTree(path) }
             throw error
         }
@@ -96,13 +96,14 @@ extension StoppedMember {
         }
     }
 
-    /// `target` and `targetLog` must be empty.
+    /// Makes a v2-only backup, retrying if the member writes during the copy. `target` and `targetLog` must be empty.
     fileprivate func copyV2Keys(to target: String, log: String, to targetLog: String) throws {
         let disk = FileSystem()
         for _ in 1...Self.maxCopyAttempts {
             let before = try metaPages()
             try copyFiles(to: target, log: log, to: targetLog)
-            // A log that grows while it is copied can have a hole in the copy. Damage to the original is an error.
+            // Copying a growing WAL can leave a hole in the copy. Retry in that case, unless the original is corrupt
+            // too.
             if (try? LogReader.survey(targetLog, on: disk)) == nil {
                 _ = try LogReader.survey(log, on: disk)
             } else if try metaPages() == before {
@@ -122,6 +123,7 @@ extension StoppedMember {
         return bytes.slice()
     }
 
+    /// Appends committed entries to the copy's WAL that remove the other members and delete all keys outside /_v2/.
     private static func deleteOtherKeys(in directory: String, log: String) throws {
         let files = DataDirectory(directory, logDirectory: log, on: FileSystem(), reserving: 1 << 30)
         let database = try files.openDatabase().get()
@@ -147,7 +149,7 @@ extension StoppedMember {
             DeleteRangeRequest(key: V2Keys.all.upperBound, rangeEnd: [0]),
         ]
         let txn = TxnRequest(success: ranges.map { RequestOp(request: .requestDeleteRange($0)) })
-        // If the cluster checks users, root may do this, and its login must not be older than any change of them.
+        // In case auth is enabled, run as root, with an auth revision that can't be rejected as outdated.
         let header = RequestHeader(username: "root", authRevision: .max)
         return InternalRaftRequest(command: .txn(txn), header: header).encoded()
     }

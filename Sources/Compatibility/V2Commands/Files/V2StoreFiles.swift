@@ -1,10 +1,10 @@
-// V2StoreFiles.swift: `check v2store`, which looks for keys of etcd's old API, version 2.
+// V2StoreFiles.swift: the `check v2store` command, which looks for v2 keys in a data directory.
 //
-// etcd 3.4 and 3.5 keep such keys in a store of their own (`--enable-v2`). This server and etcd 3.6 refuse a data
-// directory that has any there. This command finds that out before an upgrade. The keys are in two places:
+// etcd 3.4 and 3.5 keep v2 keys in a separate store (`--enable-v2`). This server and etcd 3.6 reject a data directory
+// with keys in that store, so operators run this check before upgrading. It looks in two places:
 //
-//     member/snap/*.snap    the whole old store at the time of the newest snapshot
-//     member/wal            all requests since then. The original command does not read them, so it misses new keys.
+//     member/snap/*.snap    the whole v2 store as of the newest snapshot
+//     member/wal            all requests since then. etcd's own command skips these, so it misses recent keys.
 //
 // READ NEXT  V2Backup.swift
 // SHOWN BY   Tests/Processes/Tools/test_etcdutl.py
@@ -41,13 +41,14 @@ extension Command {
 }
 
 extension StoppedMember {
-    /// Says where the first key of the old API is. Nil if it has no such key.
+    /// Describes where the first v2 key was found, or returns nil if there are none.
     fileprivate func firstV2Key(log: String) throws -> String? {
         let (snapshot, contents) = try read(log: log)
         if let snapshot, !snapshot.data.isEmpty, let path = try Membership.firstV2Key(in: snapshot.data.view) {
             return "The newest snapshot file has the key \(path)."
         }
         for entry in contents.entries {
+            // Paths under /0/ hold etcd's own cluster metadata, and QGET is a quorum read. Neither is user data.
             guard let request = entry.v2Request, !request.path.hasPrefix("/0/"), request.method != "QGET"
             else { continue }
             return "Entry \(entry.index) of the log is \(request.method) \(request.path)."
