@@ -242,6 +242,7 @@ final class FaultInjector {
     /// Chooses one of the requests that the stage supports. Any member can serve a watch, so those go to a random one.
     private func drawRequest(to member: Int) -> Step {
         let stage = cluster.stage
+
         let key = random.pick(["a", "a", "b"])
         if stage >= .retries, random.happens(perMille: Chance.retryPut) {
             return .request(.retryPut(back: random.roll(1...Self.maxLookback)), at: member)

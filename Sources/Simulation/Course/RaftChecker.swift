@@ -229,8 +229,10 @@ final class RaftChecker {
     /// Checks and records a leader's commit. A leader shows its commit index in its messages, and by applying entries.
     func commit(upTo index: Int, by id: Int) throws(CourseViolation) {
         guard index > committed.count else { return }
+
         var isAllowed = false
         defer { if !isAllowed { trace?.recordInvalidCommit(id, index, self[id]) } }
+
         let state = self[id]
         let voters = voters(of: id, possibleActivations[0])
 

@@ -50,8 +50,8 @@ extension RaftChecker {
     /// Records a vote. It must be the member's only one in this term and, once the stage has crashes, be on disk.
     private func checkVote(_ id: Int, for candidate: Int) throws(CourseViolation) {
         let state = self[id]
-        if let other = votesCast.updateValue(candidate, forKey: Ballot(voter: id, term: state.term)), other != candidate
-        {
+        let ballot = Ballot(voter: id, term: state.term)
+        if let other = votesCast.updateValue(candidate, forKey: ballot), other != candidate {
             throw CourseViolation(
                 raft: .oneVotePerTerm,
                 "n\(id) votes for n\(candidate) in term \(state.term), but has already voted for n\(other) in the same "

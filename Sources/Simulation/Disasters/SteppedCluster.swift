@@ -101,8 +101,10 @@ final class SteppedCluster {
         var limits = Backend.Limits()
         options.raft.preVote = false
         options.raft.checkQuorum = false
+
         options.appliesJointChanges = true
         options.checksReconfiguration = false
+
         limits.intervalMilliseconds = 1000
 
         if rule.allows(.smallMessages) { options.raft.maxMessageBytes = 1 }
