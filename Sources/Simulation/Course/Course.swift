@@ -9,8 +9,8 @@
 //                                   '--> RaftChecker, ClientChecker --> a violation --> shrinking --> StudentTrace
 //
 // A test run is a list of steps, such as delivering a message or firing a timer. The steps come from four sources: the
-// stage's basic run, scripted runs that force a rare order of events, an exhaustive search over
-// every ordering of a few steps, and the `FaultInjector`, which picks them at random.
+// stage's basic run, scripted runs that force a rare order of events, an exhaustive search over every ordering of a few
+// steps, and the `FaultInjector`, which picks them at random.
 //
 // A long failing run is hard to debug, so we shrink it. An impossible step does nothing, which makes any list of steps
 // a valid run. We can therefore delete or simplify steps freely, keeping each change if the run still breaks the same
@@ -86,8 +86,8 @@ package final class Exam {
         let cluster = runFaultPhase(seed: seed)
         cluster.perform(.livenessPhase)
 
-        // Check that the program is deterministic by repeating the run with each member in a different process. A
-        // failure only counts if fresh processes reproduce it.
+        // Check that the program is deterministic by repeating the run with each member in a different process.
+        // After a failure we use fresh processes, and report nondeterminism instead if they answer differently.
         let needsReplay = cluster.violation?.isReproducible ?? (seed < Self.alwaysReplayedSeeds)
         if needsReplay {
             if cluster.violation != nil { program.stopAll() }

@@ -26,7 +26,8 @@ extension RaftChecker {
         let hasNewEntries = unchangedCount < entries.count
         let truncatesDisk = firstChanged <= old.durable
 
-        // A write that only repeats known entries leaves the log alone, including any later ones not yet written.
+        // If the write changes no entry and doesn't shorten what's on disk, leave the log alone. That keeps any later
+        // entries that a leader has sent but not yet written.
         if hasNewEntries || truncatesDisk {
             if firstChanged <= old.log.count {
                 trace?.truncate(id, old, from: firstChanged)

@@ -223,7 +223,7 @@ final class FaultInjector {
 
     /// Returns the member that gets a client request in this step, or nil for no request.
     private func drawRequestTarget(leaders: [Int], randomMember: Int) -> Int? {
-        // Favor a leader that hasn't committed an entry in its term. It's too early for it to serve a get or a
+        // Favor a leader that hasn't applied an entry from its term. It may be too early for it to serve a get or a
         // membership change.
         let newLeader = leaders.last { id in
             let state = cluster.checker[id]
@@ -243,6 +243,7 @@ final class FaultInjector {
     private func drawRequest(to member: Int) -> Step {
         let stage = cluster.stage
 
+        // Favor one key, so that requests often depend on each other.
         let key = random.pick(["a", "a", "b"])
         if stage >= .retries, random.happens(perMille: Chance.retryPut) {
             return .request(.retryPut(back: random.roll(1...Self.maxLookback)), at: member)

@@ -230,6 +230,7 @@ final class RaftChecker {
     func commit(upTo index: Int, by id: Int) throws(CourseViolation) {
         guard index > committed.count else { return }
 
+        // If a check below throws, the diagram should still show the offending commit.
         var isAllowed = false
         defer { if !isAllowed { trace?.recordInvalidCommit(id, index, self[id]) } }
 
@@ -281,7 +282,7 @@ final class RaftChecker {
         // terms would appear to be committed without one from the leader's own term.
         if turn.actsAsLeader { try commit(upTo: turn.lastApplied, by: id) }
 
-        // One trace event covers the whole batch, unless this entry is about to be reported.
+        // One trace event covers the whole batch, but an entry that isn't committed gets its own before we throw.
         if index == turn.lastApplied || !hasCommitted(id, at: index) { trace?.apply(id, index, self[id]) }
 
         guard index == applied + 1, index <= committed.count else {

@@ -129,7 +129,7 @@ struct StudentMessage {
     let to: Int
     let term: Int
     /// The log index that the message refers to: the last entry of a candidate or a snapshot, the entry just before
-    /// an append's `entries`, or the last matching entry in a successful append reply.
+    /// an append's `entries`, the last matching entry in a successful append reply, or the hint in a rejection.
     var index = 0
     /// The term of the entry at `index`. Replies don't have one.
     var logTerm = 0

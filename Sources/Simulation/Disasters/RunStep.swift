@@ -25,7 +25,8 @@ enum RunStep: Hashable {
     case repeatSnapshot
     /// A member receives a request.
     case request(Call, at: MemberID)
-    /// A member's disk stops completing writes. A healthy disk completes each write in the step that issues it.
+    /// A member's disk stops completing writes. A healthy disk completes each write in the step that issues it. Only
+    /// one disk can hang at a time.
     case hang(MemberID)
     /// A member loses everything that isn't on disk, and restarts immediately.
     case crash(MemberID)

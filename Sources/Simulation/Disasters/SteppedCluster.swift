@@ -102,9 +102,11 @@ final class SteppedCluster {
         options.raft.preVote = false
         options.raft.checkQuorum = false
 
+        // Let the search make membership changes that the server would normally refuse.
         options.appliesJointChanges = true
         options.checksReconfiguration = false
 
+        // Delay database commits by a second, so the commit timer only fires in steps where time passes.
         limits.intervalMilliseconds = 1000
 
         if rule.allows(.smallMessages) { options.raft.maxMessageBytes = 1 }

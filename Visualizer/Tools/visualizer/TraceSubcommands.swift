@@ -34,7 +34,7 @@ extension Visualizer {
             return try drawServerLogs(command, else: error)
         }
 
-        // Keep the playground's background load out of episode diagrams, unless the user picked a specific request.
+        // Hide the playground's background load, except in MVCC diagrams, whole-run timelines and with `--request`.
         var request = DiagramRequest(history, filter: command.filter, title: command.title)
         if kind != .mvcc, !showsWholeRun, command.filter.request == nil {
             request.filter.hiddenKeys = [LoadRequest.prefix]
