@@ -97,7 +97,7 @@ struct ConfigFile {
         }
         if text.isEmpty {
             // An empty list of members is an error (Settings.cluster).
-            if !isNull, flag.name == "initial-cluster" { settings.given.insert(flag.name) }
+            if !isNull, flag.name == "initial-cluster" { settings.commandLineFlags.insert(flag.name) }
             return
         }
         if case .text(_, isQuoted: false) = entry.value.content, flag.isNumber || flag.isDuration {

@@ -62,7 +62,7 @@ package enum FlagParser {
                 try ConfigFile(file).read(into: &settings, warnings: &warnings)
             }
             if let missing = settings.missingFlag { return .misused(missing) }
-            warnings += settings.named.sorted().compactMap(RemovedFlags.warning)
+            warnings += settings.explicitFlags.sorted().compactMap(RemovedFlags.warning)
             settings.warnAboutFlagsWithoutEffect(&warnings)
             try settings.validate(warnings: &warnings)
         } catch { return .rejected(error) }
@@ -106,7 +106,7 @@ package enum FlagParser {
             if flag.isBoolean { throw .text("invalid boolean value \"\(text)\" for -\(name): \(error)") }
             throw .text("invalid value \"\(text)\" for flag -\(name): \(error)")
         }
-        settings.given.insert(name)
+        settings.commandLineFlags.insert(name)
     }
 
     private static func take(
@@ -124,7 +124,7 @@ package enum FlagParser {
                 }
                 continue
             }
-            guard !settings.given.contains(flag.name) else {
+            guard !settings.commandLineFlags.contains(flag.name) else {
                 throw SettingsError(
                     "conflicting environment variable is shadowed by corresponding command-line flag (either unset "
                         + "environment variable or disable flag)): \(name)")
@@ -132,7 +132,7 @@ package enum FlagParser {
             do throws(SettingsError) {
                 try settings.set(flag, to: text)
             } catch { throw SettingsError("invalid value \"\(text)\" for \(name): \(error)") }
-            settings.given.insert(flag.name)
+            settings.commandLineFlags.insert(flag.name)
         }
     }
 }
@@ -144,11 +144,11 @@ extension Settings {
     ]
 
     mutating func set(_ flag: Flag, to text: String) throws(SettingsError) {
-        func need<Value>(_ value: Value?) throws(SettingsError) -> Value {
+        func require<Value>(_ value: Value?) throws(SettingsError) -> Value {
             guard let value else { throw Settings.parseError }
             return value
         }
-        named.insert(flag.name)
+        explicitFlags.insert(flag.name)
         switch flag.value {
         case .string(let keyPath):
             if flag.name == "initial-cluster-state", !["new", "existing"].contains(text) {
@@ -158,21 +158,21 @@ extension Settings {
                 throw SettingsError("invalid value \"\(text)\"")
             }
             self[keyPath: keyPath] = text
-        case .integer(let keyPath): self[keyPath: keyPath] = try need(GoValues.integer(text))
-        case .unsigned(let keyPath): self[keyPath: keyPath] = try need(GoValues.unsigned(text))
-        case .boolean(let keyPath): self[keyPath: keyPath] = try need(GoValues.boolean(text))
-        case .duration(let keyPath): self[keyPath: keyPath] = try need(GoValues.duration(text))
+        case .integer(let keyPath): self[keyPath: keyPath] = try require(GoValues.integer(text))
+        case .unsigned(let keyPath): self[keyPath: keyPath] = try require(GoValues.unsigned(text))
+        case .boolean(let keyPath): self[keyPath: keyPath] = try require(GoValues.boolean(text))
+        case .duration(let keyPath): self[keyPath: keyPath] = try require(GoValues.duration(text))
         case .urls(let keyPath):
             self[keyPath: keyPath] = text.isEmpty && flag.defaultValue.isEmpty ? [] : try Self.urls(text)
         case .list(let keyPath):
             self[keyPath: keyPath] = text.split(separator: ",").map { String($0.drop { $0 == " " }) }
         case .gates: try setGates(text)
-        case .gate(let gate): gates[gate] = try need(GoValues.boolean(text))
+        case .gate(let gate): gates[gate] = try require(GoValues.boolean(text))
         case .anyString: unusedValues[flag.name] = text
-        case .anyInteger: unusedValues[flag.name] = String(try need(GoValues.integer(text)))
-        case .anyBoolean: unusedValues[flag.name] = String(try need(GoValues.boolean(text)))
+        case .anyInteger: unusedValues[flag.name] = String(try require(GoValues.integer(text)))
+        case .anyBoolean: unusedValues[flag.name] = String(try require(GoValues.boolean(text)))
         case .anyDuration:
-            _ = try need(GoValues.duration(text))
+            _ = try require(GoValues.duration(text))
             unusedValues[flag.name] = text
         }
     }
@@ -185,7 +185,7 @@ extension Settings {
     }
 
     /// The flags that no property of `Settings` stores, if their value is not the default. Sorted by name.
-    private var unusualFlags: [(flag: Flag, text: String)] {
+    private var nonDefaultUnusedFlags: [(flag: Flag, text: String)] {
         unusedValues.sorted { $0.key < $1.key }.compactMap { name, text in
             guard let flag = FlagTable.all[name] else { return nil }
             let isDefault: Bool =
@@ -200,17 +200,17 @@ extension Settings {
     /// The error if a flag asks for a feature that this version does not have. Its first line is
     /// the error of an etcd that does not know the flag.
     var missingFlag: String? {
-        for (flag, text) in unusualFlags {
-            guard case .missing(let why) = flag.support else { continue }
-            return "flag provided but not defined: -\(flag.name)\n--\(flag.name)=\(text): \(why)"
+        for (flag, text) in nonDefaultUnusedFlags {
+            guard case .missing(let reason) = flag.support else { continue }
+            return "flag provided but not defined: -\(flag.name)\n--\(flag.name)=\(text): \(reason)"
         }
         return nil
     }
 
     func warnAboutFlagsWithoutEffect(_ warnings: inout [String]) {
-        for (flag, text) in unusualFlags {
-            guard case .noEffect(let why) = flag.support else { continue }
-            warnings.append("--\(flag.name)=\(text) has no effect. \(why)")
+        for (flag, text) in nonDefaultUnusedFlags {
+            guard case .noEffect(let reason) = flag.support else { continue }
+            warnings.append("--\(flag.name)=\(text) has no effect. \(reason)")
         }
         warnings += warningsAboutGates
     }

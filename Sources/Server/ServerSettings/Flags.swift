@@ -457,7 +457,7 @@ enum FlagTable {
     ) -> [Flag] {
         let help: String =
             switch support {
-            case .noEffect(let why), .missing(let why): why
+            case .noEffect(let reason), .missing(let reason): reason
             case .works, .obsolete: ""
             }
         return rows.map { Flag($0.name, $0.value, $0.defaultValue, help, support) }

@@ -12,9 +12,9 @@ package import Membership
 
 package struct Settings: Sendable {
     /// The names of the flags that the command line or a variable has set.
-    package var given: Set<String> = []
+    package var commandLineFlags: Set<String> = []
     /// The same, together with those in a configuration file.
-    var named: Set<String> = []
+    var explicitFlags: Set<String> = []
     /// The values of flags that no property stores, by name.
     package var unusedValues: [String: String] = [:]
 
@@ -237,7 +237,7 @@ package struct Settings: Sendable {
     /// The list of first members: `initialCluster`, or this member alone. As in etcd, a list that is explicitly empty
     /// has no members, so that a script with an unset variable does not start a second cluster.
     package var cluster: String {
-        guard initialCluster.isEmpty, !given.contains("initial-cluster") else { return initialCluster }
+        guard initialCluster.isEmpty, !commandLineFlags.contains("initial-cluster") else { return initialCluster }
         return advertisePeers.map { "\(name)=\($0)" }.joined(separator: ",")
     }
 }

@@ -16,7 +16,7 @@ extension Settings {
     mutating func validate(warnings: inout [String]) throws(SettingsError) {
         for url in listenPeers + listenClients + listenHTTP + listenMetrics { try Self.checkBinding(url) }
         try validateDiscovery()
-        if given.contains("listen-client-urls"), !given.contains("advertise-client-urls") {
+        if commandLineFlags.contains("listen-client-urls"), !commandLineFlags.contains("advertise-client-urls") {
             throw SettingsError("--advertise-client-urls is required when --listen-client-urls is set explicitly")
         }
         if heartbeatMilliseconds == 0 {
@@ -37,7 +37,7 @@ extension Settings {
                 "--election-timeout[\(electionMilliseconds)ms] is too long, and should be set less than 50000ms")
         }
         if compactionCheckInterval <= 0 {
-            let name = named.contains("compact-hash-check-time") ? "" : "experimental-"
+            let name = explicitFlags.contains("compact-hash-check-time") ? "" : "experimental-"
             throw SettingsError(
                 "--\(name)compact-hash-check-time must be >0 (set to \(compactionCheckInterval / 1_000_000_000)s)")
         }
@@ -48,7 +48,7 @@ extension Settings {
                 "--cluster-version=\(versionText): expected a version from \(lowest.short) to \(highest.short)")
         }
         // The default of etcd 3.5.
-        if version == .v3_5, !named.contains("snapshot-count") { snapshotCount = 100_000 }
+        if version == .v3_5, !explicitFlags.contains("snapshot-count") { snapshotCount = 100_000 }
         if maxLearners < 1 { throw SettingsError("--max-learners must be >0 (set to \(maxLearners))") }
         if hasV2, v2Deprecation != "not-yet" {
             throw SettingsError("--enable-v2 and --v2-deprecation=\(v2Deprecation) are mutually exclusive")
@@ -145,8 +145,8 @@ extension Settings {
         } else {
             let unit = text.drop { $0.isNumber || "+-.".contains($0) }
             let hasNumber = text.contains(where: \.isNumber)
-            let why = !hasNumber ? "invalid" : unit.isEmpty ? "missing unit in" : "unknown unit \"\(unit)\" in"
-            throw SettingsError("error parsing CompactionRetention: time: \(why) duration \"\(text)\"")
+            let reason = !hasNumber ? "invalid" : unit.isEmpty ? "missing unit in" : "unknown unit \"\(unit)\" in"
+            throw SettingsError("error parsing CompactionRetention: time: \(reason) duration \"\(text)\"")
         }
         guard amount > 0 else { return .everything }
         return compactionMode == "revision" ? .revisions(amount) : .period(max(1, amount / 1_000_000))

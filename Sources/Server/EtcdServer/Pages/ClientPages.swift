@@ -51,25 +51,25 @@ final class ClientPages: HTTPService {
 
     func serve(_ exchange: HTTPExchange) {
         if isForMonitoring {
-            guard Page(exchange.path)?.isForMonitoring == true else { return missing(exchange) }
-        } else if !exchange.connection.isTLS, let host = foreignHost(of: exchange) {
+            guard Page(exchange.path)?.isForMonitoring == true else { return respondNotFound(exchange) }
+        } else if !exchange.connection.isTLS, let host = disallowedHost(of: exchange) {
             log(rejected: host)
             return reject(exchange, 421, Self.explanation(of: host))
         }
         if exchange.method.equals("OPTIONS"), !isForMonitoring {
-            return exchange.respond(200, crossOrigin(exchange))
+            return exchange.respond(200, corsHeaders(exchange))
         }
         if let page = debugPage(at: exchange.path) {
             if DebugAccess(server: server).admits(exchange) { page.serve(exchange) }
             return
         }
         if exchange.path.starts(with: "/v2/") { return serveV2(exchange) }
-        guard let page = Page(exchange.path) else { return missing(exchange) }
+        guard let page = Page(exchange.path) else { return respondNotFound(exchange) }
         if case .call(let call) = page {
-            guard server.settings.hasGateway else { return missing(exchange) }
+            guard server.settings.hasGateway else { return respondNotFound(exchange) }
             if GatewaySocket.isRequested(by: exchange) { return openSocket(exchange, for: call) }
             guard exchange.method.equals("POST") else { return reject(exchange, 405, "Method Not Allowed\n") }
-            exchange.receiver = GatewayCall(call, exchange, of: server, fields: crossOrigin(exchange))
+            exchange.receiver = GatewayCall(call, exchange, of: server, fields: corsHeaders(exchange))
             return
         }
         // No other request needs its body, so we respond without waiting for it.
@@ -82,11 +82,11 @@ final class ClientPages: HTTPService {
         case .metrics:
             server.loop.count(work: Cost.metricsPage)
             respond(exchange, 200, "text/plain; version=0.0.4; charset=utf-8", Metrics.text(of: server))
-        case .health: health(exchange)
+        case .health: serveHealth(exchange)
         case .version:
             respond(exchange, 200, "application/json", ServerVersion.responseBody(of: server.member.summary))
         case .variables: respond(exchange, 200, "application/json; charset=utf-8", variablesText)
-        case .probe(let probe): reply(probe, exchange)
+        case .probe(let probe): serveProbe(probe, exchange)
         }
     }
 
@@ -98,12 +98,12 @@ final class ClientPages: HTTPService {
 
     private func serveV2(_ exchange: HTTPExchange) {
         let path = exchange.path.lossyText
-        if server.settings.hasV2, Self.cleaned(path) != path { return missing(exchange) }
-        if server.v2Service?.serve(exchange, of: server, fields: crossOrigin(exchange)) != true { missing(exchange) }
+        if server.settings.hasV2, Self.cleaned(path) != path { return respondNotFound(exchange) }
+        if server.v2Service?.serve(exchange, of: server, fields: corsHeaders(exchange)) != true { respondNotFound(exchange) }
     }
 
     private func openSocket(_ exchange: HTTPExchange, for call: CallSchema) {
-        if exchange.head["origin"] != nil, allowsOrigin(exchange) == nil {
+        if exchange.head["origin"] != nil, allowedOrigin(exchange) == nil {
             return reject(exchange, 403, "The flag --cors does not allow this origin.\n")
         }
         guard let acceptance = GatewaySocket.handshakeHeaders(of: exchange) else {
@@ -113,9 +113,9 @@ final class ClientPages: HTTPService {
         exchange.start(acceptance)
     }
 
-    private static let plain = "text/plain; charset=utf-8"
+    private static let plainText = "text/plain; charset=utf-8"
 
-    private func missing(_ exchange: HTTPExchange) {
+    private func respondNotFound(_ exchange: HTTPExchange) {
         let path = exchange.path.lossyText
         let clean = path == "/v3" && !isForMonitoring ? "/v3/" : Self.cleaned(path)
         if clean != path { return redirect(exchange, to: clean) }
@@ -141,17 +141,17 @@ final class ClientPages: HTTPService {
             return isSafe
                 ? String(UnicodeScalar(byte)) : "%" + String(UInt16(byte) + 256, radix: 16, uppercase: true).dropFirst()
         }
-        let fields = [("location", target.joined())] + crossOrigin(exchange)
+        let headers = [("location", target.joined())] + corsHeaders(exchange)
         guard exchange.method.equals("GET") || exchange.method.equals("HEAD") else {
-            return exchange.respond(301, fields)
+            return exchange.respond(301, headers)
         }
         let link = target.map { $0 == "&" ? "&amp;" : $0 }.joined()
         let body = ByteSlice(utf8: "<a href=\"\(link)\">Moved Permanently</a>.\n\n")
-        exchange.respond(301, [("content-type", "text/html; charset=utf-8")] + fields, body: body.view)
+        exchange.respond(301, [("content-type", "text/html; charset=utf-8")] + headers, body: body.view)
     }
 
-    private func reject(_ exchange: HTTPExchange, _ status: Int, _ text: String, _ more: [(String, String)] = []) {
-        respond(exchange, status, Self.plain, text, [("x-content-type-options", "nosniff")] + more)
+    private func reject(_ exchange: HTTPExchange, _ status: Int, _ text: String, _ extraHeaders: [(String, String)] = []) {
+        respond(exchange, status, Self.plainText, text, [("x-content-type-options", "nosniff")] + extraHeaders)
     }
 
     // MARK: Host names
@@ -161,7 +161,7 @@ final class ClientPages: HTTPService {
     /// In an attack called DNS rebinding, a web site makes a browser believe that its own host name has the address of
     /// this server, and then sends requests from inside your network. To prevent that, a request without TLS must use
     /// one of the listed names.
-    private func foreignHost(of exchange: HTTPExchange) -> String? {
+    private func disallowedHost(of exchange: HTTPExchange) -> String? {
         let allowed = server.settings.allowedHosts
         if allowed.isEmpty || allowed.contains("*") { return nil }
         return allowed.exact.contains(exchange.host.exact) ? nil : exchange.host
@@ -189,22 +189,22 @@ final class ClientPages: HTTPService {
 
     // MARK: Responses
 
-    private func allowsOrigin(_ exchange: HTTPExchange) -> String? {
+    private func allowedOrigin(_ exchange: HTTPExchange) -> String? {
         if server.settings.cors.isEmpty || server.settings.cors.contains("*") { return "*" }
         return server.settings.cors.first { exchange.head["origin"].map(ByteSlice.init(copying:)) == $0.exact }
     }
 
     private func respond(
-        _ exchange: HTTPExchange, _ status: Int, _ type: String, _ text: String, _ more: [(String, String)] = []
+        _ exchange: HTTPExchange, _ status: Int, _ type: String, _ text: String, _ extraHeaders: [(String, String)] = []
     ) {
         let body = ByteSlice(utf8: text)
-        exchange.respond(status, [("content-type", type)] + more + crossOrigin(exchange), body: body.view)
+        exchange.respond(status, [("content-type", type)] + extraHeaders + corsHeaders(exchange), body: body.view)
     }
 
     /// The CORS headers, which tell a browser that scripts from other web sites may read the response. All sites may,
     /// unless `--cors` restricts them.
-    private func crossOrigin(_ exchange: HTTPExchange) -> [(String, String)] {
-        guard !isForMonitoring, let origin = allowsOrigin(exchange) else { return [] }
+    private func corsHeaders(_ exchange: HTTPExchange) -> [(String, String)] {
+        guard !isForMonitoring, let origin = allowedOrigin(exchange) else { return [] }
         return [
             ("access-control-allow-headers", "accept, content-type, authorization"),
             ("access-control-allow-methods", "POST, GET, OPTIONS, PUT, DELETE"),
@@ -214,11 +214,11 @@ final class ClientPages: HTTPService {
 
     // MARK: /health
 
-    private func health(_ exchange: HTTPExchange) {
-        let words = exchange.query.lossyText.split(separator: "&")
-        let isSerializable = words.contains("serializable=true")
+    private func serveHealth(_ exchange: HTTPExchange) {
+        let parameters = exchange.query.lossyText.split(separator: "&")
+        let isSerializable = parameters.contains("serializable=true")
         let alarms = server.member.alarms.map { $0.alarm == .corrupt ? "CORRUPT" : "NOSPACE" }
-        if let alarm = alarms.first(where: { !words.contains("exclude=\($0)") }) {
+        if let alarm = alarms.first(where: { !parameters.contains("exclude=\($0)") }) {
             return respondHealth(exchange, because: "ALARM \(alarm)")
         }
         if !isSerializable, server.member.leader == .none {
@@ -240,17 +240,17 @@ final class ClientPages: HTTPService {
         json.endObject()
         let written = json.finish()
         let text = written.view.lossyText
-        guard reason != nil else { return respond(exchange, 200, Self.plain, text) }
-        respond(exchange, 503, Self.plain, text + "\n", [("x-content-type-options", "nosniff")])
+        guard reason != nil else { return respond(exchange, 200, Self.plainText, text) }
+        respond(exchange, 503, Self.plainText, text + "\n", [("x-content-type-options", "nosniff")])
     }
 
     // MARK: /livez and /readyz
 
-    private func reply(_ probe: Page.Probe, _ exchange: HTTPExchange) {
-        let words = exchange.query.lossyText.split(separator: "&")
-        let excluded = probe.isWhole ? words.filter { $0.hasPrefix("exclude=") }.map { $0.dropFirst(8) } : []
+    private func serveProbe(_ probe: Page.Probe, _ exchange: HTTPExchange) {
+        let parameters = exchange.query.lossyText.split(separator: "&")
+        let excluded = probe.runsAllChecks ? parameters.filter { $0.hasPrefix("exclude=") }.map { $0.dropFirst(8) } : []
         let checks = probe.checks.filter { check in !excluded.contains { $0 == check.rawValue } }
-        let isVerbose = words.contains { $0 == "verbose" || $0.hasPrefix("verbose=") }
+        let isVerbose = parameters.contains { $0 == "verbose" || $0.hasPrefix("verbose=") }
         run(checks[...], for: exchange, []) { [self] results in
             for result in results {
                 let name = Metrics.Check(type: probe.type, name: result.check)
@@ -259,7 +259,7 @@ final class ClientPages: HTTPService {
             let lines = results.map { $0.error.map { "[-]\($0.0) failed: \($0.1)" } ?? "[+]\($0.check) ok" }
             let failed = results.contains { $0.error != nil }
             let text = (failed || isVerbose ? lines.map { $0 + "\n" }.joined() : "") + (failed ? "\n" : "ok\n")
-            respond(exchange, failed ? 503 : 200, Self.plain, text, [("x-content-type-options", "nosniff")])
+            respond(exchange, failed ? 503 : 200, Self.plainText, text, [("x-content-type-options", "nosniff")])
         }
     }
 
@@ -285,7 +285,7 @@ private enum Page {
         var type: String
         var checks: [ServerCheck]
         /// True for `/readyz`, false for a single check such as `/readyz/non_learner`.
-        var isWhole: Bool
+        var runsAllChecks: Bool
     }
 
     case health, version, metrics, variables
@@ -326,11 +326,11 @@ private enum Page {
     private static func probe(_ path: String) -> Probe? {
         for (root, checks) in [("/livez", ServerCheck.live), ("/readyz", ServerCheck.ready)] {
             let type = String(root.dropFirst())
-            if path == root { return Probe(type: type, checks: checks, isWhole: true) }
+            if path == root { return Probe(type: type, checks: checks, runsAllChecks: true) }
             guard path.hasPrefix(root + "/") else { continue }
             let name = path.dropFirst(root.count + 1)
             if let check = checks.first(where: { $0.rawValue == name }) {
-                return Probe(type: type, checks: [check], isWhole: false)
+                return Probe(type: type, checks: [check], runsAllChecks: false)
             }
         }
         return nil

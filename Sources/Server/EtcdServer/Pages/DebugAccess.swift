@@ -29,7 +29,7 @@ struct DebugAccess {
     func admits(_ exchange: HTTPExchange) -> Bool {
         if exchange.head["origin"] != nil {
             exchange.respond(403, text: "scripts on websites may not use this page\n")
-        } else if !exchange.connection.isTLS, !isOwnName(exchange.host) {
+        } else if !exchange.connection.isTLS, !isTrustedHost(exchange.host) {
             exchange.respond(421, text: "use localhost, an IP address, or a name in --host-whitelist\n")
         } else if server.member.isBusyWithJob, server.member.isAuthEnabled {
             exchange.respond(503, text: "the member is busy with an expensive entry. Try again\n")
@@ -55,7 +55,7 @@ struct DebugAccess {
     }
 
     /// Whether no web site can have this name. Unlike on the other pages, `*` in `--host-whitelist` does not count.
-    private func isOwnName(_ host: String) -> Bool {
+    private func isTrustedHost(_ host: String) -> Bool {
         let isAddress = host.contains(":") || host.utf8.allSatisfy { "0123456789.".utf8.contains($0) }
         return isAddress || host == "localhost" || host != "*" && server.settings.allowedHosts.contains(host)
     }

@@ -213,7 +213,7 @@ final class GatewayCall: HTTPReceiver {
     private func receive(_ message: ByteSlice) {
         if message.count <= Self.longBytes { server.loop.count(work: Cost.parsing(bytes: message.count)) }
         guard isStream else { return reply = message }
-        start()
+        startResponse()
         output.send(bytes: message.count, converting(message))
     }
 
@@ -222,7 +222,7 @@ final class GatewayCall: HTTPReceiver {
         let (parts, bytes) = (Handover(parts), parts.byteCount)
         guard isStream else { return longReply = (parts, bytes) }
         let type = schema.response
-        start()
+        startResponse()
         output.send(bytes: bytes) { Self.line(of: Self.joined(parts), type) }
     }
 
@@ -257,7 +257,7 @@ final class GatewayCall: HTTPReceiver {
             return output.finish { [self] in fail(error, asLine: isStream) }
         }
         guard isStream else { return respond() }
-        start()
+        startResponse()
         output.finish { [exchange] in exchange.finish() }
     }
 
@@ -277,7 +277,7 @@ final class GatewayCall: HTTPReceiver {
         return text.slice()
     }
 
-    private func start() { if !exchange.hasStarted { exchange.start(HeaderList([(":status", "200")] + fields)) } }
+    private func startResponse() { if !exchange.hasStarted { exchange.start(HeaderList([(":status", "200")] + fields)) } }
 
     /// Ends the response with an error. If a stream has already sent its HTTP status, the error can only go at the end
     /// of the body. `asLine` formats it as a line of a stream.

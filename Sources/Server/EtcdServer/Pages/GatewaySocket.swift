@@ -34,7 +34,7 @@ final class GatewaySocket: HTTPReceiver, ExchangeCarrier {
     /// The largest message a client may send. Anything larger would have to be converted on a background thread.
     private static let maxMessageBytes = 64 * 1024
     /// We stop reading requests while more than this many bytes are waiting to be sent.
-    private static let holdAboveBytes = threshold(1 << 20, atLeast: 100)
+    private static let backpressureBytes = threshold(1 << 20, atLeast: 100)
     /// The most frames we process in one turn (one iteration of the event loop).
     private static let framesPerTurn = threshold(100, atLeast: 1)
 
@@ -110,7 +110,7 @@ final class GatewaySocket: HTTPReceiver, ExchangeCarrier {
                 // Apply backpressure if more than 1 MiB is waiting to be sent. Otherwise a client that keeps sending
                 // requests but never reads could fill our memory with responses. `exchangeDrained` resumes from here.
                 // The client's watchers are throttled separately, just as they are over gRPC (WatchService.swift).
-                if hasEnded || connection.outgoingBytes > Self.holdAboveBytes { return }
+                if hasEnded || connection.outgoingBytes > Self.backpressureBytes { return }
                 guard let event = try reader.next(from: &input) else { return readMore() }
                 loop.count(input: Cost.request)
                 switch event {

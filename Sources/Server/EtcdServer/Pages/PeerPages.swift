@@ -40,12 +40,12 @@ final class PeerPages {
         case .members: listMembers(exchange)
         case .version:
             let text = ServerVersion.responseBody(of: server.member.summary)
-            respond(exchange, 200, "application/json", ByteSlice(utf8: text), namesCluster: false)
+            respond(exchange, 200, "application/json", ByteSlice(utf8: text), includesClusterID: false)
         case .probing:
             let now = RFC3339Time.preciseText(SystemClock.wallNanoseconds)
             respond(
                 exchange, 200, Self.plainText, ByteSlice(utf8: "{\"OK\":true,\"Now\":\"\(now)\"}\n"),
-                namesCluster: false)
+                includesClusterID: false)
         case .isDowngradeEnabled:
             respond(exchange, 200, "text/plain", server.member.versions.downgrade != nil ? "true" : "false")
         case .promote(let learner): promote(learner, exchange)
@@ -70,7 +70,7 @@ final class PeerPages {
 
     private func timeToLive(_ body: ByteSlice, _ exchange: HTTPExchange) {
         guard let request = try? LeaseInternalRequest(decoding: body).leaseTimeToLiveRequest else {
-            return respond(exchange, 400, Self.plainText, "error unmarshalling request\n", namesCluster: false)
+            return respond(exchange, 400, Self.plainText, "error unmarshalling request\n", includesClusterID: false)
         }
         var response: ByteSlice?
         callLease("LeaseTimeToLive", request.encoded(), exchange) { message in
@@ -98,7 +98,7 @@ final class PeerPages {
     ) {
         // A member that does not lead would forward the request again.
         guard server.member.isLeader else {
-            return respond(exchange, 400, Self.plainText, "not a primary lessor\n", namesCluster: false)
+            return respond(exchange, 400, Self.plainText, "not a primary lessor\n", includesClusterID: false)
         }
         let call = LocalCall(
             "/etcdserverpb.Lease/" + method, of: server.grpc, for: exchange,
@@ -107,12 +107,12 @@ final class PeerPages {
         ) { [unowned self] status in
             guard status.code == .ok else {
                 return respond(
-                    exchange, 400, Self.plainText, ByteSlice(utf8: status.message + "\n"), namesCluster: false)
+                    exchange, 400, Self.plainText, ByteSlice(utf8: status.message + "\n"), includesClusterID: false)
             }
             guard let body = result() else {
-                return respond(exchange, 404, Self.plainText, "lease not found\n", namesCluster: false)
+                return respond(exchange, 404, Self.plainText, "lease not found\n", includesClusterID: false)
             }
-            respond(exchange, 200, "application/protobuf", body, namesCluster: false)
+            respond(exchange, 200, "application/protobuf", body, includesClusterID: false)
         }
         call.send(request.view)
         call.finishSending()
@@ -132,7 +132,7 @@ final class PeerPages {
     /// Returns the hash of all keys at a revision. Members compare their hashes to find damaged data.
     private func hash(_ body: ByteSlice, _ exchange: HTTPExchange) {
         guard let request = try? JSONValue(parsing: body.view), request.members != nil else {
-            return respond(exchange, 400, Self.plainText, "error unmarshalling request\n", namesCluster: false)
+            return respond(exchange, 400, Self.plainText, "error unmarshalling request\n", includesClusterID: false)
         }
         var response = HashKVResponse()
         let call = LocalCall(
@@ -144,7 +144,7 @@ final class PeerPages {
             guard status.code == .ok else {
                 // Members compare this text with `mvcc: required revision has been compacted`.
                 let text = status.message.split(separator: "etcdserver: ", maxSplits: 1).last ?? ""
-                return respond(exchange, 400, Self.plainText, ByteSlice(utf8: text + "\n"), namesCluster: false)
+                return respond(exchange, 400, Self.plainText, ByteSlice(utf8: text + "\n"), includesClusterID: false)
             }
             let revision = response.header?.revision ?? .zero
             // A leader of 3.6 compares only hashes of the same revision.
@@ -195,11 +195,11 @@ final class PeerPages {
 
     /// As in etcd, only some responses have the ID of the cluster in their header.
     private func respond(
-        _ exchange: HTTPExchange, _ status: Int, _ type: String, _ body: ByteSlice, namesCluster: Bool = true
+        _ exchange: HTTPExchange, _ status: Int, _ type: String, _ body: ByteSlice, includesClusterID: Bool = true
     ) {
-        var fields = [("content-type", type)]
-        if namesCluster { fields.append(("x-etcd-cluster-id", "\(server.member.cluster)")) }
-        if status >= 400 { fields.append(("x-content-type-options", "nosniff")) }
-        exchange.respond(status, fields, body: body.view)
+        var headers = [("content-type", type)]
+        if includesClusterID { headers.append(("x-etcd-cluster-id", "\(server.member.cluster)")) }
+        if status >= 400 { headers.append(("x-content-type-options", "nosniff")) }
+        exchange.respond(status, headers, body: body.view)
     }
 }

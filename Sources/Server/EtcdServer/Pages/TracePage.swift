@@ -8,7 +8,7 @@
 // The response has one event per line, in the format of the trace files (Tutorials/reference/trace-format.md). It ends when the
 // client disconnects or the server stops.
 //
-// A SLOW CLIENT misses events once `limitBytes` are waiting for it, and a `gap` event says which ones. Everything
+// A SLOW CLIENT misses events once `maxBufferedBytes` are waiting for it, and a `gap` event says which ones. Everything
 // before the request is such a gap, too.
 //
 // WITHOUT `--enable-trace-page` this page does not exist (404), because events contain keys and parts of values.
@@ -27,7 +27,7 @@ internal import Trace
 
 final class TracePage: HTTPService {
     private static let readerLimit = 16
-    private static let limitBytes = 4 << 20
+    private static let maxBufferedBytes = 4 << 20
 
     private let origin: TraceOrigin
     private var lines: LineTranscoder
@@ -82,7 +82,7 @@ extension TracePage: TraceSink {
         guard !readers.isEmpty else { return }
         let monotonic = SystemClock.nanosecondsSinceBoot
         let time = TraceTime(monotonic: monotonic, wall: SystemClock.wallNanoseconds)
-        for reader in readers where reader.exchange.outgoingBytes < Self.limitBytes {
+        for reader in readers where reader.exchange.outgoingBytes < Self.maxBufferedBytes {
             lines.buffer.removeAll()
             if reader.next < sequence {
                 let last = EventSequence(rawValue: sequence.rawValue - 1)

@@ -22,16 +22,16 @@ extension RecipeCall {
     /// Enters the client as a candidate, and replies once no other candidate is ahead of it.
     func campaign(_ message: ByteView) throws(WireError) {
         let request = try CampaignRequest(decoding: message)
-        enqueue(request.name, request.lease, request.value) { [self] own, stored, header in
+        enqueue(request.name, request.lease, request.value) { [self] clientKey, storedValue, header in
             // Unlike `lock`, we don't check that the key still exists after waiting. If the candidate's lease expired
             // in the meantime, it still gets a successful reply, but its next Proclaim will fail.
             let wait = { [self] in
-                waitUntilFirst(own) { [self] _ in reply(CampaignResponse(header: header, leader: own)) }
+                waitUntilFirst(clientKey) { [self] _ in reply(CampaignResponse(header: header, leader: clientKey)) }
             }
 
             // If the client has already campaigned with this lease, it keeps its old key and its position in the queue.
             // Update the value first if it differs, or the client would be elected with the old one.
-            if stored == request.value { wait() } else { proclaim(request.value, by: own) { _ in wait() } }
+            if storedValue == request.value { wait() } else { proclaim(request.value, by: clientKey) { _ in wait() } }
         }
     }
 
@@ -47,7 +47,7 @@ extension RecipeCall {
         // A put without a lease would detach the key from its current one, and a crashed leader would then lead
         // forever. So if the client didn't name a lease, grant a new one for 60 seconds.
         guard leader.lease != .none else {
-            return ask(LeaseGrantRequest(ttl: 60)) { [self] in
+            return perform(LeaseGrantRequest(ttl: 60)) { [self] in
                 var leader = leader
                 leader.lease = $0.id
                 proclaim(value, by: leader, then: done)
@@ -58,7 +58,7 @@ extension RecipeCall {
         // revision. A plain put could recreate the key at the back of the queue, and the client would think it still
         // led.
         let put = PutRequest(key: leader.key, value: value, lease: leader.lease)
-        ask(leader.ifUnchanged(.requestPut(put))) { [self] response in
+        perform(leader.ifUnchanged(.requestPut(put))) { [self] response in
             if response.succeeded { done(response.header) } else { fail("election: not leader") }
         }
     }
@@ -68,7 +68,7 @@ extension RecipeCall {
         guard let leader = requireLeaderKey(try ResignRequest(decoding: message).leader) else { return }
 
         // Check the create revision, so a delayed Resign can't delete the key of a later campaign with the same lease.
-        ask(leader.ifUnchanged(.requestDeleteRange(DeleteRangeRequest(key: leader.key)))) { [self] in
+        perform(leader.ifUnchanged(.requestDeleteRange(DeleteRangeRequest(key: leader.key)))) { [self] in
             reply(ResignResponse(header: $0.header))
         }
     }
@@ -80,7 +80,7 @@ extension RecipeCall {
     }
 
     func leader(_ message: ByteView) throws(WireError) {
-        first(of: KeyRange(queue: try LeaderRequest(decoding: message).name)) { [self] response in
+        readLeader(of: KeyRange(queue: try LeaderRequest(decoding: message).name)) { [self] response in
             guard let leader = response.kvs.first else { return fail("election: no leader") }
             reply(LeaderResponse(header: response.header, kv: leader))
         }
@@ -93,7 +93,7 @@ extension RecipeCall {
     /// Streams the current leader and its values, then the next leader's, and so on until the call ends. A leader that
     /// comes and goes between two of our reads isn't reported.
     private func observe(_ queue: KeyRange) {
-        first(of: queue) { [self] response in
+        readLeader(of: queue) { [self] response in
             // We've read the front of the queue. Both watches below start at the revision right after that read, so
             // they also see anything that happens before they're set up.
             let next = response.header?.revision.next ?? .zero
@@ -120,8 +120,8 @@ extension RecipeCall {
     }
 
     /// Reads the leader's key, which is the one with the lowest create revision.
-    private func first(of queue: KeyRange, then done: @escaping (RangeResponse) -> Void) {
-        ask(
+    private func readLeader(of queue: KeyRange, then done: @escaping (RangeResponse) -> Void) {
+        perform(
             RangeRequest(key: queue.key, rangeEnd: queue.end, limit: 1, sortOrder: .ascend, sortTarget: .create),
             then: done)
     }

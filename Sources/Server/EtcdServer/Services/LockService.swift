@@ -19,16 +19,16 @@ extension RecipeCall {
         let request = try LockRequest(decoding: message)
 
         // Join the queue and wait for every earlier key to go away. If there are none, reply right away.
-        enqueue(request.name, request.lease, ByteSlice()) { [self] own, _, header in
-            waitUntilFirst(own) { [self] hasWaited in
-                guard hasWaited else { return reply(LockResponse(header: header, key: own.key)) }
+        enqueue(request.name, request.lease, ByteSlice()) { [self] clientKey, _, header in
+            waitUntilFirst(clientKey) { [self] hasWaited in
+                guard hasWaited else { return reply(LockResponse(header: header, key: clientKey.key)) }
 
                 // We were only watching the keys ahead of ours. If our client's lease expired in the meantime, its key
                 // is gone, and the next client in the queue also finds nobody ahead. Check that our key still exists,
                 // or we'd grant the lock to both.
-                ask(RangeRequest(key: own.key)) { [self] response in
+                perform(RangeRequest(key: clientKey.key)) { [self] response in
                     if response.kvs.isEmpty { return fail("mutex: session is expired") }
-                    reply(LockResponse(header: response.header, key: own.key))
+                    reply(LockResponse(header: response.header, key: clientKey.key))
                 }
             }
         }
@@ -36,7 +36,7 @@ extension RecipeCall {
 
     /// Releases the lock by deleting the holder's key, which wakes the next client in the queue.
     func unlock(_ message: ByteView) throws(WireError) {
-        ask(DeleteRangeRequest(key: try UnlockRequest(decoding: message).key)) { [self] in
+        perform(DeleteRangeRequest(key: try UnlockRequest(decoding: message).key)) { [self] in
             reply(UnlockResponse(header: $0.header))
         }
     }

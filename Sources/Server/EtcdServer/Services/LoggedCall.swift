@@ -29,7 +29,7 @@ final class LoggedCall: GRPCCallHandler {
     /// on the monotonic clock, for measuring latency.
     private var requests: [ObjectIdentifier: (wall: Int64, began: UInt64, bytes: Int, content: String)] = [:]
 
-    private static let showingContent = ["Range", "Put", "DeleteRange", "Txn"].map { "/etcdserverpb.KV/" + $0 }
+    private static let keyValuePaths = ["Range", "Put", "DeleteRange", "Txn"].map { "/etcdserverpb.KV/" + $0 }
 
     init(_ handler: any GRPCCallHandler, of schema: CallSchema, to log: ServerLog) {
         self.handler = handler
@@ -41,7 +41,7 @@ final class LoggedCall: GRPCCallHandler {
         // Format the request now, because its bytes are only borrowed and will be gone when the call ends. If it's
         // malformed, we log as much as we could decode and leave it to the handler to reject.
         var content = RequestText()
-        if Self.showingContent.contains(schema.path) { try? content.append(WireReader(message), as: schema.request) }
+        if Self.keyValuePaths.contains(schema.path) { try? content.append(WireReader(message), as: schema.request) }
         requests[ObjectIdentifier(call)] = (
             SystemClock.wallNanoseconds, EventLoop.preciseNow, message.count, content.text
         )
@@ -79,36 +79,36 @@ private struct RequestText {
     mutating func append(_ message: WireReader, as type: String) throws(WireError) {
         // The wire format has field numbers but no names, so look up each field in the schema and skip unknown ones.
         var reader = message
-        while let found = try reader.next() {
+        while let wireField = try reader.next() {
             guard text.utf8.count < Self.limitBytes else { return text += "..." }
-            if let field = Self.messages[type]?.first(where: { $0.number == found.number }) {
-                try append(field, found, from: &reader)
+            if let field = Self.messages[type]?.first(where: { $0.number == wireField.number }) {
+                try append(field, wireField, from: &reader)
             } else {
-                try reader.skip(found)
+                try reader.skip(wireField)
             }
         }
     }
 
-    private mutating func append(_ field: FieldSchema, _ found: WireField, from reader: inout WireReader)
+    private mutating func append(_ field: FieldSchema, _ wireField: WireField, from reader: inout WireReader)
         throws(WireError)
     {
         switch field.kind {
-        case .bytes where field.name == "value": text += "value_size:\(try reader.view(found).count) "
+        case .bytes where field.name == "value": text += "value_size:\(try reader.view(wireField).count) "
         case .bytes, .string:
-            let bytes = try reader.view(found)
+            let bytes = try reader.view(wireField)
             let shown = bytes.prefix(min(bytes.count, Self.limitBytes)).array.map(Self.escaped).joined()
             text += "\(field.name):\"\(shown)\"\(bytes.count > Self.limitBytes ? "..." : "") "
         case .message(let type):
             text += "\(field.name):<"
-            try append(try reader.nested(found), as: type)
+            try append(try reader.nested(wireField), as: type)
             text += "> "
-        case .bool: text += "\(field.name):\(try reader.bits(found) != 0) "
+        case .bool: text += "\(field.name):\(try reader.bits(wireField) != 0) "
         case .enumeration(let type):
-            let number = Int32(truncatingIfNeeded: try reader.bits(found))
+            let number = Int32(truncatingIfNeeded: try reader.bits(wireField))
             let value = EtcdAPISchema.enums.first { $0.name == type }?.values.first { $0.number == number }
             text += "\(field.name):\(value?.name ?? "\(number)") "
-        case .int32, .int64: text += "\(field.name):\(Int64(bitPattern: try reader.bits(found))) "
-        case .uint32, .uint64: text += "\(field.name):\(try reader.bits(found)) "
+        case .int32, .int64: text += "\(field.name):\(Int64(bitPattern: try reader.bits(wireField))) "
+        case .uint32, .uint64: text += "\(field.name):\(try reader.bits(wireField)) "
         }
     }
 

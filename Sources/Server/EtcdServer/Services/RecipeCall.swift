@@ -66,7 +66,7 @@ final class RecipeCall: GRPCCallHandler {
         // later would be unsafe, since a retry with the same lease may hold the lock through that key by then.
         guard let key = queued else { return }
         queued = nil
-        ask(key.ifUnchanged(.requestDeleteRange(DeleteRangeRequest(key: key.key)))) { _ in }
+        perform(key.ifUnchanged(.requestDeleteRange(DeleteRangeRequest(key: key.key)))) { _ in }
     }
 
     func fail(_ text: String) { call.finish(GRPCStatus(.unknown, text)) }
@@ -74,7 +74,7 @@ final class RecipeCall: GRPCCallHandler {
     // MARK: Steps
 
     /// Makes a unary call and passes the response to `done`. If it fails, the client's call fails too.
-    func ask<Request: UnaryRequest>(_ request: Request, then done: @escaping (Request.Response) -> Void) {
+    func perform<Request: UnaryRequest>(_ request: Request, then done: @escaping (Request.Response) -> Void) {
         var response = Request.Response()
         begin(Request.path, sending: request.encoded(), isUnary: true) { message in
             response = (try? Request.Response(decoding: message)) ?? response
@@ -152,26 +152,26 @@ final class RecipeCall: GRPCCallHandler {
         // The key needs a lease, or a crashed client would block the queue forever. If the client didn't bring one,
         // grant one for 60 seconds. We don't keep it alive.
         guard lease != .none else {
-            return ask(LeaseGrantRequest(ttl: 60)) { [self] in enqueue(name, $0.id, value, then: done) }
+            return perform(LeaseGrantRequest(ttl: 60)) { [self] in enqueue(name, $0.id, value, then: done) }
         }
 
         // Create the key, or read it if it exists, in one transaction. Its create revision is its position in the
         // queue, and all members agree on that. The key is named after the lease, so a client that retries with the
         // same lease after a lost response doesn't end up waiting behind itself.
-        var own = LeaderKey(in: name, of: lease)
-        ask(own.join(value)) { [self] response in
-            let stored = own.joined(response)
-            queued = own
-            done(own, stored ?? value, response.header)
+        var clientKey = LeaderKey(in: name, of: lease)
+        perform(clientKey.join(value)) { [self] response in
+            let storedValue = clientKey.joined(response)
+            queued = clientKey
+            done(clientKey, storedValue ?? value, response.header)
         }
     }
 
-    /// Waits until no key in the queue is older than `own`, and tells `done` whether it had to wait. This doesn't check
-    /// that `own` still exists.
-    func waitUntilFirst(_ own: LeaderKey, hasWaited: Bool = false, then done: @escaping (Bool) -> Void) {
+    /// Waits until no key in the queue is older than `clientKey`, and tells `done` whether it had to wait. This doesn't check
+    /// that `clientKey` still exists.
+    func waitUntilFirst(_ clientKey: LeaderKey, hasWaited: Bool = false, then done: @escaping (Bool) -> Void) {
         // Look up the key just ahead of ours. If there isn't one, we're at the front. Nobody can get ahead of us later,
         // since new keys always have higher create revisions.
-        ask(own.previous) { [self] response in
+        perform(clientKey.previous) { [self] response in
             guard let previous = response.kvs.first, let revision = response.header?.revision else {
                 return done(hasWaited)
             }
@@ -184,7 +184,7 @@ final class RecipeCall: GRPCCallHandler {
             } then: { [self] in
                 // We aren't necessarily at the front yet, so look again. If A holds the lock and B and C are waiting, C
                 // wakes up when B gives up, but it still has to wait for A.
-                waitUntilFirst(own, hasWaited: true, then: done)
+                waitUntilFirst(clientKey, hasWaited: true, then: done)
             }
         }
     }

@@ -46,8 +46,8 @@ struct SignedTokens: Sendable {
             case (let file?, let publicFile) where method.rawValue.hasPrefix("HS"):
                 // The HMAC methods sign and verify with one shared secret. We don't need the public key file, but etcd
                 // refuses to start if it's named and missing, so we do too.
-                if let publicFile { _ = try FileSystem().contents(of: publicFile, limit: 1 << 20) }
-                let secret = try FileSystem().contents(of: file, limit: 1 << 20)
+                if let publicFile { _ = try FileSystem().contents(of: publicFile, limit: Self.maxKeyFileBytes) }
+                let secret = try FileSystem().contents(of: file, limit: Self.maxKeyFileBytes)
 
                 // With an empty secret, anyone could forge tokens.
                 guard !secret.isEmpty else { throw SettingsError("auth: missing key data") }
@@ -72,8 +72,8 @@ struct SignedTokens: Sendable {
 
         // Convert to seconds before adding. The TTL may be centuries, which could overflow a sum of nanoseconds.
         // Unlike etcd, we count from the next whole second, or a token with a short TTL could expire right away.
-        let nextSecond = SystemClock.wallNanoseconds / 1_000_000_000 + 1
-        json.number(nextSecond + lifetimeNanoseconds / 1_000_000_000)
+        let nextSecond = SystemClock.wallNanoseconds / Self.nanosecondsPerSecond + 1
+        json.number(nextSecond + lifetimeNanoseconds / Self.nanosecondsPerSecond)
         json.key("revision")
         json.number(login.revision)
         json.key("username")
@@ -103,7 +103,7 @@ struct SignedTokens: Sendable {
 
         // Check the expiration ("exp") and not-before ("nbf") times against this member's wall clock. Both are
         // optional, but must be numbers if present. A token is no longer valid in the second that "exp" names.
-        let now = Double(SystemClock.wallNanoseconds / 1_000_000_000)
+        let now = Double(SystemClock.wallNanoseconds / Self.nanosecondsPerSecond)
         if claims["exp"] != nil, Self.number(claims["exp"]).map({ now >= $0 }) ?? true { return .invalid }
         if claims["nbf"] != nil, Self.number(claims["nbf"]).map({ now < $0 }) ?? true { return .invalid }
         return .signed(ByteSlice(utf8: user), revision: UInt64(exactly: revision.rounded(.down)) ?? 0)
