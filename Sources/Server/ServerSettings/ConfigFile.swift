@@ -24,6 +24,8 @@ internal import Files
 internal import YAML
 
 struct ConfigFile {
+    private static let maxFileBytes = 1 << 20
+
     private let path: String
 
     init(_ path: String) { self.path = path }
@@ -31,53 +33,62 @@ struct ConfigFile {
     func read(into settings: inout Settings, warnings: inout [String]) throws(SettingsError) {
         let text: ByteSlice
         do throws(DiskError) {
-            text = try FileSystem().contents(of: path, limit: 1 << 20)
+            text = try FileSystem().contents(of: path, limit: Self.maxFileBytes)
         } catch {
             throw SettingsError(error.goErrorText)
         }
         warnings.append(
-            "loaded server configuration, other configuration command line flags and environment variables will be ignored if "
-                + "provided: \(path)")
-        let lines = text.view.lossyText.split(whereSeparator: \.isNewline).map { $0.drop { $0 == " " } }.filter {
-            !$0.hasPrefix("#")
-        }
+            "loaded server configuration, other configuration command line flags and environment variables will be "
+                + "ignored if provided: \(path)")
+
+        // The first line that isn't a comment reveals the format. Two dashes start a flag, and three a YAML document.
+        let lines = text.view.lossyText.split(whereSeparator: \.isNewline)
+            .map { line in line.drop { $0 == " " } }
+            .filter { !$0.hasPrefix("#") }
         // Three dashes begin a YAML document.
         if let first = lines.first, first.hasPrefix("--"), !first.hasPrefix("---") {
             warnings.append("\(path) contains flags. etcd accepts only YAML, such as `name: m1` for `--name=m1`")
-            for line in lines { try take(flag: line, into: &settings) }
+            for line in lines { try apply(flagLine: line, to: &settings) }
             return
         }
+
         let root: YAMLNode?
-        do throws(YAMLError) { root = try YAML.parse(text.view) } catch {
+        do throws(YAMLError) {
+            root = try YAML.parse(text.view)
+        } catch {
             throw SettingsError("error converting YAML to JSON: yaml: \(error)")
         }
         guard let root else { return }
         guard case .map(let entries) = root.content else {
             throw SettingsError(
-                "\(path): expected lines such as `name: m1`. A file with lines such as ETCD_NAME=m1 is for EnvironmentFile= in a "
-                    + "systemd unit")
+                "\(path): expected lines such as `name: m1`. A file with lines such as ETCD_NAME=m1 is for "
+                    + "EnvironmentFile= in a systemd unit")
         }
-        for entry in entries { try take(entry, in: "", into: &settings, warnings: &warnings) }
+        for entry in entries { try apply(entry, in: "", to: &settings, warnings: &warnings) }
     }
 
-    /// A line such as `--name=m1` or `--name "m1" \`.
-    private func take(flag line: Substring, into settings: inout Settings) throws(SettingsError) {
+    /// Applies a line such as `--name=m1` or `--name "m1" \`, ignoring shell quotes and line continuations.
+    private func apply(flagLine line: Substring, to settings: inout Settings) throws(SettingsError) {
         let parts = line.drop { $0 == "-" }.split(maxSplits: 1) { $0 == "=" || $0 == " " }
-        let value = parts.count == 2 ? parts[1].filter { !"\"'\\".contains($0) } : "true"
         guard let name = parts.first, let flag = FlagTable.all[String(name)] else {
             throw SettingsError("\(path): flag provided but not defined: \(line)")
         }
-        try set(flag, to: String(value.reversed().drop { $0 == " " }.reversed()), in: "\(path)", of: &settings)
+        let shellCharacters = "\"'\\"
+        var value: String = parts.count == 2 ? parts[1].filter { !shellCharacters.contains($0) } : "true"
+        while value.last == " " { value.removeLast() }
+        try set(flag, to: value, in: path, of: &settings)
     }
 
-    private func take(
-        _ entry: YAMLNode.Entry, in section: String, into settings: inout Settings, warnings: inout [String]
+    /// Applies one YAML key, or all the keys below it. `section` is the enclosing key, or empty at the top level.
+    private func apply(
+        _ entry: YAMLNode.Entry, in section: String, to settings: inout Settings, warnings: inout [String]
     ) throws(SettingsError) {
         let name = entry.key.lowercased()
         let key = String(name.map { $0 == "_" ? "-" : $0 })
         if key != name {
             warnings.append("\(path), line \(entry.value.line): write \(key) instead of \(entry.key)")
         }
+
         var text = ""
         var isNull = false
         switch entry.value.content {
@@ -87,19 +98,21 @@ struct ConfigFile {
         case .list(let items): text = items.compactMap(\.text).joined(separator: ",")
         case .map(let entries):
             if key == "etcd" { warnings.append("\(path): the keys of the section `etcd:` belong to the top level") }
-            for entry in entries { try take(entry, in: key, into: &settings, warnings: &warnings) }
+            for child in entries { try apply(child, in: key, to: &settings, warnings: &warnings) }
             return
         }
-        guard let flag = FlagTable.all[Self.flag(for: key, in: section)],
+
+        guard let flag = FlagTable.all[Self.flagName(for: key, in: section)],
             !["config-file", "version"].contains(flag.name)
         else {
             return warnings.append("\(path), line \(entry.value.line): unknown key \(entry.key); it is ignored")
         }
+
         if text.isEmpty {
-            // An empty list of members is an error (Settings.cluster).
-            if !isNull, flag.name == "initial-cluster" { settings.commandLineFlags.insert(flag.name) }
+            if !isNull, flag.name == "initial-cluster" { settings.invocationFlags.insert(flag.name) }
             return
         }
+
         if case .text(_, isQuoted: false) = entry.value.content, flag.isNumber || flag.isDuration {
             text = Self.wholeNumber(text) ?? text
         }
@@ -111,7 +124,8 @@ struct ConfigFile {
     /// YAML allows `1e9` and `100.0` for whole numbers.
     private static func wholeNumber(_ text: String) -> String? {
         guard Int64(text) == nil, text.allSatisfy({ "+-.0123456789eE".contains($0) }) else { return nil }
-        return Double(text).flatMap { Int64(exactly: $0) }.map { String($0) }
+        guard let number = Double(text), let integer = Int64(exactly: number) else { return nil }
+        return String(integer)
     }
 
     /// YAML's other words for true and false.
@@ -122,18 +136,20 @@ struct ConfigFile {
     private func set(
         _ flag: Flag, to text: String, in location: String, of settings: inout Settings
     ) throws(SettingsError) {
-        do throws(SettingsError) { try settings.set(flag, to: text) } catch {
+        do throws(SettingsError) {
+            try settings.set(flag, to: text)
+        } catch {
             throw SettingsError("\(location): invalid value \"\(text)\" for \(flag.name): \(error)")
         }
     }
 
-    /// The flag that a key stands for. In a section, such as `peer-transport-security`, the keys are shorter.
-    private static func flag(for key: String, in section: String) -> String {
-        let names = [
+    /// Returns the flag that a key stands for. Keys in a section such as `peer-transport-security` omit its prefix.
+    private static func flagName(for key: String, in section: String) -> String {
+        let irregularNames = [
             "allowed-cn": "cert-allowed-cn", "allowed-hostname": "cert-allowed-hostname", "username": "user",
             "experimental-snapshot-catch-up-entries": "experimental-snapshot-catchup-entries",
         ]
-        let name = names[key] ?? key
+        let name = irregularNames[key] ?? key
         return switch section {
         case "client-transport-security": name == key ? name : "client-" + name
         case "peer-transport-security": "peer-" + name

@@ -55,27 +55,34 @@ package enum FeatureGate: String, CaseIterable, Sendable {
 
 extension Settings {
     package func isOn(_ gate: FeatureGate) -> Bool {
-        gates[gate] ?? gates[gate.isBeta ? .allBeta : .allAlpha] ?? gate.isOnByDefault
+        if let explicitValue = gates[gate] { return explicitValue }
+        let group: FeatureGate = gate.isBeta ? .allBeta : .allAlpha
+        return gates[group] ?? gate.isOnByDefault
     }
 
     /// Reads a list such as `InitialCorruptCheck=true,CompactHashCheck=true`.
     mutating func setGates(_ text: String) throws(SettingsError) {
-        for part in text.split(separator: ",") {
-            let words = part.filter { $0 != " " }.split(separator: "=", maxSplits: 1, omittingEmptySubsequences: false)
-            guard words.count == 2 else { throw SettingsError("missing bool value for \(words[0])") }
-            guard let isOn = GoValues.boolean(String(words[1])) else {
-                throw SettingsError("invalid value of \(words[0])=\(words[1]): expected true or false")
+        for item in text.split(separator: ",") {
+            let parts = item.filter { $0 != " " }.split(separator: "=", maxSplits: 1, omittingEmptySubsequences: false)
+            let name = String(parts[0])
+            guard parts.count == 2 else { throw SettingsError("missing bool value for \(name)") }
+            let value = String(parts[1])
+            guard let isOn = GoValues.boolean(value) else {
+                throw SettingsError("invalid value of \(name)=\(value): expected true or false")
             }
-            guard let gate = FeatureGate(rawValue: String(words[0])) else {
-                throw SettingsError("unrecognized feature gate: \(words[0])")
+            guard let gate = FeatureGate(rawValue: name) else {
+                throw SettingsError("unrecognized feature gate: \(name)")
             }
             gates[gate] = isOn
         }
     }
 
     var warningsAboutGates: [String] {
-        FeatureGate.allCases.filter { !$0.hasEffect && gates[$0] == !$0.isOnByDefault }.map {
-            "--feature-gates=\($0.rawValue)=\(isOn($0)) has no effect. \($0.help)"
+        var warnings: [String] = []
+        for gate in FeatureGate.allCases where !gate.hasEffect {
+            guard let value = gates[gate], value != gate.isOnByDefault else { continue }
+            warnings.append("--feature-gates=\(gate.rawValue)=\(value) has no effect. \(gate.help)")
         }
+        return warnings
     }
 }

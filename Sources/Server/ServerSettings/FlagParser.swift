@@ -37,31 +37,38 @@ package enum FlagParser {
         arguments: [String], environment: [(name: String, value: String)], warnings: inout [String]
     ) -> CommandLineAction {
         var settings = Settings()
-        var rest = arguments[...]
+        var remaining = arguments[...]
         do throws(FlagFailure) {
-            while let word = rest.first, word.hasPrefix("-"), word != "-" {
-                rest = rest.dropFirst()
-                if word == "--" { break }
-                try take(word, &rest, into: &settings)
+            while let argument = remaining.first, argument.hasPrefix("-"), argument != "-" {
+                remaining = remaining.dropFirst()
+                if argument == "--" { break }
+                try parseFlag(argument, remaining: &remaining, into: &settings)
             }
         } catch {
             switch error {
-            case .help: return .help
-            case .text(let text): return .misused(text)
+            case .helpRequested: return .help
+            case .usage(let message): return .misused(message)
             }
         }
         if settings.showsVersion { return .version }
+
         do throws(SettingsError) {
-            if let extra = rest.first { throw SettingsError("'\(extra)' is not a valid flag\(advice(about: extra))") }
-            let inVariable = environment.first { $0.name == "ETCD_CONFIG_FILE" }?.value ?? ""
-            let file = settings.configFile.isEmpty ? inVariable : settings.configFile
+            if let extra = remaining.first {
+                throw SettingsError("'\(extra)' is not a valid flag\(advice(about: extra))")
+            }
+
+            // Environment variables add to the command line, whereas a configuration file replaces both.
+            let fileFromEnvironment = environment.first { $0.name == "ETCD_CONFIG_FILE" }?.value ?? ""
+            let file = settings.configFile.isEmpty ? fileFromEnvironment : settings.configFile
             if file.isEmpty {
-                try take(environment, into: &settings, warnings: &warnings)
+                try parseEnvironment(environment, into: &settings, warnings: &warnings)
             } else {
                 settings = Settings()
                 try ConfigFile(file).read(into: &settings, warnings: &warnings)
             }
-            if let missing = settings.missingFlag { return .misused(missing) }
+
+            // Every value is now known, so check the configuration as a whole.
+            if let message = settings.missingFeatureError { return .misused(message) }
             warnings += settings.explicitFlags.sorted().compactMap(RemovedFlags.warning)
             settings.warnAboutFlagsWithoutEffect(&warnings)
             try settings.validate(warnings: &warnings)
@@ -69,53 +76,62 @@ package enum FlagParser {
         return .start(settings)
     }
 
-    private static func advice(about word: String) -> String {
-        switch word {
+    /// Returns a hint to append to the error for a stray argument, or an empty string if we have none.
+    private static func advice(about argument: String) -> String {
+        switch argument {
         case "\\": ": a line of your unit file or script ends with two backslashes. Write only one"
-        case _ where FlagTable.all[word] != nil: ": write --\(word)"
+        case _ where FlagTable.all[argument] != nil: ": write --\(argument)"
         default: ""
         }
     }
 
     private enum FlagFailure: Error {
-        case help
-        case text(String)
+        case helpRequested
+        case usage(String)
     }
 
-    private static func take(
-        _ word: String, _ rest: inout ArraySlice<String>, into settings: inout Settings
+    /// Parses one flag. If its value is a separate argument, removes that from `remaining`.
+    private static func parseFlag(
+        _ argument: String, remaining: inout ArraySlice<String>, into settings: inout Settings
     ) throws(FlagFailure) {
-        let body = word.hasPrefix("--") ? word.dropFirst(2) : word.dropFirst()
-        guard let first = body.first, first != "-", first != "=" else { throw .text("bad flag syntax: \(word)") }
+        let body = argument.hasPrefix("--") ? argument.dropFirst(2) : argument.dropFirst()
+        guard let first = body.first, first != "-", first != "=" else { throw .usage("bad flag syntax: \(argument)") }
         let parts = body.split(separator: "=", maxSplits: 1, omittingEmptySubsequences: false)
         let name = String(parts[0])
         guard let flag = FlagTable.all[name] else {
-            if name == "h" || name == "help" { throw .help }
-            throw .text("flag provided but not defined: -\(name)")
+            if name == "h" || name == "help" { throw .helpRequested }
+            throw .usage("flag provided but not defined: -\(name)")
         }
-        var value = parts.count == 2 ? String(parts[1]) : nil
-        if value == nil, flag.isBoolean { value = "true" }
-        if value == nil {
-            guard let next = rest.popFirst() else { throw .text("flag needs an argument: -\(name)") }
-            value = next
+
+        let text: String
+        if parts.count == 2 {
+            text = String(parts[1])
+        } else if flag.isBoolean {
+            text = "true"
+        } else if let nextArgument = remaining.popFirst() {
+            text = nextArgument
+        } else {
+            throw .usage("flag needs an argument: -\(name)")
         }
-        let text = value ?? ""
+
         do throws(SettingsError) {
             try settings.set(flag, to: text)
         } catch {
-            if flag.isBoolean { throw .text("invalid boolean value \"\(text)\" for -\(name): \(error)") }
-            throw .text("invalid value \"\(text)\" for flag -\(name): \(error)")
+            if flag.isBoolean { throw .usage("invalid boolean value \"\(text)\" for -\(name): \(error)") }
+            throw .usage("invalid value \"\(text)\" for flag -\(name): \(error)")
         }
-        settings.commandLineFlags.insert(name)
+        settings.invocationFlags.insert(name)
     }
 
-    private static func take(
+    /// Applies the non-empty `ETCD_` variables. Throws if one sets a flag that's also on the command line.
+    private static func parseEnvironment(
         _ environment: [(name: String, value: String)], into settings: inout Settings, warnings: inout [String]
     ) throws(SettingsError) {
-        var known: [String: Flag] = [:]
-        for flag in FlagTable.all.values { known[flag.variable] = flag }
+        var flagsByVariable: [String: Flag] = [:]
+        for flag in FlagTable.all.values { flagsByVariable[flag.variable] = flag }
+
         for (name, text) in environment where name.hasPrefix("ETCD_") && !text.isEmpty {
-            guard let flag = known[name], flag.name != "version" else {
+            guard let flag = flagsByVariable[name], flag.name != "version" else {
                 // etcd also reads this variable, which allows it to run on processors that it does not officially
                 // support.
                 if name != "ETCD_UNSUPPORTED_ARCH" {
@@ -124,7 +140,7 @@ package enum FlagParser {
                 }
                 continue
             }
-            guard !settings.commandLineFlags.contains(flag.name) else {
+            guard !settings.invocationFlags.contains(flag.name) else {
                 throw SettingsError(
                     "conflicting environment variable is shadowed by corresponding command-line flag (either unset "
                         + "environment variable or disable flag)): \(name)")
@@ -132,7 +148,7 @@ package enum FlagParser {
             do throws(SettingsError) {
                 try settings.set(flag, to: text)
             } catch { throw SettingsError("invalid value \"\(text)\" for \(name): \(error)") }
-            settings.commandLineFlags.insert(flag.name)
+            settings.invocationFlags.insert(flag.name)
         }
     }
 }
@@ -197,9 +213,9 @@ extension Settings {
         }
     }
 
-    /// The error if a flag asks for a feature that this version does not have. Its first line is
-    /// the error of an etcd that does not know the flag.
-    var missingFlag: String? {
+    /// The error for a flag that requires a feature this server lacks, or nil if there's no such flag. Its first line
+    /// matches etcd's error for an unknown flag.
+    var missingFeatureError: String? {
         for (flag, text) in nonDefaultUnusedFlags {
             guard case .missing(let reason) = flag.support else { continue }
             return "flag provided but not defined: -\(flag.name)\n--\(flag.name)=\(text): \(reason)"

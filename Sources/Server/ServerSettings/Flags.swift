@@ -31,8 +31,10 @@ package struct Flag: Sendable {
         case duration(any WritableKeyPath<Settings, Int64> & Sendable)
         case urls(any WritableKeyPath<Settings, [MemberURL]> & Sendable)
         case list(any WritableKeyPath<Settings, [String]> & Sendable)
-        /// A list of feature gates with their values, or the Boolean value of one of them.
-        case gates, gate(FeatureGate)
+        /// A list of feature gates and their values.
+        case gates
+        /// A Boolean that sets a single feature gate.
+        case gate(FeatureGate)
         /// The syntax of the value is checked, but no property of `Settings` stores it.
         case anyString, anyInteger, anyBoolean, anyDuration
     }
@@ -149,14 +151,16 @@ enum FlagTable {
             "The maximum size of the database in bytes (0: 2 GiB, negative: no limit)."),
         Flag(
             "experimental-quota-counts-pages-in-use", .boolean(\.quotaCountsPagesInUse), "false",
-            "Compare only the pages in use with this size, and clear the alarm when enough space is free. (Not in etcd.)"
+            "Compare only the pages in use with this size, and clear the alarm when enough space is free. "
+                + "(Not in etcd.)"
         ),
         Flag(
             "auto-compaction-mode", .string(\.compactionMode), "periodic",
             "What --auto-compaction-retention counts: 'periodic' for time, 'revision' for revisions."),
         Flag(
             "auto-compaction-retention", .string(\.compactionRetention), "0",
-            "How much of the history to keep: hours, a duration such as 30m, or a number of revisions (0: everything)."),
+            "How much of the history to keep: hours, a duration such as 30m, or a number of revisions "
+                + "(0: everything)."),
         Flag(
             "experimental-background-defrag-threshold-megabytes", .unsigned(\.backgroundDefragMegabytes), "0",
             "After a compaction, defragment the database if this much is free (0: never). (Not in etcd.)"),
@@ -367,8 +371,8 @@ enum FlagTable {
             "The CA certificates used to verify peer certificates."),
         Flag(
             "peer-auto-tls", .boolean(\.peerTLS.isAutomatic), "false",
-            "Create a certificate for connections between members if --peer-cert-file is not set. All members need this "
-                + "flag, because they then accept any certificate."),
+            "Create a certificate for connections between members if --peer-cert-file is not set. All members need "
+                + "this flag, because they then accept any certificate."),
         Flag(
             "self-signed-cert-validity", .unsigned(\.selfSignedYears), "1",
             "How many years the certificates from --auto-tls and --peer-auto-tls are valid."),
@@ -425,8 +429,8 @@ enum FlagTable {
             "Remove the heartbeats from old trace files that contain little else. (Not in etcd.)"),
         Flag(
             "enable-trace-page", .boolean(\.servesTrace), "false",
-            "Let clients read the trace at /debug/trace while it is recorded. It contains keys and parts of values. (Not in etcd.)"
-        ),
+            "Let clients read the trace at /debug/trace while it is recorded. It contains keys and parts of values. "
+                + "(Not in etcd.)"),
         Flag(
             "unsafe-remote-trace-page", .boolean(\.servesTraceRemotely), "false",
             "Let clients on other machines do that, too, without logging in. (Not in etcd.)"),

@@ -35,41 +35,50 @@ extension Settings {
         with running: RunningMembers = RunningMembers(), sha1: (ByteView) -> ByteSlice
     ) throws(SettingsError) -> Bootstrap {
         let initialMembers = try initialMembers()
-        let own = try checked { () throws(InitialMembersError) in
-            let own = try Bootstrap.InitialMember.find(name, in: initialMembers)
-            if initialClusterState == "new" {
-                try own.checkAdvertised(advertisePeers.map(\.description), isSame: Self.isSameAddress)
+        let isNewCluster = initialClusterState == "new"
+
+        // Find this member in `--initial-cluster`, and validate the list.
+        let localMember: Bootstrap.InitialMember
+        do throws(InitialMembersError) {
+            localMember = try Bootstrap.InitialMember.find(name, in: initialMembers)
+            if isNewCluster {
+                try localMember.checkAdvertised(advertisePeers.map(\.description), isSame: Self.isSameAddress)
             }
             try Bootstrap.InitialMember.checkDistinct(initialMembers)
-            return own
-        }
-        guard initialClusterState == "new" else { return try join(running, as: own, listed: initialMembers) }
+        } catch { throw SettingsError(error.description) }
+        guard isNewCluster else { return try join(running, as: localMember, listed: initialMembers) }
+
         guard let bootstrap = Bootstrap(own: name, cluster: initialMembers, token: initialClusterToken, sha1: sha1)
         else {
             preconditionFailure("this member is missing in its own cluster")
         }
+
         if let cluster = running.replies.first, cluster.wasCreated(with: initialClusterToken, sha1: sha1),
-            let objection = cluster.objection(toStarting: bootstrap, as: own)
+            let rejection = cluster.objection(toStarting: bootstrap, as: localMember)
         {
-            throw SettingsError(objection)
+            throw SettingsError(rejection)
         }
         return bootstrap
     }
 
     private func join(
-        _ running: RunningMembers, as own: Bootstrap.InitialMember, listed: [Bootstrap.InitialMember]
+        _ running: RunningMembers, as localMember: Bootstrap.InitialMember, listed: [Bootstrap.InitialMember]
     ) throws(SettingsError) -> Bootstrap {
-        guard let cluster = Self.decidingReply(among: running.replies, for: own, listed: listed) else {
+        guard let cluster = Self.decidingReply(among: running.replies, for: localMember, listed: listed) else {
+            let advice =
+                if listed.count == 1 {
+                    "--initial-cluster contains only this member. Add the others, as printed by `etcdctl member add`"
+                } else {
+                    "Check that the other members in --initial-cluster are running and reachable. If this is the first "
+                        + "start of the whole cluster, use --initial-cluster-state=new"
+                }
             throw SettingsError(
                 "cannot fetch cluster info from peer urls: could not retrieve cluster information from the given URLs. "
-                    + (listed.count == 1
-                        ? "--initial-cluster contains only this member. Add the others, as printed by `etcdctl member add`"
-                        : "Check that the other members in --initial-cluster are running and reachable. If this is the first "
-                            + "start of the whole cluster, use --initial-cluster-state=new"))
+                    + advice)
         }
         try check(learners: cluster.members.count { $0.isLearner })
         do throws(JoiningError) {
-            let bootstrap = try cluster.joining(as: own, listed: listed, isSame: Self.areSameAddresses)
+            let bootstrap = try cluster.joining(as: localMember, listed: listed, isSame: Self.areSameAddresses)
             try RunningCluster.check(versions: running.versions, setting: version)
             return bootstrap
         } catch { throw SettingsError(error.description) }
@@ -78,13 +87,18 @@ extension Settings {
     /// `member add` returns when one member has applied it, and the others may still reply with the old list. One reply
     /// that expects this member is therefore enough, unless another one shows that it has already run with that ID.
     private static func decidingReply(
-        among replies: [RunningCluster], for own: Bootstrap.InitialMember, listed: [Bootstrap.InitialMember]
+        among replies: [RunningCluster], for localMember: Bootstrap.InitialMember, listed: [Bootstrap.InitialMember]
     ) -> RunningCluster? {
         for reply in replies {
-            guard let joined = try? reply.joining(as: own, listed: listed, isSame: areSameAddresses) else { continue }
-            let member = ClusterPeer(id: joined.membership.ownID, name: own.name, peerURLs: own.peerURLs)
-            return replies.first { $0.objection(toReturnOf: member) != nil } ?? reply
+            let joined = try? reply.joining(as: localMember, listed: listed, isSame: areSameAddresses)
+            guard let id = joined?.membership.ownID else { continue }
+
+            // But a reply showing that this ID has run before takes precedence, since the member has lost its data.
+            let member = ClusterPeer(id: id, name: localMember.name, peerURLs: localMember.peerURLs)
+            let showingDataLoss = replies.first { $0.objection(toReturnOf: member) != nil }
+            return showingDataLoss ?? reply
         }
+
         return replies.first
     }
 
@@ -102,11 +116,9 @@ extension Settings {
     }
 
     private func initialMembers() throws(SettingsError) -> [Bootstrap.InitialMember] {
-        try checked { () throws(InitialMembersError) in try Bootstrap.InitialMember.list(cluster) }
-    }
-
-    private func checked<Value>(_ body: () throws(InitialMembersError) -> Value) throws(SettingsError) -> Value {
-        do throws(InitialMembersError) { return try body() } catch { throw SettingsError(error.description) }
+        do throws(InitialMembersError) {
+            return try Bootstrap.InitialMember.list(cluster)
+        } catch { throw SettingsError(error.description) }
     }
 
     private static func areSameAddresses(_ left: [String], _ right: [String]) -> Bool {
@@ -115,10 +127,12 @@ extension Settings {
 
     package static func isSameAddress(_ left: String, _ right: String) -> Bool {
         guard left.exact != right.exact else { return true }
-        guard let left = try? MemberURL(left), let right = try? MemberURL(right), left.scheme == right.scheme,
-            let here = try? left.endpoint?.resolve(), let there = try? right.endpoint?.resolve()
+        guard let left = try? MemberURL(left), let right = try? MemberURL(right) else { return false }
+        guard left.scheme == right.scheme,
+            let leftAddresses = try? left.endpoint?.resolve(),
+            let rightAddresses = try? right.endpoint?.resolve()
         else { return false }
-        return here.contains { there.contains($0) }
+        return leftAddresses.contains { rightAddresses.contains($0) }
     }
 }
 

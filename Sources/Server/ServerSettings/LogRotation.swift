@@ -9,8 +9,15 @@ package struct LogRotation: Sendable {
     package static let defaultText =
         #"{"maxsize": 100, "maxage": 0, "maxbackups": 0, "localtime": false, "compress": false}"#
 
-    /// The size at which a new file begins.
-    package private(set) var maxBytes = 100 << 20
+    private static let bytesPerMegabyte = 1 << 20
+
+    // The largest values we accept. These are sanity limits, far above any useful setting.
+    private static let megabyteLimit = 1 << 20
+    private static let dayLimit = 100 * 365
+    private static let fileLimit = 1 << 20
+
+    /// The size at which the file is rotated.
+    package private(set) var maxBytes = 100 * bytesPerMegabyte
     /// For how many days older files are kept; 0 means forever.
     package private(set) var maxDays = 0
     /// How many older files are kept; 0 means all.
@@ -21,10 +28,13 @@ package struct LogRotation: Sendable {
 
     package init(parsing text: String) throws(SettingsError) {
         let json: JSONValue
-        do throws(JSONError) { json = try JSONValue(parsing: text) } catch {
+        do throws(JSONError) {
+            json = try JSONValue(parsing: text)
+        } catch {
             throw SettingsError("improperly formatted log rotation config: \(error)")
         }
-        func number(_ name: String, _ limit: Int) throws(SettingsError) -> Int {
+
+        func number(_ name: String, upTo limit: Int) throws(SettingsError) -> Int {
             guard let value = json[name] else { return 0 }
             guard let number = value.integer(Int.self), (0...limit).contains(number) else {
                 throw SettingsError(
@@ -32,10 +42,11 @@ package struct LogRotation: Sendable {
             }
             return number
         }
-        let megabytes = try number("maxsize", 1 << 20)
-        if megabytes > 0 { maxBytes = megabytes << 20 }
-        maxDays = try number("maxage", 36_500)
-        maxFiles = try number("maxbackups", 1 << 20)
+
+        let megabytes = try number("maxsize", upTo: Self.megabyteLimit)
+        if megabytes > 0 { maxBytes = megabytes * Self.bytesPerMegabyte }
+        maxDays = try number("maxage", upTo: Self.dayLimit)
+        maxFiles = try number("maxbackups", upTo: Self.fileLimit)
         usesLocalTime = json["localtime"]?.bool == true
         compresses = json["compress"]?.bool == true
     }

@@ -38,18 +38,25 @@ enum RemovedFlags {
 
     /// A row for each former name, which does the same as its replacement among today's flags.
     static func rows(replacedBy flags: [Flag]) -> [Flag] {
-        flags.filter { renamed.contains($0.name) }.map {
-            Flag("experimental-" + $0.name, $0.value, $0.defaultValue, "Use --\($0.name) instead.", $0.support)
+        var aliases: [Flag] = []
+        for flag in flags where renamed.contains(flag.name) {
+            let advice = "Use --\(flag.name) instead."
+            aliases.append(Flag("experimental-" + flag.name, flag.value, flag.defaultValue, advice, flag.support))
         }
-            + gated.map { name, gate in
-                let advice = "Use --feature-gates=\(gate.rawValue)=\(!gate.isOnByDefault) instead."
-                return Flag("experimental-" + name, .gate(gate), "\(gate.isOnByDefault)", advice)
-            }
+        for (name, gate) in gated {
+            let advice = "Use --feature-gates=\(gate.rawValue)=\(!gate.isOnByDefault) instead."
+            aliases.append(Flag("experimental-" + name, .gate(gate), "\(gate.isOnByDefault)", advice))
+        }
+        return aliases
     }
 
     /// The line for the log. Nil for a flag that etcd still has, or never had.
     static func warning(about name: String) -> String? {
-        let former = FlagTable.formerNames.first { $0.name == name }.map { (version: "3.7", advice: $0.help) }
-        return (former ?? others[name]).map { "etcd \($0.version) has removed --\(name). \($0.advice)" }
+        var removal = others[name]
+        if let alias = FlagTable.formerNames.first(where: { $0.name == name }) {
+            removal = (version: "3.7", advice: alias.help)
+        }
+        guard let removal else { return nil }
+        return "etcd \(removal.version) has removed --\(name). \(removal.advice)"
     }
 }

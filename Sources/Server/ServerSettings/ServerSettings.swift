@@ -11,8 +11,9 @@
 package import Membership
 
 package struct Settings: Sendable {
-    /// The names of the flags that the command line or a variable has set.
-    package var commandLineFlags: Set<String> = []
+    /// The flags that were set on the command line or by an environment variable. An explicitly empty
+    /// `initial-cluster` in a configuration file also counts.
+    package var invocationFlags: Set<String> = []
     /// The same, together with those in a configuration file.
     var explicitFlags: Set<String> = []
     /// The values of flags that no property stores, by name.
@@ -115,7 +116,12 @@ package struct Settings: Sendable {
     package var maxClientMemoryBytes: UInt64 = 1 << 30
     /// `maxClientMemoryBytes`, raised if necessary to fit a few of the largest requests and their responses.
     package var clientMemoryBytes: Int {
-        Int(max(min(maxClientMemoryBytes, 1 << 50), 8 * min(maxRequestBytes, 1 << 40), 4 << 20))
+        // The caps are far above any real setting, and only keep the arithmetic from overflowing.
+        let configuredBytes = min(maxClientMemoryBytes, 1 << 50)
+        let largestRequestBytes = min(maxRequestBytes, Self.maxFlagValue)
+        let minimumRequests: UInt64 = 8
+        let minimumBytes: UInt64 = 4 << 20
+        return Int(max(configuredBytes, minimumRequests * largestRequestBytes, minimumBytes))
     }
     /// The maximum number of open calls on a connection.
     package var maxConcurrentStreams: UInt64 = 4_294_967_295
@@ -237,7 +243,7 @@ package struct Settings: Sendable {
     /// The list of first members: `initialCluster`, or this member alone. As in etcd, a list that is explicitly empty
     /// has no members, so that a script with an unset variable does not start a second cluster.
     package var cluster: String {
-        guard initialCluster.isEmpty, !commandLineFlags.contains("initial-cluster") else { return initialCluster }
+        guard initialCluster.isEmpty, !invocationFlags.contains("initial-cluster") else { return initialCluster }
         return advertisePeers.map { "\(name)=\($0)" }.joined(separator: ",")
     }
 }

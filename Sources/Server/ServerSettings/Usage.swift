@@ -24,15 +24,19 @@ package enum Usage {
             text += "\n\(group.title):\n"
             for (position, flag) in group.flags.enumerated() {
                 text += "  --\(flag.name) '\(flag.defaultValue)'\n"
+
                 // Flags with the same explanation follow each other, and it is printed after the last one.
                 let isRepeated = position + 1 < group.flags.count && group.flags[position + 1].help == flag.help
                 if !flag.help.isEmpty, !isRepeated { text += "    \(flag.help)\n" }
             }
         }
+
         text += "\nFeature gates:\n"
         for gate in FeatureGate.allCases {
-            text += "  \(gate.rawValue)=\(gate.isOnByDefault) (\(gate.isBeta ? "beta" : "alpha"))\n"
-            text += "    \(gate.hasEffect ? "" : "No effect here. ")\(gate.help)\n"
+            let stage = gate.isBeta ? "beta" : "alpha"
+            let caveat = gate.hasEffect ? "" : "No effect here. "
+            text += "  \(gate.rawValue)=\(gate.isOnByDefault) (\(stage))\n"
+            text += "    \(caveat)\(gate.help)\n"
         }
         return text
     }

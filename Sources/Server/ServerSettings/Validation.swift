@@ -13,42 +13,89 @@ internal import GoText
 internal import Membership
 
 extension Settings {
+    /// The limit for size and count flags. It's far above any useful value, and prevents overflow in unit conversions.
+    static let maxFlagValue: UInt64 = 1 << 40
+    private static let maxSelfSignedYears: UInt64 = 1000
+
+    // etcd's limits for the election timeout.
+    private static let minHeartbeatsPerElection: UInt64 = 5
+    private static let maxElectionMilliseconds: UInt64 = 50_000
+
+    // Exceeding these only causes a warning.
+    private static let recommendedMaxRequestBytes: UInt64 = 10 << 20
+    private static let recommendedMaxQuotaBytes = 8 << 30
+
+    private static let segmentSizes: ClosedRange<UInt64> = (64 << 10)...(1 << 30)
+    private static let segmentAlignment: UInt64 = 4096
+
+    private static let nanosecondsPerMillisecond: Int64 = 1_000_000
+    private static let nanosecondsPerSecond: Int64 = 1_000_000_000
+    private static let nanosecondsPerHour = 3600 * nanosecondsPerSecond
+
     mutating func validate(warnings: inout [String]) throws(SettingsError) {
         for url in listenPeers + listenClients + listenHTTP + listenMetrics { try Self.checkBinding(url) }
         try validateDiscovery()
-        if commandLineFlags.contains("listen-client-urls"), !commandLineFlags.contains("advertise-client-urls") {
+        if invocationFlags.contains("listen-client-urls"), !invocationFlags.contains("advertise-client-urls") {
             throw SettingsError("--advertise-client-urls is required when --listen-client-urls is set explicitly")
         }
+        try validateTiming()
+        try validateClusterVersion()
+
+        // A member that acts as etcd 3.5 uses that version's default.
+        if version == .v3_5, !explicitFlags.contains("snapshot-count") { snapshotCount = 100_000 }
+
+        try validateFeatures()
+        try validateStorage()
+        try validateDebugEndpoints()
+        try validateSpans()
+        try validateLogging()
+        try validateClientTLS(warnings: &warnings)
+        try validatePeerTLS(warnings: &warnings)
+        try validateTLSVersions()
+        if !(Bcrypt.minimumCost...Bcrypt.maximumCost).contains(bcryptCost) {
+            warnings.append("use default bcrypt cost instead of the invalid given cost \(bcryptCost)")
+            bcryptCost = Bcrypt.defaultCost
+        }
+        try validateSizes(warnings: &warnings)
+    }
+
+    private func validateTiming() throws(SettingsError) {
         if heartbeatMilliseconds == 0 {
             throw SettingsError("--heartbeat-interval must be >0 (set to \(heartbeatMilliseconds)ms)")
         }
         if electionMilliseconds == 0 {
             throw SettingsError("--election-timeout must be >0 (set to \(electionMilliseconds)ms)")
         }
-        if heartbeatMilliseconds.multipliedReportingOverflow(by: 5).overflow
-            || 5 * heartbeatMilliseconds > electionMilliseconds
-        {
+
+        // The timeout has to span several heartbeats, or a single late one could trigger an election.
+        if electionMilliseconds / heartbeatMilliseconds < Self.minHeartbeatsPerElection {
             throw SettingsError(
                 "--election-timeout[\(electionMilliseconds)ms] should be at least as 5 times as "
                     + "--heartbeat-interval[\(heartbeatMilliseconds)ms]")
         }
-        if electionMilliseconds > 50_000 {
+        if electionMilliseconds > Self.maxElectionMilliseconds {
             throw SettingsError(
                 "--election-timeout[\(electionMilliseconds)ms] is too long, and should be set less than 50000ms")
         }
         if compactionCheckInterval <= 0 {
-            let name = explicitFlags.contains("compact-hash-check-time") ? "" : "experimental-"
-            throw SettingsError(
-                "--\(name)compact-hash-check-time must be >0 (set to \(compactionCheckInterval / 1_000_000_000)s)")
+            // Report the flag under the name that the operator used.
+            let prefix = explicitFlags.contains("compact-hash-check-time") ? "" : "experimental-"
+            let seconds = compactionCheckInterval / Self.nanosecondsPerSecond
+            throw SettingsError("--\(prefix)compact-hash-check-time must be >0 (set to \(seconds)s)")
         }
-        if !versionText.isEmpty, version.map(ClusterVersion.supported.contains) != true {
+    }
+
+    private func validateClusterVersion() throws(SettingsError) {
+        if versionText.isEmpty { return }
+        guard let version, ClusterVersion.supported.contains(version) else {
             let lowest = ClusterVersion.supported.lowerBound
             let highest = ClusterVersion.supported.upperBound
             throw SettingsError(
                 "--cluster-version=\(versionText): expected a version from \(lowest.short) to \(highest.short)")
         }
-        // The default of etcd 3.5.
-        if version == .v3_5, !explicitFlags.contains("snapshot-count") { snapshotCount = 100_000 }
+    }
+
+    private func validateFeatures() throws(SettingsError) {
         if maxLearners < 1 { throw SettingsError("--max-learners must be >0 (set to \(maxLearners))") }
         if hasV2, v2Deprecation != "not-yet" {
             throw SettingsError("--enable-v2 and --v2-deprecation=\(v2Deprecation) are mutually exclusive")
@@ -57,47 +104,48 @@ extension Settings {
             throw SettingsError(
                 "enabling feature gate LeaseCheckpointPersist requires enabling feature gate LeaseCheckpoint")
         }
+    }
+
+    private func validateStorage() throws(SettingsError) {
         if !["", "periodic", "revision"].contains(compactionMode) {
             throw SettingsError("unknown auto-compaction-mode \"\(compactionMode)\"")
         }
         _ = try retention()
-        guard (1 << 16...1 << 30).contains(logFileBytes), logFileBytes.isMultiple(of: 4096) else {
+        guard Self.segmentSizes.contains(logFileBytes), logFileBytes.isMultiple(of: Self.segmentAlignment) else {
             throw SettingsError("--wal-file-bytes=\(logFileBytes): expected a multiple of 4096 from 64 KiB to 1 GiB")
         }
-        if injectsFaults, !injectsRemoteFaults {
-            try rejectRemoteClients(
-                "enable-fault-injection", "lets every client stop this member", "unsafe-remote-fault-injection")
-        }
-        if servesTrace, !servesTraceRemotely {
-            try rejectRemoteClients(
-                "enable-trace-page", "shows every client the keys of all others", "unsafe-remote-trace-page")
-        }
-        try validateSpans()
-        try validateLog()
-        try validateTLS(warnings: &warnings)
-        if !(Bcrypt.minimumCost...Bcrypt.maximumCost).contains(bcryptCost) {
-            warnings.append("use default bcrypt cost instead of the invalid given cost \(bcryptCost)")
-            bcryptCost = Bcrypt.defaultCost
-        }
-        try validateSizes(warnings: &warnings)
     }
 
-    private func rejectRemoteClients(
-        _ flag: String, _ effect: String, _ permission: String
-    ) throws(SettingsError) {
+    /// The debug endpoints are dangerous, so exposing one to other machines takes a second flag.
+    private func validateDebugEndpoints() throws(SettingsError) {
+        if injectsFaults, !injectsRemoteFaults {
+            try requireLoopback(
+                for: "enable-fault-injection", risk: "lets every client stop this member",
+                overrideFlag: "unsafe-remote-fault-injection")
+        }
+        if servesTrace, !servesTraceRemotely {
+            try requireLoopback(
+                for: "enable-trace-page", risk: "shows every client the keys of all others",
+                overrideFlag: "unsafe-remote-trace-page")
+        }
+    }
+
+    private func requireLoopback(for flag: String, risk: String, overrideFlag: String) throws(SettingsError) {
         guard let url = (listenClients + listenHTTP).first(where: { !$0.isLoopback }) else { return }
         throw SettingsError(
-            "--\(flag) \(effect), and other machines can connect to \(url). Use a loopback address such as "
-                + "http://127.0.0.1:2379, or add --\(permission)")
+            "--\(flag) \(risk), and other machines can connect to \(url). Use a loopback address such as "
+                + "http://127.0.0.1:2379, or add --\(overrideFlag)")
     }
 
     private func validateSpans() throws(SettingsError) {
         guard spans.isOn else { return }
-        let problem: String? =
-            spans.perMillion < 0
-            ? "tracing sampling rate must be positive"
-            : spans.perMillion > 1_000_000 ? "tracing sampling rate must be less than 1000000" : nil
-        if let problem { throw SettingsError("distributed tracing configurition is not valid: (\(problem))") }
+        guard (0...1_000_000).contains(spans.perMillion) else {
+            let problem =
+                spans.perMillion < 0
+                ? "tracing sampling rate must be positive" : "tracing sampling rate must be less than 1000000"
+            // The misspelling is etcd's.
+            throw SettingsError("distributed tracing configurition is not valid: (\(problem))")
+        }
         guard Endpoint(spans.collector) != nil else {
             throw SettingsError(
                 "--distributed-tracing-address=\(spans.collector): expected a host and a port, such as localhost:4317")
@@ -106,7 +154,7 @@ extension Settings {
 
     /// The limits are far above useful values. They prevent overflows when the server converts the units.
     private func validateSizes(warnings: inout [String]) throws(SettingsError) {
-        for (name, value) in [
+        let sizeFlags = [
             ("snapshot-count", snapshotCount), ("snapshot-catchup-entries", keptEntries),
             ("snapshot-catchup-bytes", catchUpBytes),
             ("max-txn-ops", maxTxnOperations), ("max-request-bytes", maxRequestBytes), ("max-wals", maxLogs),
@@ -115,18 +163,21 @@ extension Settings {
             ("experimental-background-defrag-threshold-megabytes", backgroundDefragMegabytes),
             ("bootstrap-defrag-threshold-megabytes", bootstrapDefragMegabytes),
             ("auth-token-ttl", tokenSeconds),
-        ] where value > 1 << 40 {
-            throw SettingsError("--\(name)=\(value) is too large. The maximum is \(1 << 40)")
+        ]
+        for (name, value) in sizeFlags where value > Self.maxFlagValue {
+            throw SettingsError("--\(name)=\(value) is too large. The maximum is \(Self.maxFlagValue)")
         }
-        if selfSignedYears > 1000 {
-            throw SettingsError("--self-signed-cert-validity=\(selfSignedYears) is too large. The maximum is 1000")
+        if selfSignedYears > Self.maxSelfSignedYears {
+            throw SettingsError(
+                "--self-signed-cert-validity=\(selfSignedYears) is too large. The maximum is \(Self.maxSelfSignedYears)"
+            )
         }
-        if maxRequestBytes > 10 << 20 {
+        if maxRequestBytes > Self.recommendedMaxRequestBytes {
             warnings.append(
                 "max-request-bytes exceeds the recommended 10485760 bytes: large requests delay all other clients, and "
                     + "etcd releases before 3.5.5 cannot read a WAL that contains them")
         }
-        if quotaBytes > 8 << 30 {
+        if quotaBytes > Self.recommendedMaxQuotaBytes {
             warnings.append("quota-backend-bytes exceeds the suggested maximum of 8589934592 bytes")
         }
     }
@@ -135,21 +186,35 @@ extension Settings {
     /// duration in the mode `revision` means as many revisions as it has nanoseconds.
     package func retention() throws(SettingsError) -> HistoryRetention {
         let text = compactionRetention.isEmpty ? "0" : compactionRetention
-        var amount: Int64
+
+        // The amount is in revisions or nanoseconds, depending on the mode. As in etcd, a plain number in periodic mode
+        // means hours, and a duration in revision mode means one revision per nanosecond.
+        let amount: Int64
         if let number = Int64(text), number >= 0 {
-            let hours = number.multipliedReportingOverflow(by: 3_600_000_000_000)
-            amount = compactionMode == "revision" ? number : hours.overflow ? .max : hours.partialValue
-            if compactionMode.isEmpty { amount = 0 }
+            switch compactionMode {
+            case "": amount = 0
+            case "revision": amount = number
+            default:
+                let nanoseconds = number.multipliedReportingOverflow(by: Self.nanosecondsPerHour)
+                amount = nanoseconds.overflow ? .max : nanoseconds.partialValue
+            }
         } else if let duration = GoValues.duration(text) {
             amount = duration
         } else {
-            let unit = text.drop { $0.isNumber || "+-.".contains($0) }
-            let hasNumber = text.contains(where: \.isNumber)
-            let reason = !hasNumber ? "invalid" : unit.isEmpty ? "missing unit in" : "unknown unit \"\(unit)\" in"
-            throw SettingsError("error parsing CompactionRetention: time: \(reason) duration \"\(text)\"")
+            let problem = Self.durationProblem(in: text)
+            throw SettingsError("error parsing CompactionRetention: time: \(problem) duration \"\(text)\"")
         }
+
         guard amount > 0 else { return .everything }
-        return compactionMode == "revision" ? .revisions(amount) : .period(max(1, amount / 1_000_000))
+        if compactionMode == "revision" { return .revisions(amount) }
+        return .period(max(1, amount / Self.nanosecondsPerMillisecond))
+    }
+
+    /// Returns the start of Go's error message for a malformed duration.
+    private static func durationProblem(in text: String) -> String {
+        guard text.contains(where: \.isNumber) else { return "invalid" }
+        let unit = text.drop { $0.isNumber || "+-.".contains($0) }
+        return unit.isEmpty ? "missing unit in" : "unknown unit \"\(unit)\" in"
     }
 
     /// Throws unless the URL has an IP address to listen on, no host, or the host localhost. Any other host name could
@@ -168,24 +233,20 @@ extension Settings {
     }
 
     private func validateDiscovery() throws(SettingsError) {
-        let ways = [
+        let methodsInUse = [
             !initialCluster.isEmpty, !discovery.endpoints.isEmpty, !discovery.domain.isEmpty, !discovery.url.isEmpty,
         ]
-        if ways.count(where: { $0 }) > 1 {
+        if methodsInUse.count(where: { $0 }) > 1 {
             throw SettingsError(
-                "multiple discovery or bootstrap flags are set. Choose one of \"initial-cluster\", \"discovery\", \"discovery-endpoints\" or "
-                    + "\"discovery-srv\"")
+                "multiple discovery or bootstrap flags are set. Choose one of \"initial-cluster\", \"discovery\", "
+                    + "\"discovery-endpoints\" or \"discovery-srv\"")
         }
         if discovery.token.isEmpty != discovery.endpoints.isEmpty {
             throw SettingsError("both --discovery-token and --discovery-endpoints must be set")
         }
     }
 
-    private static func certificateAdvice(_ flag: String) -> String {
-        ". To encrypt without certificates of your own, use --\(flag). To connect without encryption, write http:// in all URLs"
-    }
-
-    private func validateLog() throws(SettingsError) {
+    private func validateLogging() throws(SettingsError) {
         if logger != "zap" { throw SettingsError("unknown logger option \"\(logger)\"") }
         if !["json", "console"].contains(logFormat) {
             throw SettingsError("unknown log format \"\(logFormat)\", supported values json, console")
@@ -196,41 +257,66 @@ extension Settings {
         }
     }
 
-    /// Warnings about settings for TLS that have no effect, because a URL begins with `http`.
-    private static func ignored(
-        at urls: [MemberURL], _ hasCertificate: Bool, _ checksClients: Bool, _ flag: String
-    ) -> [String] {
-        urls.filter { !$0.isTLS }.flatMap { url in
-            (hasCertificate
-                ? ["scheme is HTTP while key and cert files are present; ignoring key and cert files: \(url)"] : [])
-                + (checksClients
-                    ? ["scheme is HTTP while --\(flag) is enabled; ignoring client cert auth for this URL: \(url)"]
-                    : [])
-        }
+    // MARK: TLS
+
+    /// Returns the advice that follows an error about a missing certificate.
+    private static func certificateAdvice(_ autoTLSFlag: String) -> String {
+        ". To encrypt without certificates of your own, use --\(autoTLSFlag). To connect without encryption, write "
+            + "http:// in all URLs"
     }
 
-    private func validateTLS(warnings: inout [String]) throws(SettingsError) {
+    /// Returns a warning for each TLS setting that a plaintext URL will ignore.
+    private static func plaintextWarnings(
+        for urls: [MemberURL], hasCertificate: Bool, verifiesClients: Bool, flag: String
+    ) -> [String] {
+        var warnings: [String] = []
+        for url in urls where !url.isTLS {
+            if hasCertificate {
+                warnings.append(
+                    "scheme is HTTP while key and cert files are present; ignoring key and cert files: \(url)")
+            }
+            if verifiesClients {
+                warnings.append(
+                    "scheme is HTTP while --\(flag) is enabled; ignoring client cert auth for this URL: \(url)")
+            }
+        }
+        return warnings
+    }
+
+    /// Checks that TLS client URLs have both a certificate and a key, unless `--auto-tls` will generate them.
+    private func validateClientTLS(warnings: inout [String]) throws(SettingsError) {
         let hasCertificate = !certificate.isEmpty || !key.isEmpty
         if autoTLS, hasCertificate { warnings.append("ignoring client auto TLS since certs given") }
         for url in listenClients + listenHTTP + listenMetrics where url.isTLS && (certificate.isEmpty || key.isEmpty) {
             if autoTLS, !hasCertificate { continue }
-            throw SettingsError(
-                (listenMetrics.contains(url)
-                    ? "client TLS key/cert (--cert-file, --key-file) must be provided for metrics secure url \(url)"
-                    : "TLS key/cert (--cert-file, --key-file) must be provided for client url \(url) with HTTPS scheme")
-                    + Self.certificateAdvice("auto-tls"))
+            let problem =
+                listenMetrics.contains(url)
+                ? "client TLS key/cert (--cert-file, --key-file) must be provided for metrics secure url \(url)"
+                : "TLS key/cert (--cert-file, --key-file) must be provided for client url \(url) with HTTPS scheme"
+            throw SettingsError(problem + Self.certificateAdvice("auto-tls"))
         }
-        // Health checks and metrics are often served without TLS on purpose.
-        warnings += Self.ignored(at: listenClients + listenHTTP, hasCertificate, clientCertAuth, "client-cert-auth")
+
+        // Don't warn about the metrics URLs, which are often plaintext on purpose.
+        warnings += Self.plaintextWarnings(
+            for: listenClients + listenHTTP, hasCertificate: hasCertificate, verifiesClients: clientCertAuth,
+            flag: "client-cert-auth")
+    }
+
+    private func validatePeerTLS(warnings: inout [String]) throws(SettingsError) {
         let hasPeerCertificate = !peerTLS.certificate.isEmpty || !peerTLS.key.isEmpty
-        warnings += Self.ignored(at: listenPeers, hasPeerCertificate, peerTLS.clientCertAuth, "peer-client-cert-auth")
+        warnings += Self.plaintextWarnings(
+            for: listenPeers, hasCertificate: hasPeerCertificate, verifiesClients: peerTLS.clientCertAuth,
+            flag: "peer-client-cert-auth")
         if peerTLS.isAutomatic, hasPeerCertificate { warnings.append("ignoring peer auto TLS since certs given") }
         for url in listenPeers where url.isTLS && (peerTLS.certificate.isEmpty || peerTLS.key.isEmpty) {
             if peerTLS.isAutomatic, !hasPeerCertificate { continue }
             throw SettingsError(
-                "TLS key/cert (--peer-cert-file, --peer-key-file) must be provided for peer url \(url) with HTTPS scheme"
-                    + Self.certificateAdvice("peer-auto-tls"))
+                "TLS key/cert (--peer-cert-file, --peer-key-file) must be provided for peer url \(url)"
+                    + " with HTTPS scheme" + Self.certificateAdvice("peer-auto-tls"))
         }
+    }
+
+    private func validateTLSVersions() throws(SettingsError) {
         for version in [tlsMinimum, tlsMaximum] where !["", "TLS1.2", "TLS1.3"].contains(version) {
             throw SettingsError("unexpected TLS version \"\(version)\" (must be one of: TLS1.2, TLS1.3)")
         }

@@ -72,6 +72,7 @@ final class ClientPages: HTTPService {
             exchange.receiver = GatewayCall(call, exchange, of: server, fields: corsHeaders(exchange))
             return
         }
+
         // No other request needs its body, so we respond without waiting for it.
         let isHead = exchange.method.equals("HEAD")
         guard exchange.method.equals("GET") || isHead && page.allowsHead else {
@@ -99,7 +100,9 @@ final class ClientPages: HTTPService {
     private func serveV2(_ exchange: HTTPExchange) {
         let path = exchange.path.lossyText
         if server.settings.hasV2, Self.cleaned(path) != path { return respondNotFound(exchange) }
-        if server.v2Service?.serve(exchange, of: server, fields: corsHeaders(exchange)) != true { respondNotFound(exchange) }
+        if server.v2Service?.serve(exchange, of: server, fields: corsHeaders(exchange)) != true {
+            respondNotFound(exchange)
+        }
     }
 
     private func openSocket(_ exchange: HTTPExchange, for call: CallSchema) {
@@ -130,17 +133,23 @@ final class ClientPages: HTTPService {
         for part in path.split(separator: "/") where part != "." {
             if part == ".." { _ = parts.popLast() } else { parts.append(part) }
         }
-        return "/" + parts.joined(separator: "/") + (path.hasSuffix("/") && !parts.isEmpty ? "/" : "")
+        let trailingSlash = path.hasSuffix("/") && !parts.isEmpty ? "/" : ""
+        return "/" + parts.joined(separator: "/") + trailingSlash
+    }
+
+    /// Percent-encodes a byte if it's unsafe in a URL. That includes the backslash: browsers read it as a slash, and a
+    /// leading `//` would redirect them to another server.
+    private static func percentEncoded(_ byte: UInt8) -> String {
+        let isVisible = (UInt8(ascii: "!")...UInt8(ascii: "~")).contains(byte)
+        if isVisible, !#""<>\^`{|}"#.utf8.contains(byte) { return String(UnicodeScalar(byte)) }
+        let hex = String(byte, radix: 16, uppercase: true)
+        return hex.count == 1 ? "%0" + hex : "%" + hex
     }
 
     private func redirect(_ exchange: HTTPExchange, to path: String) {
         let query = exchange.query.lossyText
-        // Browsers read a backslash as a slash, and `//` at the beginning as the address of another server.
-        let target = (path + (query.isEmpty ? "" : "?" + query)).utf8.map { byte in
-            let isSafe = byte > 32 && byte < 127 && !#""<>\^`{|}"#.utf8.contains(byte)
-            return isSafe
-                ? String(UnicodeScalar(byte)) : "%" + String(UInt16(byte) + 256, radix: 16, uppercase: true).dropFirst()
-        }
+        let url = query.isEmpty ? path : path + "?" + query
+        let target = url.utf8.map(Self.percentEncoded)
         let headers = [("location", target.joined())] + corsHeaders(exchange)
         guard exchange.method.equals("GET") || exchange.method.equals("HEAD") else {
             return exchange.respond(301, headers)
@@ -150,7 +159,9 @@ final class ClientPages: HTTPService {
         exchange.respond(301, [("content-type", "text/html; charset=utf-8")] + headers, body: body.view)
     }
 
-    private func reject(_ exchange: HTTPExchange, _ status: Int, _ text: String, _ extraHeaders: [(String, String)] = []) {
+    private func reject(
+        _ exchange: HTTPExchange, _ status: Int, _ text: String, _ extraHeaders: [(String, String)] = []
+    ) {
         respond(exchange, status, Self.plainText, text, [("x-content-type-options", "nosniff")] + extraHeaders)
     }
 
@@ -248,33 +259,45 @@ final class ClientPages: HTTPService {
 
     private func serveProbe(_ probe: Page.Probe, _ exchange: HTTPExchange) {
         let parameters = exchange.query.lossyText.split(separator: "&")
-        let excluded = probe.runsAllChecks ? parameters.filter { $0.hasPrefix("exclude=") }.map { $0.dropFirst(8) } : []
+        var excluded: [Substring] = []
+        if probe.runsAllChecks {
+            excluded = parameters.filter { $0.hasPrefix("exclude=") }.map { $0.dropFirst("exclude=".count) }
+        }
         let checks = probe.checks.filter { check in !excluded.contains { $0 == check.rawValue } }
         let isVerbose = parameters.contains { $0 == "verbose" || $0.hasPrefix("verbose=") }
-        run(checks[...], for: exchange, []) { [self] results in
+
+        run(checks[...], for: exchange) { [self] results in
             for result in results {
-                let name = Metrics.Check(type: probe.type, name: result.check)
+                let name = Metrics.Check(type: probe.type, name: result.check.rawValue)
                 server.metrics.checks[name, default: .init()].count(result.error == nil)
             }
-            let lines = results.map { $0.error.map { "[-]\($0.0) failed: \($0.1)" } ?? "[+]\($0.check) ok" }
             let failed = results.contains { $0.error != nil }
-            let text = (failed || isVerbose ? lines.map { $0 + "\n" }.joined() : "") + (failed ? "\n" : "ok\n")
+            var text = failed || isVerbose ? results.map(\.line).joined() : ""
+            text += failed ? "\n" : "ok\n"
             respond(exchange, failed ? 503 : 200, Self.plainText, text, [("x-content-type-options", "nosniff")])
         }
     }
 
-    private typealias Outcome = (check: String, error: (String, String)?)
+    private struct CheckResult {
+        let check: ServerCheck
+        /// Why the check failed, or nil if it passed.
+        let error: String?
+
+        var line: String {
+            guard let error else { return "[+]\(check.rawValue) ok\n" }
+            return "[-]\(check.rawValue) failed: \(error)\n"
+        }
+    }
 
     /// Performs the checks one after another, then calls `finish` with all results.
     private func run(
-        _ checks: ArraySlice<ServerCheck>, for exchange: HTTPExchange, _ done: [Outcome],
-        _ finish: @escaping ([Outcome]) -> Void
+        _ checks: ArraySlice<ServerCheck>, for exchange: HTTPExchange, results: [CheckResult] = [],
+        then finish: @escaping ([CheckResult]) -> Void
     ) {
-        guard let check = checks.first else { return finish(done) }
+        guard let check = checks.first else { return finish(results) }
         perform(check, for: exchange) { [self] error in
-            run(
-                checks.dropFirst(), for: exchange, done + [(check.rawValue, error.map { (check.rawValue, $0) })], finish
-            )
+            let result = CheckResult(check: check, error: error)
+            run(checks.dropFirst(), for: exchange, results: results + [result], then: finish)
         }
     }
 }
@@ -351,6 +374,9 @@ enum ServerCheck: String {
 // MARK: What the pages read from the member
 
 extension ClientPages {
+    /// A member stops being ready once it has spent longer than this on one expensive write.
+    private static let maxBusyMilliseconds: Int64 = 1000
+
     /// The text of the page `/debug/vars`, with the names that Go programs use there.
     fileprivate var variablesText: String {
         let usage = ThisProcess.usage
@@ -358,7 +384,7 @@ extension ClientPages {
         json.beginArray()
         for argument in ThisProcess.commandLine { json.string(argument) }
         json.endArray()
-        let written = json.finish()
+        let commandLine = json.finish()
         let raft = server.member.raft
         let state =
             switch raft.role {
@@ -367,25 +393,27 @@ extension ClientPages {
             case .candidate: "StateCandidate"
             case .leader: "StateLeader"
             }
-        let progress = raft.tracker.progress.map { one in
+        let progress = raft.tracker.progress.map { peer in
             let mode =
-                switch one.mode {
+                switch peer.mode {
                 case .probe: "StateProbe"
                 case .replicate: "StateReplicate"
                 case .snapshot: "StateSnapshot"
                 }
             // For the leader itself, Raft does not update `next`.
-            return
-                "\"\(one.member)\":{\"match\":\(one.match),\"next\":\(max(one.next, one.match.next)),\"state\":\"\(mode)\"}"
+            let next = max(peer.next, peer.match.next)
+            return "\"\(peer.member)\":{\"match\":\(peer.match),\"next\":\(next),\"state\":\"\(mode)\"}"
         }
         return """
             {
-            "cmdline": \(written.view.lossyText),
+            "cmdline": \(commandLine.view.lossyText),
             "file_descriptor_limit": \(usage.fileLimit),
             "memstats": {"Alloc":\(usage.residentBytes),"Sys":\(usage.virtualBytes)},
-            "raft.status": {"id":"\(server.member.id)","term":\(server.member.term),"vote":"\(raft.vote)","commit":\(server.member.committed),\
-            "lead":"\(server.member.leader)","raftState":"\(state)","applied":\(server.member.applied),\
-            "progress":{\(server.member.isLeader ? progress.joined(separator: ",") : "")},"leadtransferee":"\(raft.transferee)"}
+            "raft.status": {"id":"\(server.member.id)","term":\(server.member.term),"vote":"\(raft.vote)",\
+            "commit":\(server.member.committed),"lead":"\(server.member.leader)","raftState":"\(state)",\
+            "applied":\(server.member.applied),\
+            "progress":{\(server.member.isLeader ? progress.joined(separator: ",") : "")},\
+            "leadtransferee":"\(raft.transferee)"}
             }
 
             """
@@ -397,9 +425,11 @@ extension ClientPages {
         // A restart would not help a member that is applying an expensive entry: it would have to apply it again.
         case .serializableRead where server.member.isBusy: done(nil)
         case .serializableRead: read(isSerializable: true, for: exchange, done)
-        case .linearizableRead where server.member.jobMilliseconds ?? 0 > 1000:
-            done("busy with an expensive write for \((server.member.jobMilliseconds ?? 0) / 1000) s")
-        case .linearizableRead: read(isSerializable: false, for: exchange, done)
+        case .linearizableRead:
+            if let milliseconds = server.member.jobMilliseconds, milliseconds > Self.maxBusyMilliseconds {
+                return done("busy with an expensive write for \(milliseconds / 1000) s")
+            }
+            read(isSerializable: false, for: exchange, done)
         case .nonLearner:
             let isLearner = server.member.membership.own?.isLearner ?? false
             done(isLearner ? "not supported for learner" : nil)

@@ -57,7 +57,8 @@ struct DebugAccess {
     /// Whether no web site can have this name. Unlike on the other pages, `*` in `--host-whitelist` does not count.
     private func isTrustedHost(_ host: String) -> Bool {
         let isAddress = host.contains(":") || host.utf8.allSatisfy { "0123456789.".utf8.contains($0) }
-        return isAddress || host == "localhost" || host != "*" && server.settings.allowedHosts.contains(host)
+        if isAddress || host == "localhost" { return true }
+        return host != "*" && server.settings.allowedHosts.contains(host)
     }
 }
 

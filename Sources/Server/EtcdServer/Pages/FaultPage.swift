@@ -39,6 +39,10 @@ internal import Trace
 /// response is a sentence that says why.
 final class FaultPage: HTTPService {
     private static let path = "/debug/faults"
+    private static let maxBodyBytes = 64 * 1024
+    /// The longest network or disk delay that one fault can add.
+    private static let maxDelayMilliseconds = 60_000
+
     private unowned let server: EtcdServer
     private let faults: Faults
 
@@ -72,7 +76,7 @@ final class FaultPage: HTTPService {
     }
 
     private func receiveFault(from exchange: HTTPExchange, replacing old: Int?) {
-        exchange.receiver = BodyCollector(upTo: 64 * 1024) { [unowned self] body in
+        exchange.receiver = BodyCollector(upTo: Self.maxBodyBytes) { [unowned self] body in
             do throws(InvalidFaultRequest) {
                 let fault = try read(body)
                 respond(exchange, [begin(fault, replacing: old): fault])
@@ -141,20 +145,23 @@ final class FaultPage: HTTPService {
         guard let kind = request["fault"]?.string.flatMap(Fault.Kind.init) else {
             throw InvalidFaultRequest("\"fault\" must be one of \(Self.list(Fault.Kind.allCases.map(\.rawValue)))")
         }
+
         let fields = Self.fields(of: kind)
         // A misspelt "peers" would otherwise cut off all members.
         if let unknown = members.first(where: { $0.name != "fault" && !fields.contains($0.name) }) {
             let known = fields.isEmpty ? "it has none" : "use \(Self.list(fields))"
             throw InvalidFaultRequest("the fault \(kind.rawValue) has no field \"\(unknown.name)\": \(known)")
         }
+
         var fault = Fault(kind)
         if let unit = fields.first, unit == "percent" || unit == "milliseconds" {
-            let limit = unit == "percent" ? 100 : 60_000
+            let limit = unit == "percent" ? 100 : Self.maxDelayMilliseconds
             guard let amount = request[unit]?.integer(Int.self), 1...limit ~= amount else {
                 throw InvalidFaultRequest("the fault \(kind.rawValue) needs \"\(unit)\", a number from 1 to \(limit)")
             }
             fault.amount = amount
         }
+
         guard fields.contains("peers") else { return fault }
         if let direction = request["direction"] {
             guard let known = direction.string.flatMap(Fault.Direction.init) else {
@@ -200,16 +207,21 @@ final class FaultPage: HTTPService {
     /// Returns the number of the fault.
     private func begin(_ fault: Fault, replacing old: Int?) -> Int {
         let number = old ?? faults.begin(fault)
-        let replaced = old.flatMap { faults.replace($0, with: fault) }
-        let reported = replaced.map { report(ended: [$0]) } ?? []
+        var reported: Set<FaultInjected> = []
+        if let old, let replaced = faults.replace(old, with: fault) { reported = report(ended: [replaced]) }
+
         server.log.warn("a client has injected a fault") { $0.text("effect", effect(of: fault)) }
         let event = event(fault, hasBegun: true)
         if !reported.contains(event) { server.member.trace.emit(event) }
         return number
     }
 
-    /// Ends faults together. If two cuts ended one after the other, the trace would report the remaining one as new.
-    private func end(_ numbers: [Int]) { _ = report(ended: numbers.compactMap { faults.end($0) }) }
+    /// Clears all these faults before reporting any. If two cuts were cleared and reported one at a time, the trace
+    /// would show the remaining cut as a new one.
+    private func end(_ numbers: [Int]) {
+        let ended = numbers.compactMap { faults.end($0) }
+        _ = report(ended: ended)
+    }
 
     /// Returns the events that it emitted.
     private func report(ended: [Fault]) -> Set<FaultInjected> {
@@ -219,6 +231,7 @@ final class FaultPage: HTTPService {
             let event = event(fault, hasBegun: false)
             if reported.insert(event).inserted { server.member.trace.emit(event) }
         }
+
         // Now this turn can end, with all effects since the beginning of the pause.
         if !ended.isEmpty { server.prepareForInput() }
         return reported
@@ -233,13 +246,20 @@ final class FaultPage: HTTPService {
 
     /// A member that is paused or whose disk hangs could not shut down. Network faults stay, as a real partition would.
     func prepareForShutdown() {
-        end(faults.active.filter { ![.cut, .drop, .delay].contains($0.value.kind) }.keys.sorted())
+        let networkKinds: [Fault.Kind] = [.cut, .drop, .delay]
+        let localFaults = faults.active.filter { !networkKinds.contains($0.value.kind) }
+        end(localFaults.keys.sorted())
     }
 
     /// What a fault does, in words.
     private func effect(of fault: Fault) -> String {
-        let ways = [Fault.Direction.to: "to", .from: "from", .both: "to and from"]
-        let messages = "messages \(ways[fault.direction] ?? "") \(fault.peers.map(server.name).joined(separator: ", "))"
+        let direction =
+            switch fault.direction {
+            case .to: "to"
+            case .from: "from"
+            case .both: "to and from"
+            }
+        let messages = "messages \(direction) \(Self.list(fault.peers.map(server.name)))"
         return switch fault.kind {
         case .cut: "\(messages) are lost"
         case .drop: "\(fault.amount)% of \(messages) are lost"
@@ -254,10 +274,11 @@ final class FaultPage: HTTPService {
     /// The delay that applies to every link of this member, in both directions.
     private var commonDelay: Int {
         let others = server.member.membership.peers.map(\.id).filter { $0 != server.member.id }
-        return faults.active.values.filter {
-            $0.kind == .delay && $0.direction == .both && others.allSatisfy($0.peers.contains)
+        var milliseconds = 0
+        for fault in faults.active.values where fault.kind == .delay && fault.direction == .both {
+            if others.allSatisfy(fault.peers.contains) { milliseconds += fault.amount }
         }
-        .reduce(0) { $0 + $1.amount }
+        return milliseconds
     }
 
     /// The trace event for the beginning or the end of a fault.

@@ -33,7 +33,9 @@ final class GatewayCall: HTTPReceiver {
 
     /// Returns the gRPC method for a path. Clients of etcd 3.3 use `/v3beta/` instead of `/v3/`.
     static func named(_ path: String) -> CallSchema? {
-        calls[path.hasPrefix("/v3beta/") ? "/v3/" + path.dropFirst(8) : path]
+        let legacyPrefix = "/v3beta/"
+        guard path.hasPrefix(legacyPrefix) else { return calls[path] }
+        return calls["/v3/" + path.dropFirst(legacyPrefix.count)]
     }
 
     /// Calls that may have to wait for other clients, perhaps forever.
@@ -90,8 +92,9 @@ final class GatewayCall: HTTPReceiver {
 
         // This limit is generous because JSON is larger than Protobuf: it spells out field names, and Base64 turns
         // three bytes into four. The gRPC layer enforces the exact limit after the conversion.
-        if body.count > 2 * Int(server.settings.maxRequestBytes) + 1 << 20 {
-            fail(GatewayError(code: 8, message: "the request's body is too large"), asLine: false)
+        let maxBodyBytes = 2 * Int(server.settings.maxRequestBytes) + (1 << 20)
+        if body.count > maxBodyBytes {
+            reject(.resourceExhausted, "the request's body is too large")
         }
     }
 
@@ -116,7 +119,7 @@ final class GatewayCall: HTTPReceiver {
         guard !hasAllMessages, !exchange.isEnded else { return }
         let batch = Batch(from: GatewayStream(message), schema)
         if batch.rest != nil {
-            return fail(GatewayError(code: 8, message: "too many values in one message"), asLine: false)
+            return reject(.resourceExhausted, "too many values in one message")
         }
 
         // Only a bidirectional stream takes more than one request. As in etcd, a malformed request that follows valid
@@ -128,7 +131,10 @@ final class GatewayCall: HTTPReceiver {
         if hasAllMessages { call.finishSending() }
     }
 
-    private func begin(_ batch: Batch) { if let call = open(for: batch) { send(batch, on: call) } }
+    private func begin(_ batch: Batch) {
+        guard let call = open(for: batch) else { return }
+        send(batch, on: call)
+    }
 
     /// Starts the gRPC call, leaving it to the caller to send `batch`. If the timeout header or the first message is
     /// malformed, responds with an error and returns nil.
@@ -138,7 +144,7 @@ final class GatewayCall: HTTPReceiver {
         var metadata = [("grpcgateway-accept", "application/json")]
         if let timeout = exchange.head["grpc-timeout"], !timeout.isEmpty {
             guard let time = GRPCTimeout.parse(timeout) else {
-                fail(GatewayError(code: 3, message: "invalid grpc-timeout: \(timeout.lossyText)"), asLine: false)
+                reject(.invalidArgument, "invalid grpc-timeout: \(timeout.lossyText)")
                 return nil
             }
             // In etcd's gateway, 0 means no timeout.
@@ -212,15 +218,22 @@ final class GatewayCall: HTTPReceiver {
     /// the gRPC status arrives, since that determines the HTTP status.
     private func receive(_ message: ByteSlice) {
         if message.count <= Self.longBytes { server.loop.count(work: Cost.parsing(bytes: message.count)) }
-        guard isStream else { return reply = message }
+        guard isStream else {
+            reply = message
+            return
+        }
         startResponse()
         output.send(bytes: message.count, converting(message))
     }
 
     /// Accepts a large response straight from the service, without copying it on the event loop.
     func receive(_ parts: ReplyParts) {
-        let (parts, bytes) = (Handover(parts), parts.byteCount)
-        guard isStream else { return longReply = (parts, bytes) }
+        let bytes = parts.byteCount
+        let parts = Handover(parts)
+        guard isStream else {
+            longReply = (parts, bytes)
+            return
+        }
         let type = schema.response
         startResponse()
         output.send(bytes: bytes) { Self.line(of: Self.joined(parts), type) }
@@ -277,7 +290,14 @@ final class GatewayCall: HTTPReceiver {
         return text.slice()
     }
 
-    private func startResponse() { if !exchange.hasStarted { exchange.start(HeaderList([(":status", "200")] + fields)) } }
+    /// Sends a stream's response headers, unless they've already been sent.
+    private func startResponse() {
+        if !exchange.hasStarted { exchange.start(HeaderList([(":status", "200")] + fields)) }
+    }
+
+    private func reject(_ code: GRPCCode, _ message: String) {
+        fail(GatewayError(code: code.rawValue, message: message), asLine: false)
+    }
 
     /// Ends the response with an error. If a stream has already sent its HTTP status, the error can only go at the end
     /// of the body. `asLine` formats it as a line of a stream.
@@ -286,8 +306,8 @@ final class GatewayCall: HTTPReceiver {
         if asLine { error.writeLine(into: &text) } else { error.write(into: &text) }
         guard exchange.hasStarted else {
             // As in etcd, error responses omit the gRPC metadata header.
-            let plain = fields.filter { $0.0 != "grpc-metadata-content-type" }
-            return exchange.respond(error.status, plain, body: text.view)
+            let errorHeaders = fields.filter { name, _ in name != "grpc-metadata-content-type" }
+            return exchange.respond(error.status, errorHeaders, body: text.view)
         }
         exchange.send(text.view)
         exchange.finish()

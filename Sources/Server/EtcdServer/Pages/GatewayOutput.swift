@@ -24,6 +24,7 @@ package final class GatewayOutput {
 
     /// We stop sending parts while the send buffer holds at least this many bytes.
     private static let sendBufferLimit = threshold(1 << 20, atLeast: 100)
+    private static let defaultPartBytes = 256 << 10
 
     private unowned let exchange: HTTPExchange
     private let loop: EventLoop
@@ -43,7 +44,7 @@ package final class GatewayOutput {
     package init(_ exchange: HTTPExchange, on loop: EventLoop, sendsParts: Bool) {
         self.exchange = exchange
         self.loop = loop
-        partBytes = sendsParts ? 256 << 10 : .max
+        partBytes = sendsParts ? Self.defaultPartBytes : .max
     }
 
     /// Whether every message so far has been handed to the connection.
@@ -103,7 +104,7 @@ package final class GatewayOutput {
         // second copy of the whole text, on the event loop.
         while sent < text.count {
             guard exchange.outgoingBytes < Self.sendBufferLimit else { return }
-            let end = partBytes < text.count - sent ? sent + partBytes : text.count
+            let end = sent + min(partBytes, text.count - sent)
             exchange.send(text.view[sent..<end])
             sent = end
         }

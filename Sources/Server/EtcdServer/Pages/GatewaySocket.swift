@@ -37,6 +37,8 @@ final class GatewaySocket: HTTPReceiver, ExchangeCarrier {
     private static let backpressureBytes = threshold(1 << 20, atLeast: 100)
     /// The most frames we process in one turn (one iteration of the event loop).
     private static let framesPerTurn = threshold(100, atLeast: 1)
+    /// The size of the random key in a client's handshake (RFC 6455, section 4.1).
+    private static let handshakeKeyBytes = 16
 
     /// The request that opened the WebSocket. It carries the frames in both directions.
     private let connection: HTTPExchange
@@ -62,7 +64,7 @@ final class GatewaySocket: HTTPReceiver, ExchangeCarrier {
     static func handshakeHeaders(of exchange: HTTPExchange) -> HeaderList? {
         guard exchange.head["sec-websocket-version"]?.equals("13") == true,
             let key = exchange.head["sec-websocket-key"],
-            (try? Base64.decode(ByteSlice(copying: key)))?.count == 16
+            (try? Base64.decode(ByteSlice(copying: key)))?.count == handshakeKeyBytes
         else { return nil }
 
         // Hash the client's random key together with a constant from RFC 6455 (section 4.2.2). There's no secret
@@ -79,8 +81,9 @@ final class GatewaySocket: HTTPReceiver, ExchangeCarrier {
 
     /// Extracts the auth token from the subprotocol list `Bearer, TOKEN`.
     private static func token(in exchange: HTTPExchange) -> String? {
-        let list = exchange.head["sec-websocket-protocol"]?.lossyText.split(separator: ",") ?? []
-        return list.count > 1 && list[0] == "Bearer" ? String(list[1].drop { $0 == " " }) : nil
+        let protocols = exchange.head["sec-websocket-protocol"]?.lossyText.split(separator: ",") ?? []
+        guard protocols.count > 1, protocols[0] == "Bearer" else { return nil }
+        return String(protocols[1].drop { $0 == " " })
     }
 
     init(_ schema: CallSchema, _ connection: HTTPExchange, of server: EtcdServer) {

@@ -84,8 +84,10 @@ final class PeerPages {
     /// is no such lease.
     private static func forwardedResponse(_ response: ByteView) -> ByteSlice? {
         guard let lease = try? LeaseTimeToLiveResponse.View(decoding: response), lease.ttl >= 0 else { return nil }
-        var body = ByteBuffer(capacity: response.count + 16)
-        body.append(0x0A)  // field 1, a message
+        let fieldTag: UInt8 = 0x0A  // Protobuf field 1, length-delimited
+        let roomForTagAndLength = 16
+        var body = ByteBuffer(capacity: response.count + roomForTagAndLength)
+        body.append(fieldTag)
         body.append(varint: UInt64(response.count))
         body.append(response)
         return body.slice()
@@ -147,13 +149,13 @@ final class PeerPages {
                 return respond(exchange, 400, Self.plainText, ByteSlice(utf8: text + "\n"), includesClusterID: false)
             }
             let revision = response.header?.revision ?? .zero
-            // A leader of 3.6 compares only hashes of the same revision.
-            let hashed = server.member.release.has(.newReplies) ? ",\"hash_revision\":\(response.hashRevision)" : ""
-            respond(
-                exchange, 200, "application/json",
-                ByteSlice(
-                    utf8: "{\"header\":{\"revision\":\(revision)},\"hash\":\(response.hash),"
-                        + "\"compact_revision\":\(response.compactRevision)\(hashed)}"))
+
+            // An etcd 3.6 leader only compares hashes of the same revision, so it needs to know which one we hashed.
+            var json = "{\"header\":{\"revision\":\(revision)},\"hash\":\(response.hash),"
+            json += "\"compact_revision\":\(response.compactRevision)"
+            if server.member.release.has(.newReplies) { json += ",\"hash_revision\":\(response.hashRevision)" }
+            json += "}"
+            respond(exchange, 200, "application/json", ByteSlice(utf8: json))
         }
         let revision = Revision(rawValue: request["revision"]?.integer() ?? 0)
         let message = HashKVRequest(revision: revision).encoded()
@@ -165,6 +167,7 @@ final class PeerPages {
     private func promote(_ learner: MemberID, _ exchange: HTTPExchange) {
         // A member that does not lead would forward the request again.
         guard server.member.isLeader else { return respond(exchange, .notLeader) }
+
         // Like a call of the gateway, this one has the user of its token, and never that of a member's certificate.
         var metadata = [("grpcgateway-accept", "*/*")]
         if let token = exchange.head["authorization"] { metadata.append(("token", token.lossyText)) }
@@ -174,11 +177,12 @@ final class PeerPages {
             if status.code == .ok {
                 respond(exchange, 200, "application/json", server.member.membership.peersJSON)
             } else {
-                let known: [APIError] = [
+                // Several errors share a gRPC code, so etcd's protocol identifies them by their exact message.
+                let promotionErrors: [APIError] = [
                     .memberNotFound, .memberNotLearner, .learnerNotReady, .timeout, .userEmpty, .invalidAuthToken,
                     .permissionDenied,
                 ]
-                respond(exchange, known.first { $0.text == status.message } ?? .stopped)
+                respond(exchange, promotionErrors.first { $0.text == status.message } ?? .stopped)
             }
         }
         let request = MemberPromoteRequest(id: learner).encoded()

@@ -53,8 +53,8 @@ final class TracePage: HTTPService {
 
     func close() { endReaders { _ in true } }
 
-    func endReaders(where isWanted: (HTTPExchange) -> Bool) {
-        for reader in readers where isWanted(reader.exchange) {
+    func endReaders(where shouldEnd: (HTTPExchange) -> Bool) {
+        for reader in readers where shouldEnd(reader.exchange) {
             readers.removeAll { $0 === reader }
             reader.exchange.finish()
         }
@@ -84,6 +84,7 @@ extension TracePage: TraceSink {
         let time = TraceTime(monotonic: monotonic, wall: SystemClock.wallNanoseconds)
         for reader in readers where reader.exchange.outgoingBytes < Self.maxBufferedBytes {
             lines.buffer.removeAll()
+
             if reader.next < sequence {
                 let last = EventSequence(rawValue: sequence.rawValue - 1)
                 lines.line(
@@ -91,7 +92,10 @@ extension TracePage: TraceSink {
                         member: origin.member, epoch: origin.epoch, sequence: last, time: time,
                         event: .gap(Gap(first: reader.next, last: last))))
             }
-            do { try lines.line(record, at: time) } catch {
+
+            do {
+                try lines.line(record, at: time)
+            } catch {
                 preconditionFailure("a record that we wrote cannot be read: \(error)")
             }
             reader.exchange.send(lines.buffer.view)

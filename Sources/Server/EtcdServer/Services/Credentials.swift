@@ -39,6 +39,12 @@ package final class Authenticator {
         case none
     }
 
+    /// The number of random letters in a simple token.
+    private static let simpleTokenLetters = 16
+    /// Longer simple tokens are rejected outright. Real ones are under 40 bytes.
+    private static let maxSimpleTokenBytes = 100
+    private static let maxRunningTasks = 2
+
     private unowned let server: EtcdServer
     private let kind: Kind
     /// A secret token that only this process knows. The server attaches it to in-process calls (GRPC/LocalCall.swift)
@@ -58,11 +64,12 @@ package final class Authenticator {
     /// Returns a string of random letters, from the same alphabet as etcd's simple tokens.
     static func randomText(_ length: Int) -> String {
         let letters = Array("abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ".utf8)
+        let unbiasedLimit = 256 - 256 % letters.count
         var text: [UInt8] = []
         while text.count < length {
             // Avoid modulo bias. There are 52 letters, so the 208 values below 4 * 52 map to them evenly. Using the
             // remaining byte values would make some letters more likely than others.
-            for byte in Randomness.bytes(2 * length).array where byte < 208 && text.count < length {
+            for byte in Randomness.bytes(2 * length).array where Int(byte) < unbiasedLimit && text.count < length {
                 text.append(letters[Int(byte) % letters.count])
             }
         }
@@ -86,12 +93,12 @@ package final class Authenticator {
             guard server.settings.clientCertAuth, let name = commonName() else { return .none }
             return .certificate(name)
         }
-        if token.starts(with: "Bearer ") { token = token.dropFirst(7) }
+        if token.starts(with: "Bearer ") { token = token.dropFirst("Bearer ".utf8.count) }
         let text = ByteSlice(copying: token)
         if text == ByteSlice(utf8: ownToken) { return .server }
         switch kind {
-        // A queued request holds on to its token, so reject oversized tokens now. Real ones are under 40 bytes.
-        case .simple: return text.count <= 100 ? .token(text) : .invalid
+        // A queued request holds on to its token, so reject oversized tokens now.
+        case .simple: return text.count <= Self.maxSimpleTokenBytes ? .token(text) : .invalid
         case .signed(let tokens): return tokens.verify(text)
         case .none: return .invalid
         }
@@ -117,7 +124,7 @@ package final class Authenticator {
     private func startPasswordWork() {
         // Run at most two tasks at once, so a burst of logins can't crowd out the pool's other work. The queue serves
         // connections round-robin, so one with many logins can't starve the rest.
-        while running < 2, let (_, request) = waiting.popFirst() {
+        while running < Self.maxRunningTasks, let (_, request) = waiting.popFirst() {
             if let task = tasks.removeValue(forKey: request) { start(task, for: request) }
         }
     }
@@ -142,7 +149,7 @@ package final class Authenticator {
                 // The member is deterministic, so we supply the random part of a simple token. A signed token is
                 // created later, in `reply`.
                 var token = ""
-                if case .simple = kind { token = Authenticator.randomText(16) }
+                if case .simple = kind { token = Self.randomText(Self.simpleTokenLetters) }
                 server.member.passwordCompared(request, isRight: isRight, token: token, into: &server.output)
             }
         }

@@ -31,7 +31,11 @@ extension RecipeCall {
 
             // If the client has already campaigned with this lease, it keeps its old key and its position in the queue.
             // Update the value first if it differs, or the client would be elected with the old one.
-            if storedValue == request.value { wait() } else { proclaim(request.value, by: clientKey) { _ in wait() } }
+            if storedValue == request.value {
+                wait()
+            } else {
+                proclaim(request.value, by: clientKey) { _ in wait() }
+            }
         }
     }
 
@@ -47,9 +51,9 @@ extension RecipeCall {
         // A put without a lease would detach the key from its current one, and a crashed leader would then lead
         // forever. So if the client didn't name a lease, grant a new one for 60 seconds.
         guard leader.lease != .none else {
-            return perform(LeaseGrantRequest(ttl: 60)) { [self] in
+            return perform(LeaseGrantRequest(ttl: Self.defaultLeaseSeconds)) { [self] granted in
                 var leader = leader
-                leader.lease = $0.id
+                leader.lease = granted.id
                 proclaim(value, by: leader, then: done)
             }
         }
@@ -100,8 +104,8 @@ extension RecipeCall {
 
             // If there's no leader, wait for a candidate to join and then start over.
             guard let leader = response.kvs.first else {
-                return watch(queue, from: next) {
-                    $1.type == .put
+                return watch(queue, from: next) { _, event in
+                    event.type == .put
                 } then: { [self] in
                     observe(queue)
                 }

@@ -22,12 +22,20 @@ internal import Protobuf
 
 /// Wraps a handler and logs each call when it ends. The handler may serve a single call or every call to its method.
 final class LoggedCall: GRPCCallHandler {
+    /// What we remember about a request until its call ends.
+    private struct PendingRequest {
+        /// The start time on the wall clock, for display.
+        let wallNanoseconds: Int64
+        /// The start time on the monotonic clock, for measuring latency.
+        let monotonicNanoseconds: UInt64
+        let bytes: Int
+        let content: String
+    }
+
     private let handler: any GRPCCallHandler
     private let schema: CallSchema
     private let log: ServerLog
-    /// What we'll log for each call in progress. `wall` is its start time for display, and `began` is the same moment
-    /// on the monotonic clock, for measuring latency.
-    private var requests: [ObjectIdentifier: (wall: Int64, began: UInt64, bytes: Int, content: String)] = [:]
+    private var requests: [ObjectIdentifier: PendingRequest] = [:]
 
     private static let keyValuePaths = ["Range", "Put", "DeleteRange", "Txn"].map { "/etcdserverpb.KV/" + $0 }
 
@@ -42,9 +50,9 @@ final class LoggedCall: GRPCCallHandler {
         // malformed, we log as much as we could decode and leave it to the handler to reject.
         var content = RequestText()
         if Self.keyValuePaths.contains(schema.path) { try? content.append(WireReader(message), as: schema.request) }
-        requests[ObjectIdentifier(call)] = (
-            SystemClock.wallNanoseconds, EventLoop.preciseNow, message.count, content.text
-        )
+        requests[ObjectIdentifier(call)] = PendingRequest(
+            wallNanoseconds: SystemClock.wallNanoseconds, monotonicNanoseconds: EventLoop.preciseNow,
+            bytes: message.count, content: content.text)
         handler.call(call, received: message)
     }
 
@@ -56,8 +64,9 @@ final class LoggedCall: GRPCCallHandler {
         handler.callEnded(call, status)
         guard let request = requests.removeValue(forKey: ObjectIdentifier(call)) else { return }
         log.write(.debug, "request stats") {
-            $0.text("start time", RFC3339Time.localText(request.wall))
-            $0.text("time spent", GoText.duration(Int64(clamping: EventLoop.preciseNow &- request.began)))
+            $0.text("start time", RFC3339Time.localText(request.wallNanoseconds))
+            let latency = EventLoop.preciseNow &- request.monotonicNanoseconds
+            $0.text("time spent", GoText.duration(Int64(clamping: latency)))
             $0.text("remote", "\(call.exchange.connection.peer)")
             $0.text("response type", schema.path)
             $0.number("request size", request.bytes)
@@ -80,7 +89,10 @@ private struct RequestText {
         // The wire format has field numbers but no names, so look up each field in the schema and skip unknown ones.
         var reader = message
         while let wireField = try reader.next() {
-            guard text.utf8.count < Self.limitBytes else { return text += "..." }
+            guard text.utf8.count < Self.limitBytes else {
+                text += "..."
+                return
+            }
             if let field = Self.messages[type]?.first(where: { $0.number == wireField.number }) {
                 try append(field, wireField, from: &reader)
             } else {
@@ -115,9 +127,10 @@ private struct RequestText {
     private static func escaped(_ byte: UInt8) -> String {
         let character = Character(UnicodeScalar(byte))
         if character == "\"" || character == "\\" { return "\\\(character)" }
+        if (UInt8(ascii: " ")...UInt8(ascii: "~")).contains(byte) { return String(character) }
 
-        // Unprintable bytes become three octal digits. To pad with zeros, add 512 (octal 1000) and drop the leading 1.
-        // For example, a newline is octal 12, which becomes 1012 and then \012.
-        return 32..<127 ~= byte ? String(character) : "\\" + String(512 + Int(byte), radix: 8).dropFirst()
+        // Unprintable bytes become three octal digits, such as \012 for a newline.
+        let octal = String(byte, radix: 8)
+        return "\\" + String(repeating: "0", count: 3 - octal.count) + octal
     }
 }

@@ -38,7 +38,7 @@ final class LongReplies {
         // Receivers inside this process decode the response, so they need all of it. They're either the server's own
         // requests (InternalCalls.swift) or local gRPC calls, such as the JSON gateway's.
         guard let call = server.calls[id] else {
-            if let own = server.internalCalls[id] { collect(id, byteCount, for: own.exchange) }
+            if let internalCall = server.internalCalls[id] { collect(id, byteCount, for: internalCall.exchange) }
             return
         }
         guard !call.exchange.isLocal else {

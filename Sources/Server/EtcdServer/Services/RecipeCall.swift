@@ -29,6 +29,8 @@ final class RecipeCall: GRPCCallHandler {
     /// What a step costs against the event loop's work budget. It's set so that at most a hundred steps start per turn
     /// (one loop iteration), because their Raft entries will later be applied together.
     private static let stepWork = 4 * Cost.request
+    /// The TTL of the lease that we grant for a client that doesn't supply one.
+    static let defaultLeaseSeconds: Int64 = 60
 
     let call: GRPCServerCall
     private let server: EtcdServer
@@ -152,7 +154,9 @@ final class RecipeCall: GRPCCallHandler {
         // The key needs a lease, or a crashed client would block the queue forever. If the client didn't bring one,
         // grant one for 60 seconds. We don't keep it alive.
         guard lease != .none else {
-            return perform(LeaseGrantRequest(ttl: 60)) { [self] in enqueue(name, $0.id, value, then: done) }
+            return perform(LeaseGrantRequest(ttl: Self.defaultLeaseSeconds)) { [self] granted in
+                enqueue(name, granted.id, value, then: done)
+            }
         }
 
         // Create the key, or read it if it exists, in one transaction. Its create revision is its position in the
@@ -179,8 +183,8 @@ final class RecipeCall: GRPCCallHandler {
             // Wait for that key to be deleted. If everyone watched the holder instead, each unlock would wake them all
             // (a thundering herd). The watch starts at the revision right after our read. Otherwise we could miss a
             // delete that came in between, and wait forever.
-            watch(KeyRange(key: previous.key), from: revision.next) {
-                $1.type == .delete
+            watch(KeyRange(key: previous.key), from: revision.next) { _, event in
+                event.type == .delete
             } then: { [self] in
                 // We aren't necessarily at the front yet, so look again. If A holds the lock and B and C are waiting, C
                 // wakes up when B gives up, but it still has to wait for A.

@@ -56,7 +56,7 @@ struct Services {
         _ recipe: @escaping (RecipeCall) -> (ByteView) throws(WireError) -> Void
     ) -> (GRPCServerCall) -> any GRPCCallHandler {
         { [unowned server] call in
-            RecipeCall(call, of: server) { (it, message) throws(WireError) in try recipe(it)(message) }
+            RecipeCall(call, of: server) { (recipeCall, message) throws(WireError) in try recipe(recipeCall)(message) }
         }
     }
 
@@ -66,42 +66,54 @@ struct Services {
         let observers = observers
         for call in EtcdAPISchema.calls where call.served != .planned {
             if let handler = handlers[call.path] {
-                let isBackup = call.names.method == "Snapshot"
-                let isLongLived = call.kind != .unary && !isBackup
-                let begin: GRPCHandlerFactory = { [unowned server] opened throws(GRPCStatus) in
-                    // A learner (a non-voting member) may have stale data, so it rejects all of these calls except
-                    // backups. We also reject a call if its client requires a leader and there isn't one. Neither check
-                    // waits for a message, because a client may open a stream long before it has anything to send.
-                    if server.member.isLearner, !isBackup { throw server.status(of: .notSupportedForLearner) }
-                    if server.lacksLeader(opened) { throw APIError.noLeader.status }
-
-                    // Track streams that never end by themselves, so we can end them on shutdown or leader loss.
-                    if isLongLived { return OpenStream(handler(opened), of: opened, on: server) }
-                    return Self.logged(handler(opened), call, to: server.log)
-                }
-                if call.kind == .bidirectional {
-                    server.grpc.stream(call.path, begin)
-                } else {
-                    server.grpc.serverStream(call.path, begin)
-                }
+                registerPerCallHandler(for: call, handler)
             } else {
-                // The member serves this method directly, so all calls can share one handler. The two checks above
-                // still happen: the member makes the learner check, and UnaryService.swift checks for a leader.
-                guard let method = Member.Method(call) else { preconditionFailure("\(call.path) has no handler") }
-                let durations = RequestDurations(of: call)
-                if let durations { server.metrics.requests.append(durations) }
-                let service = UnaryService(method, of: server, counting: durations)
-                if call.kind == .serverStream {
-                    server.grpc.serverStream(call.path) { [unowned server] opened throws(GRPCStatus) in
-                        if server.lacksLeader(opened) { throw APIError.noLeader.status }
-                        return service
-                    }
-                } else {
-                    let observed: any GRPCCallHandler =
-                        observers[call.path].map { ObservedService(service, $0) } ?? service
-                    server.grpc.unary(call.path, Self.logged(observed, call, to: server.log))
-                }
+                registerSharedHandler(for: call, observer: observers[call.path])
             }
+        }
+    }
+
+    /// Registers a method that creates a new handler for each call.
+    private func registerPerCallHandler(
+        for schema: CallSchema, _ makeHandler: @escaping (GRPCServerCall) -> any GRPCCallHandler
+    ) {
+        let isBackup = schema.names.method == "Snapshot"
+        let isLongLived = schema.kind != .unary && !isBackup
+        let factory: GRPCHandlerFactory = { [unowned server] call throws(GRPCStatus) in
+            // A learner (a non-voting member) may have stale data, so it rejects all of these calls except backups. We
+            // also reject a call if its client requires a leader and there isn't one. Neither check waits for a
+            // message, because a client may open a stream long before it has anything to send.
+            if server.member.isLearner, !isBackup { throw server.status(of: .notSupportedForLearner) }
+            if server.lacksLeader(call) { throw APIError.noLeader.status }
+
+            // Track streams that never end by themselves, so we can end them on shutdown or leader loss.
+            if isLongLived { return OpenStream(makeHandler(call), of: call, on: server) }
+            return Self.logged(makeHandler(call), schema, to: server.log)
+        }
+        if schema.kind == .bidirectional {
+            server.grpc.stream(schema.path, factory)
+        } else {
+            server.grpc.serverStream(schema.path, factory)
+        }
+    }
+
+    /// Registers a method that the member serves directly, so all calls can share one handler. Here it's the member
+    /// that makes the learner check, and UnaryService.swift that checks for a leader.
+    private func registerSharedHandler(for schema: CallSchema, observer: ((UInt64) -> Void)?) {
+        guard let method = Member.Method(schema) else { preconditionFailure("\(schema.path) has no handler") }
+        let durations = RequestDurations(of: schema)
+        if let durations { server.metrics.requests.append(durations) }
+        let service = UnaryService(method, of: server, counting: durations)
+
+        if schema.kind == .serverStream {
+            server.grpc.serverStream(schema.path) { [unowned server] call throws(GRPCStatus) in
+                if server.lacksLeader(call) { throw APIError.noLeader.status }
+                return service
+            }
+        } else {
+            var handler: any GRPCCallHandler = service
+            if let observer { handler = ObservedService(service, observer) }
+            server.grpc.unary(schema.path, Self.logged(handler, schema, to: server.log))
         }
     }
 

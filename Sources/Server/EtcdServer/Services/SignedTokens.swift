@@ -29,6 +29,9 @@ internal import TLS
 
 /// Issues and verifies JWTs with the algorithm and key from `--auth-token`.
 struct SignedTokens: Sendable {
+    private static let maxKeyFileBytes = 1 << 20
+    private static let nanosecondsPerSecond: Int64 = 1_000_000_000
+
     private let method: SignatureMethod
     private let signer: Signer
     private let lifetimeNanoseconds: Int64
@@ -94,18 +97,24 @@ struct SignedTokens: Sendable {
         // a weaker one, or "none". Then we verify the signature over everything before the last dot, and only parse the
         // claims once we know they're authentic.
         let parts = token.lossyText.split(separator: ".", omittingEmptySubsequences: false)
-        guard parts.count == 3, let header = Self.object(parts[0]), header["alg"] == .string(method.rawValue),
-            let signature = Self.decode(parts[2]),
-            signer.isValid(signature.view, for: token.prefix(token.count - parts[2].utf8.count - 1).view),
-            let claims = Self.object(parts[1]), case .string(let user) = claims["username"],
-            let revision = Self.number(claims["revision"]), revision >= 0
+        guard parts.count == 3 else { return .invalid }
+        guard let header = Self.object(parts[0]), header["alg"] == .string(method.rawValue) else { return .invalid }
+        guard let signature = Self.decode(parts[2]),
+            signer.isValid(signature.view, for: token.prefix(token.count - parts[2].utf8.count - 1).view)
         else { return .invalid }
+
+        guard let claims = Self.object(parts[1]), case .string(let user) = claims["username"] else { return .invalid }
+        guard let revision = Self.number(claims["revision"]), revision >= 0 else { return .invalid }
 
         // Check the expiration ("exp") and not-before ("nbf") times against this member's wall clock. Both are
         // optional, but must be numbers if present. A token is no longer valid in the second that "exp" names.
         let now = Double(SystemClock.wallNanoseconds / Self.nanosecondsPerSecond)
-        if claims["exp"] != nil, Self.number(claims["exp"]).map({ now >= $0 }) ?? true { return .invalid }
-        if claims["nbf"] != nil, Self.number(claims["nbf"]).map({ now < $0 }) ?? true { return .invalid }
+        if let claim = claims["exp"] {
+            guard let expiration = Self.number(claim), now < expiration else { return .invalid }
+        }
+        if let claim = claims["nbf"] {
+            guard let notBefore = Self.number(claim), now >= notBefore else { return .invalid }
+        }
         return .signed(ByteSlice(utf8: user), revision: UInt64(exactly: revision.rounded(.down)) ?? 0)
     }
 
@@ -121,12 +130,27 @@ struct SignedTokens: Sendable {
 
     /// Encodes as base64url, which uses `-` and `_` instead of `+` and `/`, without padding.
     private static func encode(_ bytes: ByteSlice) -> String {
-        String(Base64.encode(bytes.view).compactMap { $0 == "=" ? nil : $0 == "+" ? "-" : $0 == "/" ? "_" : $0 })
+        var text = ""
+        for character in Base64.encode(bytes.view) where character != "=" {
+            switch character {
+            case "+": text.append("-")
+            case "/": text.append("_")
+            default: text.append(character)
+            }
+        }
+        return text
     }
 
     private static func decode(_ text: Substring) -> ByteSlice? {
-        guard !text.contains(where: { "+/=".contains($0) }) else { return nil }
-        var plain = String(text.map { $0 == "-" ? "+" : $0 == "_" ? "/" : $0 })
+        var plain = ""
+        for character in text {
+            switch character {
+            case "+", "/", "=": return nil
+            case "-": plain.append("+")
+            case "_": plain.append("/")
+            default: plain.append(character)
+            }
+        }
         while plain.utf8.count % 4 != 0 { plain += "=" }
         return try? Base64.decode(ByteSlice(utf8: plain))
     }

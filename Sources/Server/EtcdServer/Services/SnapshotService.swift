@@ -62,6 +62,8 @@ final class SnapshotCall: GRPCCallHandler {
     private static let pieceBytes = threshold(32 << 10, atLeast: 1000)
     /// The size of a chunk, which is what a pool thread copies at a time.
     private static let chunkBytes = 8 * pieceBytes
+    /// How long the client has to read each chunk.
+    private static let stallNanoseconds: UInt64 = 60_000_000_000
 
     private unowned let server: EtcdServer
     private var call: GRPCServerCall?
@@ -124,15 +126,15 @@ final class SnapshotCall: GRPCCallHandler {
         server.loop.offload {
             var copy = copy
             let bytes = copy.read(upTo: Self.chunkBytes)
-            return (copy, bytes)
+            return (advancedCopy: copy, bytes: bytes)
         } then: { [self] loaded in
             server.loop.admit(for: self) { [self] in
                 // Hashing and copying happen on the event loop, so they count against its budget for this turn (one
                 // loop iteration), at one work unit per KiB. That keeps backups from starving other requests.
                 server.loop.count(work: Self.chunkBytes / 1024)
                 isLoading = false
-                self.copy = loaded.0
-                send(loaded.1)
+                self.copy = loaded.advancedCopy
+                send(loaded.bytes)
             }
         }
     }
@@ -155,7 +157,7 @@ final class SnapshotCall: GRPCCallHandler {
 
         // If there's more, wait for the client to read this chunk (`callDrained`), but only for a minute. Pinned pages
         // can't be reused, so the database file would keep growing while a stalled client held on to them.
-        guard remaining == 0 else { return server.loop.deadlines.arm(stallTimeout, after: 60_000_000_000) }
+        guard remaining == 0 else { return server.loop.deadlines.arm(stallTimeout, after: Self.stallNanoseconds) }
 
         // Finish with the hash of everything we sent, so a truncated or corrupt backup can be detected before it's
         // restored.

@@ -37,6 +37,8 @@ internal import Work
 final class WatchCall: GRPCCallHandler {
     /// We stop reading requests once more than this many bytes are waiting to be sent.
     private static let backpressureBytes = threshold(1 << 20, atLeast: 1)
+    /// The largest first request that may use the extra queue room for quiet connections.
+    private static let smallRequestBytes = 1024
 
     /// A long message, or a short one that's queued behind a long one.
     private enum QueuedMessage {
@@ -73,11 +75,13 @@ final class WatchCall: GRPCCallHandler {
         server.prepareForInput()
         let credentials = server.member.needsCredentials ? server.authenticator.credentials(of: call) : .none
 
-        // An overload rule you can skip: a quiet connection gets extra room in the member's queues. A stream looks
-        // quiet however many requests it has queued, so only its first request gets that room, and only if it's small.
-        let usual = ClientConnection(call.exchange.connection)
-        let isFirst = !exchange(&hasSentRequest, with: true)
-        let connection = isFirst && message.count <= 1024 ? usual : ClientConnection(number: usual.number)
+        // Under overload, a quiet connection gets extra room in the member's queues. A stream looks quiet however many
+        // requests it has queued, so only its first request gets that room, and only if it's small.
+        var connection = ClientConnection(call.exchange.connection)
+        if hasSentRequest || message.count > Self.smallRequestBytes {
+            connection = ClientConnection(number: connection.number)
+        }
+        hasSentRequest = true
         server.member.watchRequest(stream, message, from: credentials, over: connection, into: &server.output)
 
         // Apply backpressure. Create, cancel and progress requests all produce responses, so a client that keeps
