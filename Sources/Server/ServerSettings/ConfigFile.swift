@@ -1,6 +1,7 @@
-// ConfigFile.swift: reads the settings from a file (`--config-file`).
+// ConfigFile.swift: loads the configuration from a YAML file (`--config-file`).
 //
-// The keys are the names of the flags. As in etcd, no other flag and no variable is used then:
+// Each key names a flag, so we convert its value to the text that the flag would take and reuse the flag's parser. As
+// in etcd, all command-line flags and environment variables are ignored when there's a configuration file.
 //
 //     name: m1                                  --name=m1
 //     listen-client-urls: http://10.0.0.1:2379  --listen-client-urls=http://10.0.0.1:2379
@@ -9,11 +10,11 @@
 //     cipher-suites: [A, B]                     --cipher-suites=A,B
 //     backend-batch-interval: 100000000         --backend-batch-interval=100ms; a number without a unit is nanoseconds
 //     wal-dir:                                  an empty value means the default
-//     Pre-Vote: yes                             --pre-vote=true; capital letters do not matter
+//     Pre-Vote: yes                             --pre-vote=true; keys are case-insensitive
 //
-// An unknown key is probably a typing mistake. etcd ignores it silently; we log a warning. We also accept two forms
-// that guides show and etcd does not understand: a section `etcd:` whose keys have underscores, and lines such as
-// `--name=m1`.
+// An unknown key is probably a typo, so we log a warning where etcd ignores it silently. We also accept two forms that
+// appear in guides although etcd doesn't support them: an `etcd:` section whose keys have underscores, and a file of
+// command-line flags such as `--name=m1`.
 //
 // READ NEXT  Validation.swift
 // SHOWN BY   FlagTests, Tests/Processes/Server/test_flags_of_one_member.py
@@ -30,6 +31,7 @@ struct ConfigFile {
 
     init(_ path: String) { self.path = path }
 
+    /// Applies the file to `settings`, and appends any messages for the server's logs to `warnings`.
     func read(into settings: inout Settings, warnings: inout [String]) throws(SettingsError) {
         let text: ByteSlice
         do throws(DiskError) {
@@ -45,7 +47,6 @@ struct ConfigFile {
         let lines = text.view.lossyText.split(whereSeparator: \.isNewline)
             .map { line in line.drop { $0 == " " } }
             .filter { !$0.hasPrefix("#") }
-        // Three dashes begin a YAML document.
         if let first = lines.first, first.hasPrefix("--"), !first.hasPrefix("---") {
             warnings.append("\(path) contains flags. etcd accepts only YAML, such as `name: m1` for `--name=m1`")
             for line in lines { try apply(flagLine: line, to: &settings) }
@@ -89,6 +90,7 @@ struct ConfigFile {
             warnings.append("\(path), line \(entry.value.line): write \(key) instead of \(entry.key)")
         }
 
+        // Flatten the value into a single string, as it would appear on the command line.
         var text = ""
         var isNull = false
         switch entry.value.content {
@@ -108,11 +110,14 @@ struct ConfigFile {
             return warnings.append("\(path), line \(entry.value.line): unknown key \(entry.key); it is ignored")
         }
 
+        // An empty value keeps the default. The exception is an explicitly empty member list, which must fail rather
+        // than start a single-member cluster (`Settings.cluster`).
         if text.isEmpty {
             if !isNull, flag.name == "initial-cluster" { settings.invocationFlags.insert(flag.name) }
             return
         }
 
+        // Translate YAML's notation for numbers, durations and Booleans into what the flag expects.
         if case .text(_, isQuoted: false) = entry.value.content, flag.isNumber || flag.isDuration {
             text = Self.wholeNumber(text) ?? text
         }
@@ -121,7 +126,7 @@ struct ConfigFile {
         try set(flag, to: text, in: "\(path), line \(entry.value.line)", of: &settings)
     }
 
-    /// YAML allows `1e9` and `100.0` for whole numbers.
+    /// Rewrites a whole number in floating-point notation, such as `1e9` or `100.0`, as digits. Otherwise returns nil.
     private static func wholeNumber(_ text: String) -> String? {
         guard Int64(text) == nil, text.allSatisfy({ "+-.0123456789eE".contains($0) }) else { return nil }
         guard let number = Double(text), let integer = Int64(exactly: number) else { return nil }
@@ -161,7 +166,7 @@ struct ConfigFile {
 }
 
 extension DiskError {
-    /// The text of the most common error is that of Go, and so of etcd.
+    /// The error message. For a missing file, the most common case, it matches Go's and therefore etcd's.
     package var goErrorText: String {
         kind == .notFound ? "\(call.rawValue) \(path): no such file or directory" : description
     }

@@ -6,13 +6,14 @@
 //     --feature-gates=InitialCorruptCheck=true,FastLeaseKeepAlive=false
 //     --feature-gates=AllAlpha=true,LeaseCheckpointPersist=false          every alpha feature except this one
 //
-// A gate concerns only this member, and works at every cluster version.
+// A gate only affects the member it's set on, and doesn't depend on the cluster version.
 //
 // READ NEXT  RemovedFlags.swift
 // SHOWN BY   FlagTests
 
 internal import GoText
 
+/// An optional feature. The raw value is its name in `--feature-gates`.
 package enum FeatureGate: String, CaseIterable, Sendable {
     case allAlpha = "AllAlpha"
     case allBeta = "AllBeta"
@@ -30,7 +31,7 @@ package enum FeatureGate: String, CaseIterable, Sendable {
 
     var isOnByDefault: Bool { isBeta && self != .allBeta }
 
-    /// False if the gate has nothing to control here. `help` then gives the reason.
+    /// False if the gate controls a part of etcd that this server doesn't have. In that case `help` explains why.
     var hasEffect: Bool { self != .stopGRPCServiceOnDefrag && self != .txnModeWriteWithSharedBuffer }
 
     var help: String {
@@ -54,13 +55,14 @@ package enum FeatureGate: String, CaseIterable, Sendable {
 }
 
 extension Settings {
+    /// Whether a feature is enabled. The gate's own setting takes precedence over AllAlpha and AllBeta.
     package func isOn(_ gate: FeatureGate) -> Bool {
         if let explicitValue = gates[gate] { return explicitValue }
         let group: FeatureGate = gate.isBeta ? .allBeta : .allAlpha
         return gates[group] ?? gate.isOnByDefault
     }
 
-    /// Reads a list such as `InitialCorruptCheck=true,CompactHashCheck=true`.
+    /// Parses and applies a list such as `InitialCorruptCheck=true,CompactHashCheck=true`.
     mutating func setGates(_ text: String) throws(SettingsError) {
         for item in text.split(separator: ",") {
             let parts = item.filter { $0 != " " }.split(separator: "=", maxSplits: 1, omittingEmptySubsequences: false)
@@ -77,6 +79,7 @@ extension Settings {
         }
     }
 
+    /// A warning for each gate that was changed from its default but has no effect on this server.
     var warningsAboutGates: [String] {
         var warnings: [String] = []
         for gate in FeatureGate.allCases where !gate.hasEffect {

@@ -1,16 +1,18 @@
-// FlagParser.swift: parses the command line, with the syntax of Go's package `flag`.
+// FlagParser.swift: turns the command line and the environment into validated `Settings`.
 //
-//     -x   and   --x           the same
-//     --x v   or   --x=v       a value; a Boolean flag accepts only the form with `=`
-//     a word without a dash    ends the flags; etcd treats any remaining word as an error
+// Scripts written for etcd have to keep working, so we follow the syntax of Go's `flag` package:
 //
-// EXIT CODES, which supervisors and tests rely on:
+//     -x   and   --x           are equivalent
+//     --x v   or   --x=v       set a value; a Boolean flag only accepts the form with `=`
+//     no leading dash          ends the flags; etcd treats any remaining argument as an error
+//
+// Supervisors and tests also rely on the exit codes:
 //
 //     unknown flag, invalid value      a message and the usage on standard error     exit code 2
 //     unknown log level                a message on standard error                   2
 //     -h, --help                       usage and flags                               0
 //     --version                        the versions                                  0
-//     extra word, invalid setting      an error in the log                           1
+//     extra argument, invalid setting  an error in the server's logs                 1
 //
 // A lone `\` and a flag without dashes are common mistakes, so their errors say what to write instead.
 //
@@ -32,7 +34,7 @@ package enum CommandLineAction: Sendable {
 }
 
 package enum FlagParser {
-    /// `warnings` receives messages that should be logged.
+    /// Parses and validates the configuration. Messages for the server's logs are appended to `warnings`.
     package static func read(
         arguments: [String], environment: [(name: String, value: String)], warnings: inout [String]
     ) -> CommandLineAction {
@@ -85,6 +87,7 @@ package enum FlagParser {
         }
     }
 
+    /// Why parsing stopped before the end of the flags.
     private enum FlagFailure: Error {
         case helpRequested
         case usage(String)
@@ -132,8 +135,7 @@ package enum FlagParser {
 
         for (name, text) in environment where name.hasPrefix("ETCD_") && !text.isEmpty {
             guard let flag = flagsByVariable[name], flag.name != "version" else {
-                // etcd also reads this variable, which allows it to run on processors that it does not officially
-                // support.
+                // This variable has no flag, but it isn't a mistake: etcd needs it to run on unsupported CPUs.
                 if name != "ETCD_UNSUPPORTED_ARCH" {
                     let problem = name == "ETCD_VERSION" ? "cannot set special" : "unrecognized"
                     warnings.append("\(problem) environment variable: \(name)=\(text)")
@@ -159,6 +161,7 @@ extension Settings {
         "not-yet", "write-only", "write-only-skip-check", "write-only-drop-data", "gone",
     ]
 
+    /// Parses `text` as the flag's type and stores the value.
     mutating func set(_ flag: Flag, to text: String) throws(SettingsError) {
         func require<Value>(_ value: Value?) throws(SettingsError) -> Value {
             guard let value else { throw Settings.parseError }
@@ -200,7 +203,7 @@ extension Settings {
         } catch { throw SettingsError(error.description) }
     }
 
-    /// The flags that no property of `Settings` stores, if their value is not the default. Sorted by name.
+    /// The flags in `unusedValues` that were set to something other than their default, sorted by name.
     private var nonDefaultUnusedFlags: [(flag: Flag, text: String)] {
         unusedValues.sorted { $0.key < $1.key }.compactMap { name, text in
             guard let flag = FlagTable.all[name] else { return nil }

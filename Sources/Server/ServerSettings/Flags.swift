@@ -1,19 +1,19 @@
-// Flags.swift: the table of all flags of etcd 3.4 to 3.7, and of our own.
+// Flags.swift: the table of every flag in etcd 3.4 to 3.7, plus our own.
 //
-// Existing scripts start etcd with many different flags. Each row of the table states how this version treats the flag:
+// The table drives both parsing and `--help`. A row gives a flag's name, the `Settings` property that stores it, its
+// default and its help text. Existing scripts may use any of etcd's flags, so each row also has a support level:
 //
-//     works          does what it does in etcd
-//     noEffect       has nothing to control here (for example, which data structure bbolt uses for free pages). The log
-//                    contains a warning with the reason, unless the value is the default
-//     obsolete       etcd accepts it and does nothing, and so do we
-//     missing        the feature is missing. The server does not start, unless the value is the default. If it ignored
-//                    the flag, the operator would discover the missing feature only when it is needed
+//     works       It does what it does in etcd.
+//     noEffect    It controls something this server doesn't have, such as bbolt's choice of freelist type. A
+//                 non-default value logs a warning with the reason.
+//     obsolete    etcd accepts and ignores it, and so do we.
+//     missing     The feature isn't implemented, and a non-default value stops the server from starting. If we ignored
+//                 it, the operator wouldn't find out until they needed the feature.
 //
-// A flag that is not in the table is rejected with etcd's error message. RemovedFlags.swift adds the former names of
-// flags, which begin with `experimental-`.
+// Any other flag is rejected with etcd's error message. RemovedFlags.swift adds the old `experimental-` names.
 //
-// ENVIRONMENT VARIABLES. Each flag except `--version` can also be set by a variable: `ETCD_` and the name of the flag
-// in capitals, with `_` instead of `-`. It is an error to set both the flag and the variable.
+// Every flag except `--version` also has an environment variable, such as ETCD_DATA_DIR for `--data-dir`. Setting both
+// the flag and its variable is an error.
 //
 // READ NEXT  FeatureGates.swift
 // SHOWN BY   Tests/Processes/Server/test_flags.py, which starts servers to see the effect of each flag that works
@@ -21,6 +21,7 @@
 internal import GoText
 internal import Membership
 
+/// One row of the flag table.
 package struct Flag: Sendable {
     /// The type of the value, and the property that stores it.
     enum Value: Sendable {
@@ -35,11 +36,11 @@ package struct Flag: Sendable {
         case gates
         /// A Boolean that sets a single feature gate.
         case gate(FeatureGate)
-        /// The syntax of the value is checked, but no property of `Settings` stores it.
+        /// A value that the server doesn't use. We check its syntax and keep it in `Settings.unusedValues`.
         case anyString, anyInteger, anyBoolean, anyDuration
     }
 
-    /// How this version treats the flag. The head of this file explains the cases.
+    /// How far this server supports the flag. See the file header.
     enum Support: Sendable {
         case works, obsolete
         /// The text explains why, or what to use instead.
@@ -51,6 +52,7 @@ package struct Flag: Sendable {
     let name: String
     let value: Value
     let support: Support
+    /// The default as `--help` shows it. The value that takes effect is the initial one in `Settings`.
     let defaultValue: String
     /// One line for `--help`.
     let help: String
@@ -92,7 +94,7 @@ package struct Flag: Sendable {
     }
 }
 
-/// All flags, in the groups in which `--help` prints them.
+/// All flags, grouped as `--help` prints them.
 enum FlagTable {
     private static let current: [(title: String, flags: [Flag])] = [
         ("Member", member), ("Clustering", clustering), ("Discovery", discovery), ("Security", security),
@@ -101,6 +103,7 @@ enum FlagTable {
         ("Missing here, so only the default is accepted", missing), ("Obsolete, and ignored as in etcd", obsolete),
     ]
 
+    /// The old `experimental-` names of flags that have been renamed or turned into feature gates.
     static let formerNames = RemovedFlags.rows(replacedBy: current.flatMap(\.flags))
 
     static let groups = current + [("Removed in etcd 3.7, but accepted here", formerNames)]
@@ -454,8 +457,9 @@ enum FlagTable {
             "How many requests per million to trace if their client does not decide."),
     ]
 
-    // MARK: Flags that do not work here
+    // MARK: Unsupported flags
 
+    /// Builds rows that share a support level, whose explanation doubles as their help text.
     private static func rows(
         _ support: Flag.Support, _ rows: (name: String, value: Flag.Value, defaultValue: String)...
     ) -> [Flag] {

@@ -1,13 +1,14 @@
-// InitialCluster.swift: how a member with an empty data directory starts.
+// InitialCluster.swift: works out which cluster a member with an empty data directory creates or joins.
 //
 //     --initial-cluster=m1=http://10.0.0.1:2380,m2=http://10.0.0.2:2380 --initial-cluster-state=new --name=m1
 //                       ------------------------ one entry per peer URL; a member with two URLs has two entries
 //
-// These flags matter only until the member has a log. After that, the log says who is in the cluster. The checks of the
-// list are in Membership/InitialMembers.swift, and run in etcd's order.
+// These flags only matter on the first start. After that, the membership comes from the data directory. The list is
+// validated by Membership/InitialMembers.swift, in the same order as in etcd.
 //
-// Before it starts, the member asks the others who is in their cluster (Membership/Joining.swift). This file only
-// computes: the caller requests the replies and passes them to `bootstrap`.
+// The flags alone can't show whether the cluster already exists, so a new member first asks the others for their member
+// lists (Membership/Joining.swift). The caller sends those queries to `otherPeers` and passes the replies to
+// `bootstrap`.
 //
 // READ NEXT  Usage.swift
 // SHOWN BY  InitialClusterTests
@@ -16,11 +17,11 @@ package import Bytes
 package import EventLoop
 package import Membership
 
-/// What the members that already run have replied.
+/// The replies from the members that are already running.
 package struct RunningMembers: Sendable {
-    /// The cluster as each of them has described it, in the order of `otherPeers`.
+    /// Each member's view of the cluster, in the order of `otherPeers`.
     package var replies: [RunningCluster]
-    /// The cluster versions at /version. Requested only for the state "existing".
+    /// The cluster versions they report at /version. Only queried when joining an existing cluster.
     package var versions: [String] = []
 
     package init(replies: [RunningCluster] = [], versions: [String] = []) {
@@ -30,7 +31,7 @@ package struct RunningMembers: Sendable {
 }
 
 extension Settings {
-    /// The initial state of this member.
+    /// Returns this member's initial state. Throws if the flags are inconsistent or conflict with the running cluster.
     package func bootstrap(
         with running: RunningMembers = RunningMembers(), sha1: (ByteView) -> ByteSlice
     ) throws(SettingsError) -> Bootstrap {
@@ -48,11 +49,14 @@ extension Settings {
         } catch { throw SettingsError(error.description) }
         guard isNewCluster else { return try join(running, as: localMember, listed: initialMembers) }
 
+        // In a new cluster, the IDs are hashed from the flags, so every member derives the same ones on its own.
         guard let bootstrap = Bootstrap(own: name, cluster: initialMembers, token: initialClusterToken, sha1: sha1)
         else {
             preconditionFailure("this member is missing in its own cluster")
         }
 
+        // If a cluster with our token is already running, make sure that this member hasn't lost its data and isn't
+        // about to start a second cluster.
         if let cluster = running.replies.first, cluster.wasCreated(with: initialClusterToken, sha1: sha1),
             let rejection = cluster.objection(toStarting: bootstrap, as: localMember)
         {
@@ -61,6 +65,7 @@ extension Settings {
         return bootstrap
     }
 
+    /// Returns the initial state for joining an existing cluster. `listed` is the parsed `--initial-cluster`.
     private func join(
         _ running: RunningMembers, as localMember: Bootstrap.InitialMember, listed: [Bootstrap.InitialMember]
     ) throws(SettingsError) -> Bootstrap {
@@ -84,11 +89,12 @@ extension Settings {
         } catch { throw SettingsError(error.description) }
     }
 
-    /// `member add` returns when one member has applied it, and the others may still reply with the old list. One reply
-    /// that expects this member is therefore enough, unless another one shows that it has already run with that ID.
+    /// Picks the reply that determines whether this member may join. Returns nil if nobody replied.
     private static func decidingReply(
         among replies: [RunningCluster], for localMember: Bootstrap.InitialMember, listed: [Bootstrap.InitialMember]
     ) -> RunningCluster? {
+        // `member add` returns as soon as one member has applied it, so the others may still reply with the old list.
+        // One reply that lets this member join is therefore enough.
         for reply in replies {
             let joined = try? reply.joining(as: localMember, listed: listed, isSame: areSameAddresses)
             guard let id = joined?.membership.ownID else { continue }
@@ -99,10 +105,11 @@ extension Settings {
             return showingDataLoss ?? reply
         }
 
+        // No reply lets it join, so the first one will supply the error.
         return replies.first
     }
 
-    /// Throws if the cluster has more learners than this member would accept. The others must have another limit.
+    /// Throws if the cluster has more learners than `--max-learners` allows on this member.
     package func check(learners: Int) throws(SettingsError) {
         guard learners > maxLearners else { return }
         throw SettingsError(
@@ -125,6 +132,7 @@ extension Settings {
         left.count == right.count && left.allSatisfy { url in right.contains { isSameAddress(url, $0) } }
     }
 
+    /// Whether two URLs are identical, or have the same scheme and resolve to a common address. May block on DNS.
     package static func isSameAddress(_ left: String, _ right: String) -> Bool {
         guard left.exact != right.exact else { return true }
         guard let left = try? MemberURL(left), let right = try? MemberURL(right) else { return false }
@@ -137,7 +145,7 @@ extension Settings {
 }
 
 extension MemberURL {
-    /// Nil if the port is invalid.
+    /// The URL's host and port, or its Unix socket. Nil if the port is invalid.
     package var endpoint: Endpoint? {
         switch scheme {
         case .http, .https: Endpoint(address)

@@ -1,10 +1,13 @@
-// LogRotation.swift: the value of `--log-rotation-config-json`, a JSON object.
+// LogRotation.swift: parses `--log-rotation-config-json`.
+//
+// With `--enable-log-rotation`, the server starts a new log file whenever the current one gets too large, and can
+// compress or delete the old ones (LogFile.swift). This applies to the server's logs, not to the write-ahead log.
 //
 // READ NEXT  InitialCluster.swift
 
 internal import JSON
 
-/// The limits for the files of a log.
+/// When to rotate the log file, and how to keep the rotated files.
 package struct LogRotation: Sendable {
     package static let defaultText =
         #"{"maxsize": 100, "maxage": 0, "maxbackups": 0, "localtime": false, "compress": false}"#
@@ -18,14 +21,15 @@ package struct LogRotation: Sendable {
 
     /// The size at which the file is rotated.
     package private(set) var maxBytes = 100 * bytesPerMegabyte
-    /// For how many days older files are kept; 0 means forever.
+    /// How many days to keep rotated files; 0 means forever.
     package private(set) var maxDays = 0
-    /// How many older files are kept; 0 means all.
+    /// How many rotated files to keep; 0 means all.
     package private(set) var maxFiles = 0
-    /// Whether the times in the names of older files are in the time zone of this machine. Otherwise, they are in UTC.
+    /// Whether the timestamps in rotated files' names use local time instead of UTC.
     package private(set) var usesLocalTime = false
     package private(set) var compresses = false
 
+    /// Parses a JSON object like `defaultText`. Missing keys keep their defaults.
     package init(parsing text: String) throws(SettingsError) {
         let json: JSONValue
         do throws(JSONError) {

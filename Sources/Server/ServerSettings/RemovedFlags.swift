@@ -1,7 +1,7 @@
 // RemovedFlags.swift: the flags that etcd has removed, and what replaces them.
 //
-// etcd refuses to start with such a flag, usually in the middle of an upgrade. This server accepts most of them, and
-// writes one line to its log, so that the operator can change the flag before it meets a newer etcd:
+// etcd refuses to start with a removed flag, which operators tend to discover in the middle of an upgrade. This server
+// accepts most of them and logs a warning, so the configuration can be fixed before it's used with a newer etcd:
 //
 //     etcd 3.7 has removed --experimental-memory-mlock. Use --memory-mlock instead.
 //
@@ -9,7 +9,7 @@
 // SHOWN BY   FlagTests
 
 enum RemovedFlags {
-    /// Up to etcd 3.5, these flags began with `experimental-`. etcd 3.6 knows both names.
+    /// Flags that had the prefix `experimental-` up to etcd 3.5. etcd 3.6 accepts both names.
     private static let renamed = [
         "bootstrap-defrag-threshold-megabytes", "compact-hash-check-time", "compaction-batch-limit",
         "compaction-sleep-interval", "corrupt-check-time", "distributed-tracing-address",
@@ -19,7 +19,7 @@ enum RemovedFlags {
         "watch-progress-notify-interval",
     ]
 
-    /// These began with `experimental-`, too, and have become gates.
+    /// Former `experimental-` flags that have become feature gates.
     private static let gated: [(name: String, gate: FeatureGate)] = [
         ("compact-hash-check-enabled", .compactHashCheck), ("enable-lease-checkpoint", .leaseCheckpoint),
         ("enable-lease-checkpoint-persist", .leaseCheckpointPersist), ("initial-corrupt-check", .initialCorruptCheck),
@@ -27,7 +27,7 @@ enum RemovedFlags {
         ("txn-mode-write-with-shared-buffer", .txnModeWriteWithSharedBuffer),
     ]
 
-    /// The other flags that etcd has removed. They have rows of their own in `FlagTable`.
+    /// The other removed flags, with the etcd version that dropped them. These already have rows in `FlagTable`.
     private static let others: [String: (version: String, advice: String)] = [
         "enable-v2": ("3.6", "Change the clients to the v3 API, such as `etcdctl put` instead of `etcdctl set`."),
         "experimental-enable-v2v3": ("3.6", "Change the clients to the v3 API."),
@@ -36,7 +36,7 @@ enum RemovedFlags {
         "discovery-proxy": ("3.7", "Use --discovery-token and --discovery-endpoints instead."),
     ]
 
-    /// A row for each former name, which does the same as its replacement among today's flags.
+    /// Returns a table row for each old `experimental-` name, as an alias for a feature gate or one of `flags`.
     static func rows(replacedBy flags: [Flag]) -> [Flag] {
         var aliases: [Flag] = []
         for flag in flags where renamed.contains(flag.name) {
@@ -50,7 +50,7 @@ enum RemovedFlags {
         return aliases
     }
 
-    /// The line for the log. Nil for a flag that etcd still has, or never had.
+    /// Returns the warning to log for a removed flag, or nil if etcd still has the flag or never had it.
     static func warning(about name: String) -> String? {
         var removal = others[name]
         if let alias = FlagTable.formerNames.first(where: { $0.name == name }) {

@@ -10,20 +10,21 @@
 
 package import Membership
 
+/// Everything an operator can configure. Each property's initial value is its default.
 package struct Settings: Sendable {
     /// The flags that were set on the command line or by an environment variable. An explicitly empty
     /// `initial-cluster` in a configuration file also counts.
     package var invocationFlags: Set<String> = []
-    /// The same, together with those in a configuration file.
+    /// The flags that were given a value in any way, including by a configuration file.
     var explicitFlags: Set<String> = []
-    /// The values of flags that no property stores, by name.
+    /// The values of flags that the server accepts but doesn't use, by flag name.
     package var unusedValues: [String: String] = [:]
 
     // MARK: The member
     package var name = "default"
     /// If empty, `name` followed by `.etcd`.
     package var dataDirectory = ""
-    /// The directory of the write-ahead log; if empty, it is in the data directory.
+    /// The write-ahead log (WAL) directory. If empty, the WAL goes in the data directory.
     package var logDirectory = ""
     /// If not empty, all other settings are in this file.
     package var configFile = ""
@@ -31,14 +32,15 @@ package struct Settings: Sendable {
     package var snapshotCount: UInt64 = 10_000
     /// How many log entries before a snapshot stay in memory, for followers that lag behind.
     package var keptEntries: UInt64 = 5_000
+    /// The memory limit for the entries that a leader keeps for followers that are down or lagging.
     package var catchUpBytes: UInt64 = 256 << 20
     /// The interval between heartbeats, which is also one tick of Raft's clock.
     package var heartbeatMilliseconds: UInt64 = 100
     /// How long a follower waits for its leader before it starts an election.
     package var electionMilliseconds: UInt64 = 1_000
-    /// Whether an election begins earlier if all connections to the leader have closed.
+    /// Whether a follower campaigns early when all its connections to the leader have closed.
     package var electsEarly = true
-    /// Whether a member that has just started begins an election earlier, too.
+    /// Whether the first election timeout after startup is shortened.
     package var shortensFirstElection = true
     /// How many snapshot files are kept; 0 keeps all.
     package var maxSnapshots: UInt64 = 5
@@ -62,35 +64,35 @@ package struct Settings: Sendable {
     package var advertiseClients = Settings.local(2379)
 
     // MARK: The cluster
-    /// The first members, as `NAME=URL,...`; if not given, this member alone.
+    /// The initial members, as `NAME=URL,...`. Defaults to this member alone (see `cluster`).
     package var initialCluster = ""
     package var initialClusterState = "new"
     /// Part of the hashes that form the member IDs and the cluster ID, so that two clusters with the same addresses get
     /// different IDs.
     package var initialClusterToken = "etcd-cluster"
-    /// Where to find the first members, if `initialCluster` does not list them.
+    /// Where to find the initial members if `initialCluster` doesn't list them.
     package var discovery = Discovery()
-    /// Whether this member continues alone, without the other members of its cluster.
+    /// Whether to remove all other members at startup and continue as a single-member cluster.
     package var forceNewCluster = false
     /// Whether membership changes are rejected if they could cost the cluster its quorum.
     package var strictReconfigCheck = true
     package var maxLearners = 1
     /// The text of `--cluster-version`.
     package var versionText = ""
-    /// Nil if the member keeps to the version of its cluster (Member/Cluster/MemberVersions.swift).
+    /// The requested cluster version, or nil to keep the current one (Member/Cluster/MemberVersions.swift).
     package var version: ClusterVersion? { ClusterVersion(versionText) }
-    /// Nanoseconds between two checks whether a downgrade is complete; 0 means never.
+    /// How often the leader checks whether a downgrade has finished, in nanoseconds; 0 means never.
     package var downgradeCheckInterval: Int64 = 5_000_000_000
 
-    /// Nanoseconds between two comparisons of the data of all members; 0 means never.
+    /// How often the leader compares all members' data to detect corruption, in nanoseconds; 0 means never.
     package var dataCheckInterval: Int64 = 0
-    /// Nanoseconds between two comparisons of the hashes that members have computed during compactions.
+    /// How often the leader compares the hashes that members computed while compacting, in nanoseconds.
     package var compactionCheckInterval: Int64 = 60_000_000_000
     /// The feature gates that were set explicitly. `isOn` falls back to the defaults for the rest.
     var gates: [FeatureGate: Bool] = [:]
 
-    // MARK: Users
-    /// How tokens are made: `simple`, or `jwt` with options (Services/SignedTokens.swift).
+    // MARK: Authentication
+    /// The token type: `simple`, or `jwt` with options (Services/SignedTokens.swift).
     package var authToken = "simple"
     /// How long a simple token is valid after its last use, in seconds.
     package var tokenSeconds: UInt64 = 300
@@ -104,14 +106,14 @@ package struct Settings: Sendable {
     package var quotaCountsPagesInUse = false
     /// `periodic` or `revision`.
     package var compactionMode = "periodic"
-    /// How much of the history automatic compactions keep, in the unit of the mode.
+    /// How much history automatic compaction keeps: a time or a number of revisions, depending on `compactionMode`.
     package var compactionRetention = "0"
-    /// After a compaction, the database file is made smaller if this many megabytes are free; 0 means never.
+    /// After a compaction, the database is defragmented if this many megabytes are free; 0 means never.
     package var backgroundDefragMegabytes: UInt64 = 0
     /// The same threshold, for defragmenting at startup.
     package var bootstrapDefragMegabytes: UInt64 = 0
     package var maxTxnOperations: UInt64 = 128
-    /// The maximum size of a request.
+    /// The maximum size of a request. The default is 1.5 MiB.
     package var maxRequestBytes: UInt64 = 1_572_864
     package var maxClientMemoryBytes: UInt64 = 1 << 30
     /// `maxClientMemoryBytes`, raised if necessary to fit a few of the largest requests and their responses.
@@ -125,7 +127,7 @@ package struct Settings: Sendable {
     }
     /// The maximum number of open calls on a connection.
     package var maxConcurrentStreams: UInt64 = 4_294_967_295
-    /// Nanoseconds between two commits of the database; 0 means 100 ms.
+    /// The maximum time between database commits, in nanoseconds; 0 means 100 ms.
     package var batchInterval: Int64 = 0
     /// The number of changes after which the database commits early; 0 means 10,000.
     package var batchLimit = 0
@@ -133,11 +135,11 @@ package struct Settings: Sendable {
     package var keepaliveMinTime: Int64 = 5_000_000_000
     /// Idle time in nanoseconds after which the server pings a client; 0 means never.
     package var keepaliveInterval: Int64 = 7_200_000_000_000
-    /// Nanoseconds that the client has to respond to such a ping.
+    /// How long the client has to answer that ping, in nanoseconds.
     package var keepaliveTimeout: Int64 = 20_000_000_000
-    /// Nanoseconds between two progress notifications to an idle watcher.
+    /// How often an idle watcher gets a progress notification, in nanoseconds.
     package var watchProgressInterval: Int64 = 600_000_000_000
-    /// Nanoseconds without bytes from another member after which its connection is closed.
+    /// How long a peer connection may stay silent before it's closed, in nanoseconds.
     package var peerReadTimeout: Int64 = 5_000_000_000
     /// How long a write to a peer may stall before its connection is closed, in nanoseconds. We allow at least 5 s.
     package var peerWriteTimeout: Int64 = 5_000_000_000
@@ -156,9 +158,9 @@ package struct Settings: Sendable {
     /// The file with the list of revoked client certificates.
     package var revocationList = ""
     package var clientCertAuth = false
-    /// Whether the server creates a certificate if none is given (AutoTLS.swift).
+    /// Whether to generate a self-signed certificate if none is given (AutoTLS.swift).
     package var autoTLS = false
-    /// How many years the certificates are valid that this member creates.
+    /// How many years a self-signed certificate is valid for.
     package var selfSignedYears: UInt64 = 1
     /// If not empty, a client certificate must contain one of these names.
     package var allowedHostNames: [String] = []
@@ -169,7 +171,7 @@ package struct Settings: Sendable {
     package var tlsMaximum = ""
     /// The web origins whose scripts may use the server; `*` allows all.
     package var cors: [String] = ["*"]
-    /// The host names under which HTTP clients without TLS may use this server; `*` allows all.
+    /// The Host header values that are accepted from HTTP clients without TLS; `*` allows all.
     package var allowedHosts: [String] = ["*"]
     /// Whether gRPC calls are available as JSON over HTTP.
     package var hasGateway = true
@@ -182,24 +184,24 @@ package struct Settings: Sendable {
     // MARK: TLS for connections between members
     package var peerTLS = PeerTLS()
 
-    // MARK: Log and trace
+    // MARK: Logging and tracing
     /// The least severe level that is logged.
     package var logLevel = "info"
-    /// Where the log is written (ServerLog.swift).
+    /// Where the server's logs are written (ServerLog.swift).
     package var logOutputs: [String] = ["default"]
     /// `json` or `console`.
     package var logFormat = "json"
     /// The name of etcd's logging library. As in etcd, only `zap` is valid.
     package var logger = "zap"
-    /// Whether the log begins a new file when the current one is large.
+    /// Whether the log file is rotated when it gets large.
     package var rotatesLog = false
     /// The limits for log files, in JSON (LogFile.swift).
     package var logRotation = LogRotation.defaultText
-    /// The duration of a request in nanoseconds that causes a warning.
+    /// How long a request may take before we log a warning, in nanoseconds.
     package var slowRequest: Int64 = 300_000_000
     /// How long applying requests may block other work before we log a warning, in nanoseconds.
     package var slowApply: Int64 = 100_000_000
-    /// `extensive` adds durations of calls to the metrics.
+    /// `extensive` adds gRPC latency histograms to the metrics.
     package var metrics = "basic"
     /// The directory for trace files; if empty, no trace is recorded.
     package var traceDirectory = ""
@@ -218,7 +220,7 @@ package struct Settings: Sendable {
     // MARK: Experiments
     /// The size of each WAL segment. Small segments let many clusters share one disk.
     package var logFileBytes: UInt64 = 64_000_000
-    /// Whether clients may cause faults of the network and the disk (Pages/FaultPage.swift).
+    /// Whether clients may inject network and disk faults (Pages/FaultPage.swift).
     package var injectsFaults = false
     /// Whether clients on other machines may do so, too.
     package var injectsRemoteFaults = false
@@ -240,8 +242,8 @@ package struct Settings: Sendable {
     /// The request timeout, as in etcd: five seconds plus two election timeouts.
     package var requestMilliseconds: UInt64 { 5_000 + 2 * UInt64(electionTicks) * heartbeatMilliseconds }
 
-    /// The list of first members: `initialCluster`, or this member alone. As in etcd, a list that is explicitly empty
-    /// has no members, so that a script with an unset variable does not start a second cluster.
+    /// The initial member list: `initialCluster`, or this member alone. As in etcd, an explicitly empty list stays
+    /// empty, so a script with an unset variable can't start a second cluster by accident.
     package var cluster: String {
         guard initialCluster.isEmpty, !invocationFlags.contains("initial-cluster") else { return initialCluster }
         return advertisePeers.map { "\(name)=\($0)" }.joined(separator: ",")
@@ -254,19 +256,20 @@ package struct SpanSettings: Sendable {
     package var collector = "localhost:4317"
     package var service = "etcd"
     package var instance = ""
-    /// How many of a million requests are traced if their client does not decide.
+    /// The sampling rate, for requests whose client hasn't made a sampling decision.
     package var perMillion = 0
 }
 
-/// Where a new member finds the others: in DNS, or through another etcd cluster, which is called the service here.
+/// How a new member finds the others: through DNS, or through another etcd cluster that acts as a discovery service.
+/// Times are in nanoseconds.
 package struct Discovery: Sendable {
     /// The domain that has an SRV record for each member.
     package var domain = ""
-    /// Part of the names of these records, for domains with several clusters.
+    /// A suffix for the SRV record names, for domains with several clusters.
     package var serviceName = ""
-    /// The value of `--discovery`, which only a member with data accepts, because it knows the others already.
+    /// The value of the removed `--discovery` flag. A member with data ignores it, and a new member refuses to start.
     package var url = ""
-    /// Identifies the new cluster at the service.
+    /// Identifies the new cluster to the discovery service.
     package var token = ""
     package var endpoints: [String] = []
     package var dialTimeout: Int64 = 2_000_000_000
@@ -293,13 +296,13 @@ package struct PeerTLS: Sendable {
     package var trustedCA = ""
     package var revocationList = ""
     package var clientCertAuth = false
-    /// If not empty, the certificate of another member must have one of these common names.
+    /// If not empty, a peer's certificate must have one of these common names.
     package var allowedCommonNames: [String] = []
-    /// If not empty, the certificate of another member must contain one of these names.
+    /// If not empty, a peer's certificate must be valid for one of these host names.
     package var allowedHostNames: [String] = []
-    /// Whether this member creates a certificate if none is given (AutoTLS.swift).
+    /// Whether to generate a self-signed certificate if none is given (AutoTLS.swift).
     package var isAutomatic = false
-    /// Whether the certificates of other members are not verified, because each member has created its own.
+    /// Whether to skip verifying peers' certificates, because they're self-signed.
     package var acceptsAnyMember = false
     /// Whether other members may connect from addresses for which their certificates are not valid.
     package var acceptsAnyAddress = false

@@ -1,6 +1,9 @@
-// Usage.swift: the output of `--help`, generated from the table of flags.
+// Usage.swift: the output of `etcd --help`.
+//
+// The flag list is generated from the same table that the parser uses (Flags.swift), so it's always complete.
 
 package enum Usage {
+    /// The ways to invoke the binary. This is also printed after a usage error.
     package static let short = """
         Usage:
 
@@ -18,6 +21,7 @@ package enum Usage {
 
         """
 
+    /// Every flag and feature gate, with its default and help text.
     package static var flags: String {
         var text = ""
         for group in FlagTable.groups {
@@ -25,7 +29,7 @@ package enum Usage {
             for (position, flag) in group.flags.enumerated() {
                 text += "  --\(flag.name) '\(flag.defaultValue)'\n"
 
-                // Flags with the same explanation follow each other, and it is printed after the last one.
+                // When consecutive flags share a help text, print it once, after the last of them.
                 let isRepeated = position + 1 < group.flags.count && group.flags[position + 1].help == flag.help
                 if !flag.help.isEmpty, !isRepeated { text += "    \(flag.help)\n" }
             }

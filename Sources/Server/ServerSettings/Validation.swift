@@ -1,4 +1,4 @@
-// Validation.swift: finds settings that are invalid or contradict each other.
+// Validation.swift: rejects settings that are invalid or contradict each other.
 //
 // The checks run in the same order as in etcd, so that a command line with several mistakes gets the same error
 // message. The flags that describe a new cluster are checked separately, in InitialCluster.swift, because they matter
@@ -32,6 +32,8 @@ extension Settings {
     private static let nanosecondsPerSecond: Int64 = 1_000_000_000
     private static let nanosecondsPerHour = 3600 * nanosecondsPerSecond
 
+    /// Throws the first error in the configuration, and appends lesser problems to `warnings`. It may also change
+    /// `snapshotCount` and `bcryptCost` to their defaults.
     mutating func validate(warnings: inout [String]) throws(SettingsError) {
         for url in listenPeers + listenClients + listenHTTP + listenMetrics { try Self.checkBinding(url) }
         try validateDiscovery()
@@ -152,7 +154,6 @@ extension Settings {
         }
     }
 
-    /// The limits are far above useful values. They prevent overflows when the server converts the units.
     private func validateSizes(warnings: inout [String]) throws(SettingsError) {
         let sizeFlags = [
             ("snapshot-count", snapshotCount), ("snapshot-catchup-entries", keptEntries),
@@ -182,8 +183,7 @@ extension Settings {
         }
     }
 
-    /// What automatic compactions keep. As in etcd, a number without a unit means hours in the mode `periodic`, and a
-    /// duration in the mode `revision` means as many revisions as it has nanoseconds.
+    /// Parses `--auto-compaction-retention` according to the compaction mode.
     package func retention() throws(SettingsError) -> HistoryRetention {
         let text = compactionRetention.isEmpty ? "0" : compactionRetention
 
@@ -326,11 +326,11 @@ extension Settings {
     }
 }
 
-/// What automatic compactions keep.
+/// How much history automatic compaction keeps.
 package enum HistoryRetention: Hashable, Sendable {
     case everything
-    /// The newest revisions.
+    /// This many of the newest revisions.
     case revisions(Int64)
-    /// The revisions of this time, in milliseconds.
+    /// The revisions written within this many milliseconds.
     case period(Int64)
 }

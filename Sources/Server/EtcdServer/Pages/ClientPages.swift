@@ -1,25 +1,25 @@
-// ClientPages.swift: the HTTP pages on the client port, for health probes, monitoring and scripts.
+// ClientPages.swift: the HTTP endpoints on the client port, for health probes, monitoring and scripts.
 //
 //     GET /health      {"health":"true","reason":""}        no alarm is active, there is a leader, and a linearizable
 //                                                           read succeeded
-//     GET /livez       ok                                   a read from the local store succeeded, or the member is busy
+//     GET /livez       ok                                   a local read succeeded, or the member is busy
 //                                                           with expensive work (Member/Writes/Job.swift)
-//     GET /readyz      ok                                   a linearizable read succeeded, too, this member is not a
-//                                                           learner, and the alarm CORRUPT is not active. It fails at
-//                                                           once if expensive work has taken more than a second
+//     GET /readyz      ok                                   a linearizable read also succeeded, this member isn't a
+//                                                           learner, and there's no CORRUPT alarm. Fails immediately
+//                                                           if expensive work has been running for over a second
 //     GET /version     {"etcdserver":"3.7.1","etcdcluster":"3.7.0","storage":"3.7.0"}
 //     GET /metrics     all metrics (Metrics.swift), for Prometheus
-//     GET /debug/vars  the command line, the memory in use and the state of Raft
-//     POST /v3/...     the gRPC calls with JSON (GatewayCall.swift), also over a WebSocket (GatewaySocket.swift)
-//     /v2/...          the old API, with `--enable-v2` (V2Service.swift)
-//     /debug/faults    faults on request, if the operator allows them (FaultPage.swift)
-//     /debug/trace     the events of this member, if the operator allows it (TracePage.swift)
+//     GET /debug/vars  the command line, memory usage and Raft status
+//     POST /v3/...     the gRPC API as JSON (GatewayCall.swift), also over a WebSocket (GatewaySocket.swift)
+//     /v2/...          the v2 API, with `--enable-v2` (V2Service.swift)
+//     /debug/faults    fault injection, if the operator has enabled it (FaultPage.swift)
+//     /debug/trace     this member's live trace, if the operator has enabled it (TracePage.swift)
 //
 // A supervisor such as Kubernetes restarts a server that is not live, and sends no traffic to one that is not ready.
 // `/health` is older than this distinction. The read checks perform a real read through the member, so they fail
 // when a client's read would fail.
 //
-// QUERY PARAMETERS. `?exclude=NAME` skips a check or an alarm, `?verbose` lists the result of each check, and
+// In a health probe, `?exclude=NAME` skips a check or an alarm, `?verbose` lists the result of each check, and
 // `/health?serializable=true` reads only from the local store.
 //
 // READ NEXT  GatewayCall.swift
@@ -41,6 +41,7 @@ internal import Raft
 internal import ServerSettings
 internal import Work
 
+/// Routes the requests on a client or metrics port that aren't gRPC calls.
 final class ClientPages: HTTPService {
     /// Set during startup, before the first request is served.
     unowned var server: EtcdServer!
@@ -73,7 +74,7 @@ final class ClientPages: HTTPService {
             return
         }
 
-        // No other request needs its body, so we respond without waiting for it.
+        // The remaining endpoints ignore the request body, so we respond without waiting for it.
         let isHead = exchange.method.equals("HEAD")
         guard exchange.method.equals("GET") || isHead && page.allowsHead else {
             return reject(exchange, 405, "Method Not Allowed\n", [("allow", "GET")])
@@ -91,7 +92,7 @@ final class ClientPages: HTTPService {
         }
     }
 
-    /// Nil if the path is another one, or if the operator has not enabled its page.
+    /// Returns the debug endpoint at `path`, or nil if there isn't one or it's disabled.
     private func debugPage(at path: ByteView) -> (any HTTPService)? {
         if FaultPage.contains(path) { return server.faultPage }
         return TracePage.contains(path) ? server.trace.page : nil
@@ -118,6 +119,7 @@ final class ClientPages: HTTPService {
 
     private static let plainText = "text/plain; charset=utf-8"
 
+    /// Redirects to the canonical form of the path, or responds with 404 if the path is already canonical.
     private func respondNotFound(_ exchange: HTTPExchange) {
         let path = exchange.path.lossyText
         let clean = path == "/v3" && !isForMonitoring ? "/v3/" : Self.cleaned(path)
@@ -126,8 +128,8 @@ final class ClientPages: HTTPService {
         reject(exchange, 404, isCall ? "Not Found\n" : "404 page not found\n")
     }
 
-    /// The path without empty parts, `.` and `..`. Scripts often request `//health`, because their URL of the server
-    /// ends with a slash.
+    /// Removes empty components from a path and resolves `.` and `..`. Scripts often request `//health`, because their
+    /// base URL ends with a slash.
     private static func cleaned(_ path: String) -> String {
         var parts: [Substring] = []
         for part in path.split(separator: "/") where part != "." {
@@ -167,11 +169,10 @@ final class ClientPages: HTTPService {
 
     // MARK: Host names
 
-    /// The host name to which the client sent the request, if `--host-whitelist` does not contain it.
+    /// Returns the request's host name if `--host-whitelist` doesn't allow it, and nil otherwise.
     ///
-    /// In an attack called DNS rebinding, a web site makes a browser believe that its own host name has the address of
-    /// this server, and then sends requests from inside your network. To prevent that, a request without TLS must use
-    /// one of the listed names.
+    /// In a DNS rebinding attack, a website points its own host name at this server's address, so its scripts can send
+    /// requests from a browser inside your network. To prevent that, a request without TLS must use a listed name.
     private func disallowedHost(of exchange: HTTPExchange) -> String? {
         let allowed = server.settings.allowedHosts
         if allowed.isEmpty || allowed.contains("*") { return nil }
@@ -200,6 +201,7 @@ final class ClientPages: HTTPService {
 
     // MARK: Responses
 
+    /// Returns the `--cors` entry that matches the request's origin, or nil if the origin isn't allowed.
     private func allowedOrigin(_ exchange: HTTPExchange) -> String? {
         if server.settings.cors.isEmpty || server.settings.cors.contains("*") { return "*" }
         return server.settings.cors.first { exchange.head["origin"].map(ByteSlice.init(copying:)) == $0.exact }
@@ -240,6 +242,7 @@ final class ClientPages: HTTPService {
         }
     }
 
+    /// Sends the `/health` response. A nil `reason` means healthy.
     private func respondHealth(_ exchange: HTTPExchange, because reason: String?) {
         if reason == nil { server.metrics.healthSuccesses += 1 } else { server.metrics.healthFailures += 1 }
         var json = JSONWriter(escaping: .asGo)
@@ -289,7 +292,7 @@ final class ClientPages: HTTPService {
         }
     }
 
-    /// Performs the checks one after another, then calls `finish` with all results.
+    /// Performs the checks one after another, appending to `results`, and then calls `finish` with all of them.
     private func run(
         _ checks: ArraySlice<ServerCheck>, for exchange: HTTPExchange, results: [CheckResult] = [],
         then finish: @escaping ([CheckResult]) -> Void
@@ -302,6 +305,7 @@ final class ClientPages: HTTPService {
     }
 }
 
+/// The endpoint that a request's path refers to.
 private enum Page {
     struct Probe {
         /// `livez` or `readyz`.
@@ -333,7 +337,7 @@ private enum Page {
         }
     }
 
-    /// Whether the page accepts the method HEAD. As in etcd, only `/metrics` does.
+    /// Whether the endpoint accepts HEAD requests. As in etcd, only `/metrics` does.
     var allowsHead: Bool {
         if case .metrics = self { true } else { false }
     }
@@ -371,13 +375,13 @@ enum ServerCheck: String {
     static let ready: [ServerCheck] = [.dataCorruption, .serializableRead, .linearizableRead, .nonLearner]
 }
 
-// MARK: What the pages read from the member
+// MARK: Querying the member
 
 extension ClientPages {
     /// A member stops being ready once it has spent longer than this on one expensive write.
     private static let maxBusyMilliseconds: Int64 = 1000
 
-    /// The text of the page `/debug/vars`, with the names that Go programs use there.
+    /// The body of `/debug/vars`, using the same variable names as etcd.
     fileprivate var variablesText: String {
         let usage = ThisProcess.usage
         var json = JSONWriter(escaping: .asGo)
@@ -422,7 +426,7 @@ extension ClientPages {
     /// Performs one check. `done` receives the reason for a failure, or nil.
     fileprivate func perform(_ check: ServerCheck, for exchange: HTTPExchange, _ done: @escaping (String?) -> Void) {
         switch check {
-        // A restart would not help a member that is applying an expensive entry: it would have to apply it again.
+        // A member that's applying an expensive entry counts as live, since a restart would only make it start over.
         case .serializableRead where server.member.isBusy: done(nil)
         case .serializableRead: read(isSerializable: true, for: exchange, done)
         case .linearizableRead:

@@ -1,16 +1,16 @@
 // DebugAccess.swift: decides who may use `/debug/faults` and `/debug/trace`.
 //
-// One page can stop this member, and the other shows keys and values. Their flags accept only loopback addresses, but a
-// browser on this machine sends the requests of any web site there, and not every local client is the operator:
+// One endpoint can stop this member, and the other reveals keys and values. By default they can only be enabled on
+// loopback addresses, but that isn't enough: any website can make a local browser send requests there, and not every
+// local client is the operator. So we reject a request in these cases:
 //
-//     request                                                      status
-//     it has the header `Origin`: a script of another site         403
-//     its `Host` is not a name of this server: DNS rebinding       421
-//     auth is enabled, and the member is busy with a job           503
-//     auth is enabled, and it has no valid token or certificate    401
-//     auth is enabled, and its user lacks the role root            403
+//     it has an `Origin` header, so it comes from a website                       403
+//     it's plaintext and `Host` doesn't name this server (DNS rebinding)          421
+//     auth is enabled, and the member is busy applying an expensive entry         503
+//     auth is enabled, and there's no valid token or certificate                  401
+//     auth is enabled, and the user doesn't have the root role                    403
 //
-// LOG IN BEFORE A FAULT BEGINS. A login is an entry of the log, so a member that is cut off accepts no newer token.
+// Log in before you inject a fault. Logins go through the Raft log, so a partitioned member won't know newer tokens.
 //
 // READ NEXT  FaultPage.swift
 // SHOWN BY  pytest Tests/Processes/API/test_users_and_tokens.py -k debug_pages
@@ -25,7 +25,7 @@ internal import ServerSettings
 struct DebugAccess {
     let server: EtcdServer
 
-    /// Returns false if the client may not use these pages, and has then responded.
+    /// Returns whether the client may use the debug endpoints. If it may not, this sends the error response.
     func admits(_ exchange: HTTPExchange) -> Bool {
         if exchange.head["origin"] != nil {
             exchange.respond(403, text: "scripts on websites may not use this page\n")
@@ -42,7 +42,8 @@ struct DebugAccess {
         return false
     }
 
-    /// Call this for each tick. A reader may have begun before auth was enabled, or have lost its role since.
+    /// Disconnects trace readers that are no longer authorized, for example because auth has since been enabled or
+    /// they've lost the root role. Call this on every tick.
     func endForbiddenTraces() {
         guard server.member.isAuthEnabled, !server.member.isBusyWithJob else { return }
         server.trace.page?.endReaders { rejectionUnlessRoot($0) != nil }
@@ -54,7 +55,8 @@ struct DebugAccess {
                 token: exchange.head["authorization"], commonName: exchange.connection.clientCommonName))
     }
 
-    /// Whether no web site can have this name. Unlike on the other pages, `*` in `--host-whitelist` does not count.
+    /// Whether `host` is a name that an attacker's website can't have: an IP address, localhost, or an explicit entry
+    /// in `--host-whitelist`. Unlike on the other endpoints, the wildcard `*` doesn't count.
     private func isTrustedHost(_ host: String) -> Bool {
         let isAddress = host.contains(":") || host.utf8.allSatisfy { "0123456789.".utf8.contains($0) }
         if isAddress || host == "localhost" { return true }
@@ -63,7 +65,7 @@ struct DebugAccess {
 }
 
 extension HTTPExchange {
-    /// The name or address to which the client has sent the request, without the port.
+    /// The host name or address that the request was sent to, without the port.
     var host: String {
         let text = authority.lossyText
         // An IPv6 address is in brackets, because it contains colons.

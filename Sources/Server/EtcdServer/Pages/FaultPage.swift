@@ -1,12 +1,12 @@
-// FaultPage.swift: breaks the network or the disk of this member on request (`/debug/faults`).
+// FaultPage.swift: the `/debug/faults` endpoint, which injects network and disk faults into this member.
 //
 //     GET     /debug/faults       lists the active faults
-//     POST    /debug/faults       begins the fault that the body describes
-//     PUT     /debug/faults/3     replaces fault 3 with a new one, in one step
-//     DELETE  /debug/faults       ends all faults
-//     DELETE  /debug/faults/3     ends fault 3
+//     POST    /debug/faults       injects the fault that the body describes
+//     PUT     /debug/faults/3     atomically replaces fault 3 with a new one
+//     DELETE  /debug/faults       clears all faults
+//     DELETE  /debug/faults/3     clears fault 3
 //
-// With these bodies:
+// The body of a POST or PUT looks like one of these:
 //
 //     {"fault":"cut","peers":["m2"]}                          messages to and from m2 are lost
 //     {"fault":"cut","peers":["m2"],"direction":"to"}         only those to m2; with "from", only those from m2
@@ -17,10 +17,10 @@
 //     {"fault":"fail-disk"}                                   the next fsync fails, and this member stops
 //     {"fault":"pause"}                                       this member does nothing, as if it were suspended
 //
-// `peers` contains names or IDs of other members, by default all of them. Network faults affect only Raft's messages:
-// members still request each other's versions, and their connections stay open.
+// `peers` lists other members by name or ID, and defaults to all of them. Network faults only affect Raft messages, so
+// connections stay open and members can still query each other's versions.
 //
-// WITHOUT `--enable-fault-injection` this page does not exist (404). DebugAccess.swift says who may use it.
+// Without `--enable-fault-injection`, the endpoint returns 404. DebugAccess.swift decides who may use it.
 //
 // READ NEXT  TracePage.swift
 // SHOWN BY  Tests/Processes/Cluster/test_fault_injection.py
@@ -35,8 +35,8 @@ internal import Member
 internal import Membership
 internal import Trace
 
-/// GET returns the active faults, POST and PUT the new one, and DELETE those that it has ended. If a request is wrong, the
-/// response is a sentence that says why.
+/// Serves `/debug/faults`. GET returns the active faults, POST and PUT the new one, and DELETE the ones it cleared. An
+/// invalid request gets a plain-text explanation.
 final class FaultPage: HTTPService {
     private static let path = "/debug/faults"
     private static let maxBodyBytes = 64 * 1024
@@ -127,7 +127,7 @@ final class FaultPage: HTTPService {
         init(_ description: String) { self.description = description }
     }
 
-    /// The fields of a request, besides `fault`.
+    /// The JSON fields that a request may have besides `fault`. If the fault takes an amount, that field comes first.
     private static func fields(of kind: Fault.Kind) -> [String] {
         switch kind {
         case .cut: ["peers", "direction"]
@@ -146,8 +146,8 @@ final class FaultPage: HTTPService {
             throw InvalidFaultRequest("\"fault\" must be one of \(Self.list(Fault.Kind.allCases.map(\.rawValue)))")
         }
 
+        // Reject unknown fields. Otherwise a misspelled "peers" would apply the fault to all members.
         let fields = Self.fields(of: kind)
-        // A misspelt "peers" would otherwise cut off all members.
         if let unknown = members.first(where: { $0.name != "fault" && !fields.contains($0.name) }) {
             let known = fields.isEmpty ? "it has none" : "use \(Self.list(fields))"
             throw InvalidFaultRequest("the fault \(kind.rawValue) has no field \"\(unknown.name)\": \(known)")
@@ -162,6 +162,7 @@ final class FaultPage: HTTPService {
             fault.amount = amount
         }
 
+        // Only network faults have peers and a direction.
         guard fields.contains("peers") else { return fault }
         if let direction = request["direction"] {
             guard let known = direction.string.flatMap(Fault.Direction.init) else {
@@ -174,6 +175,7 @@ final class FaultPage: HTTPService {
         return fault
     }
 
+    /// Resolves a list of member names or IDs. A missing list means all other members.
     private func readPeers(_ value: JSONValue?) throws(InvalidFaultRequest) -> [MemberID] {
         let others = server.member.membership.peers.filter { $0.id != server.member.id }
         guard let value else { return others.map(\.id) }
@@ -195,21 +197,23 @@ final class FaultPage: HTTPService {
 
     private static func list(_ words: [String]) -> String { words.joined(separator: ", ") }
 
-    // MARK: Beginning and ending faults
+    // MARK: Injecting and clearing faults
 
     /// Whether a fault prevents this member from doing anything.
     ///
     /// A pause stops the member, but not the event loop: the member receives input, but none of its effects are
-    /// executed, and Raft's clock stops. Requests can still time out. The page still responds, because otherwise no
-    /// request could end the pause.
+    /// executed, and Raft's clock stops. Requests can still time out. This endpoint keeps responding, or there would be
+    /// no way to end the pause.
     var isPaused: Bool { faults.isPaused }
 
-    /// Returns the number of the fault.
+    /// Injects a fault, optionally in place of the one numbered `old`, and returns its number.
     private func begin(_ fault: Fault, replacing old: Int?) -> Int {
         let number = old ?? faults.begin(fault)
         var reported: Set<FaultInjected> = []
         if let old, let replaced = faults.replace(old, with: fault) { reported = report(ended: [replaced]) }
 
+        // Some events describe the combined state of all faults, so the one for the replaced fault may already cover
+        // the new one.
         server.log.warn("a client has injected a fault") { $0.text("effect", effect(of: fault)) }
         let event = event(fault, hasBegun: true)
         if !reported.contains(event) { server.member.trace.emit(event) }
@@ -223,7 +227,7 @@ final class FaultPage: HTTPService {
         _ = report(ended: ended)
     }
 
-    /// Returns the events that it emitted.
+    /// Logs and traces faults that have been cleared. Returns the trace events it emitted.
     private func report(ended: [Fault]) -> Set<FaultInjected> {
         var reported: Set<FaultInjected> = []
         for fault in ended {
@@ -232,26 +236,26 @@ final class FaultPage: HTTPService {
             if reported.insert(event).inserted { server.member.trace.emit(event) }
         }
 
-        // Now this turn can end, with all effects since the beginning of the pause.
+        // If a pause has ended, this makes the server execute the effects that piled up during it.
         if !ended.isEmpty { server.prepareForInput() }
         return reported
     }
 
-    /// Returns the faults that have ended.
+    /// Clears all faults and returns them.
     private func endAll() -> [Int: Fault] {
         let active = faults.active
         end(active.keys.sorted())
         return active
     }
 
-    /// A member that is paused or whose disk hangs could not shut down. Network faults stay, as a real partition would.
+    /// Clears pauses and disk faults, which could block a shutdown. Network faults stay, as a real partition would.
     func prepareForShutdown() {
         let networkKinds: [Fault.Kind] = [.cut, .drop, .delay]
         let localFaults = faults.active.filter { !networkKinds.contains($0.value.kind) }
         end(localFaults.keys.sorted())
     }
 
-    /// What a fault does, in words.
+    /// Describes a fault for responses, the server's logs and the trace.
     private func effect(of fault: Fault) -> String {
         let direction =
             switch fault.direction {
@@ -271,7 +275,7 @@ final class FaultPage: HTTPService {
         }
     }
 
-    /// The delay that applies to every link of this member, in both directions.
+    /// The total delay, in milliseconds, of the faults that affect all of this member's links in both directions.
     private var commonDelay: Int {
         let others = server.member.membership.peers.map(\.id).filter { $0 != server.member.id }
         var milliseconds = 0
@@ -281,7 +285,7 @@ final class FaultPage: HTTPService {
         return milliseconds
     }
 
-    /// The trace event for the beginning or the end of a fault.
+    /// Returns the trace event for a fault that has just been injected or cleared.
     private func event(_ fault: Fault, hasBegun: Bool) -> FaultInjected {
         switch fault.kind {
         case .cut where fault.direction != .from:

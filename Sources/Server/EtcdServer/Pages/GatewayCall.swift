@@ -316,6 +316,7 @@ final class GatewayCall: HTTPReceiver {
 
 /// The next messages of a request body, converted to Protobuf: up to `limit` for a bidirectional stream, otherwise one.
 private struct Batch: Sendable {
+    /// Bounds how many requests one client can hand to the event loop at once.
     private static let limit = 500
 
     private(set) var messages: [ByteSlice] = []

@@ -1,15 +1,15 @@
-// PeerPages.swift: the HTTP pages on the peer port, besides Raft messages.
+// PeerPages.swift: the peer port's HTTP endpoints, other than those that carry Raft messages.
 //
-// Other members and tools use them to see the members and the version, and to forward calls to the leader:
+// Other members and tools use them to query this member, and to forward requests that only the leader can serve:
 //
 //     GET /members              [{"id":11810759541557361439,"peerURLs":[...],"name":"m1","clientURLs":[...]}]
 //     GET /version              as on the client port
 //     GET /raft/probing         {"OK":true,"Now":"2026-11-20T08:20:58.667755888Z"}
 //     GET /downgrade/enabled    false
 //     GET /members/hashkv       {"revision":5} --> {"header":{"revision":5},"hash":1084519789,"compact_revision":-1}
-//     POST /members/promote/ID  promotes a learner if this member leads, and returns the same list as GET /members
-//     POST /leases              renews a lease if this member leads. The bodies are messages of LeaseKeepAlive
-//     POST /leases/internal     returns the remaining time of a lease if this member leads, as a LeaseInternalResponse
+//     POST /members/promote/ID  leader only: promotes a learner, and returns the same list as GET /members
+//     POST /leases              leader only: renews a lease. Both bodies are LeaseKeepAlive messages
+//     POST /leases/internal     leader only: returns a lease's remaining TTL, as a LeaseInternalResponse
 //
 // `Peers` (Sources/Net/Peers/PeerCall.swift) recognizes these requests and rejects all others.
 //
@@ -30,6 +30,7 @@ internal import Membership
 internal import Peers
 internal import Protobuf
 
+/// Serves the peer endpoints. Those with a gRPC counterpart are translated into an in-process call (`LocalCall`).
 final class PeerPages {
     private unowned let server: EtcdServer
 
@@ -57,7 +58,7 @@ final class PeerPages {
 
     // MARK: Leases
 
-    /// Renews a lease for another member, whose client has requested it.
+    /// Handles a keepalive that a follower has forwarded for its client.
     private func renewLease(_ body: ByteSlice, _ exchange: HTTPExchange) {
         var response = LeaseKeepAliveResponse()
         callLease("LeaseKeepAlive", body, exchange) { message in
@@ -93,12 +94,12 @@ final class PeerPages {
         return body.slice()
     }
 
-    /// Makes a call of the service Lease. `result` returns the body of the response; nil if there is no such lease.
+    /// Calls a method of the Lease service. On success, `result` returns the HTTP body, or nil for an unknown lease.
     private func callLease(
         _ method: String, _ request: ByteSlice, _ exchange: HTTPExchange, received: @escaping (ByteView) -> Void,
         then result: @escaping () -> ByteSlice?
     ) {
-        // A member that does not lead would forward the request again.
+        // Reject the request unless we're the leader, or the gRPC call would forward it a second time.
         guard server.member.isLeader else {
             return respond(exchange, 400, Self.plainText, "not a primary lessor\n", includesClusterID: false)
         }
@@ -122,8 +123,8 @@ final class PeerPages {
 
     // MARK: Other requests
 
-    /// The list is completed from the entries that are not applied yet. There may be thousands, so it can have to wait
-    /// for a later turn.
+    /// Responds with the member list, including names and URLs from unapplied Raft entries. There may be thousands of
+    /// entries to scan, so we let the event loop defer the work if it's busy.
     private func listMembers(_ exchange: HTTPExchange) {
         server.loop.admit(for: exchange.connection) { [unowned self] in
             guard !exchange.isEnded else { return }
@@ -131,7 +132,7 @@ final class PeerPages {
         }
     }
 
-    /// Returns the hash of all keys at a revision. Members compare their hashes to find damaged data.
+    /// Responds with the hash of all keys at a revision. Members compare their hashes to detect corruption.
     private func hash(_ body: ByteSlice, _ exchange: HTTPExchange) {
         guard let request = try? JSONValue(parsing: body.view), request.members != nil else {
             return respond(exchange, 400, Self.plainText, "error unmarshalling request\n", includesClusterID: false)
@@ -144,7 +145,7 @@ final class PeerPages {
             response = (try? HashKVResponse(decoding: ByteSlice(copying: message))) ?? response
         } ended: { [unowned self] status in
             guard status.code == .ok else {
-                // Members compare this text with `mvcc: required revision has been compacted`.
+                // Strip the prefix, because etcd peers expect `mvcc: required revision has been compacted`.
                 let text = status.message.split(separator: "etcdserver: ", maxSplits: 1).last ?? ""
                 return respond(exchange, 400, Self.plainText, ByteSlice(utf8: text + "\n"), includesClusterID: false)
             }
@@ -163,12 +164,12 @@ final class PeerPages {
         call.finishSending()
     }
 
-    /// Promotes a learner for another member, whose client has requested it. While auth is enabled, that must be root.
+    /// Handles a learner promotion that a follower has forwarded. If auth is enabled, the client must be root.
     private func promote(_ learner: MemberID, _ exchange: HTTPExchange) {
-        // A member that does not lead would forward the request again.
+        // Reject the request unless we're the leader, or the gRPC call would forward it a second time.
         guard server.member.isLeader else { return respond(exchange, .notLeader) }
 
-        // Like a call of the gateway, this one has the user of its token, and never that of a member's certificate.
+        // Mark this as a gateway call, so it's authenticated by the client's token and never by the peer's certificate.
         var metadata = [("grpcgateway-accept", "*/*")]
         if let token = exchange.head["authorization"] { metadata.append(("token", token.lossyText)) }
         let call = LocalCall(
@@ -197,7 +198,7 @@ final class PeerPages {
 
     private static let plainText = "text/plain; charset=utf-8"
 
-    /// As in etcd, only some responses have the ID of the cluster in their header.
+    /// Sends a response. As in etcd, only some responses include the cluster ID header.
     private func respond(
         _ exchange: HTTPExchange, _ status: Int, _ type: String, _ body: ByteSlice, includesClusterID: Bool = true
     ) {

@@ -1,20 +1,20 @@
-// TracePage.swift: sends the events of this member to clients while they happen (`/debug/trace`).
+// TracePage.swift: the `/debug/trace` endpoint, which streams this member's trace events as they happen.
 //
 //     $ curl -sN localhost:2379/debug/trace | jq -r .event
 //     gap
 //     request-received
 //     ...
 //
-// The response has one event per line, in the format of the trace files (Tutorials/reference/trace-format.md). It ends when the
-// client disconnects or the server stops.
+// The response has one event per line, in the trace file format (Tutorials/reference/trace-format.md). It continues
+// until the client disconnects or the server stops.
 //
-// A SLOW CLIENT misses events once `maxBufferedBytes` are waiting for it, and a `gap` event says which ones. Everything
-// before the request is such a gap, too.
+// A slow client mustn't stall the member or fill its memory, so we drop its events while `maxBufferedBytes` are waiting
+// to be sent. A `gap` event tells it which ones it missed, including those from before it connected.
 //
-// WITHOUT `--enable-trace-page` this page does not exist (404), because events contain keys and parts of values.
-// DebugAccess.swift says who may read them.
+// Events contain keys and parts of values, so the endpoint returns 404 without `--enable-trace-page`.
+// DebugAccess.swift decides who may use it.
 //
-// COST     while there is a reader, about a microsecond for each event. Without one, a comparison.
+// COST     About a microsecond per event while a client is connected, and a single comparison otherwise.
 // READ NEXT  ../Cluster/PeerMessages.swift
 // SHOWN BY  Tests/Processes/Server/test_opentelemetry_spans.py
 
@@ -26,7 +26,9 @@ internal import Identifiers
 internal import Trace
 
 final class TracePage: HTTPService {
+    /// How many clients may read the trace at once. Each one adds work for every event.
     private static let readerLimit = 16
+    /// A reader's events are dropped while its send buffer holds at least this much.
     private static let maxBufferedBytes = 4 << 20
 
     private let origin: TraceOrigin
@@ -60,6 +62,7 @@ final class TracePage: HTTPService {
         }
     }
 
+    /// A connected client and its position in the trace.
     private final class Reader: HTTPReceiver {
         unowned let exchange: HTTPExchange
         /// The first event that this reader has not received.
@@ -78,6 +81,7 @@ final class TracePage: HTTPService {
 }
 
 extension TracePage: TraceSink {
+    /// Sends an encoded event, as a line of JSON, to every reader that has room for it.
     func accept(_ record: ByteView, sequence: EventSequence, from origin: TraceOrigin) {
         guard !readers.isEmpty else { return }
         let monotonic = SystemClock.nanosecondsSinceBoot
@@ -85,6 +89,7 @@ extension TracePage: TraceSink {
         for reader in readers where reader.exchange.outgoingBytes < Self.maxBufferedBytes {
             lines.buffer.removeAll()
 
+            // If the reader has missed events, report the gap first.
             if reader.next < sequence {
                 let last = EventSequence(rawValue: sequence.rawValue - 1)
                 lines.line(

@@ -49,7 +49,7 @@ extension RecipeCall {
     /// check that the key is at the front of the queue.
     private func proclaim(_ value: ByteSlice, by leader: LeaderKey, then done: @escaping (ResponseHeader?) -> Void) {
         // A put without a lease would detach the key from its current one, and a crashed leader would then lead
-        // forever. So if the client didn't name a lease, grant a new one for 60 seconds.
+        // forever. So if the client didn't name a lease, grant a new one.
         guard leader.lease != .none else {
             return perform(LeaseGrantRequest(ttl: Self.defaultLeaseSeconds)) { [self] granted in
                 var leader = leader

@@ -1,8 +1,8 @@
 // Handlers.swift: lookup tables for the objects that serve long-running calls.
 //
-// A short call needs nothing but a request ID (PendingCalls.swift). A stream, a backup or a large reply spans many turns
-// (event loop iterations), so it needs an object to track its progress, and we have to find that object whenever the
-// member has something for it. Each object registers itself in a table here, and is removed by the time its call ends.
+// A short call needs nothing but a request ID (PendingCalls.swift). A stream, a backup or a large reply spans many
+// event loop turns, so it needs an object to track its progress, and we have to find that object whenever the member
+// has something for it. Each object registers itself in a table here, and is removed by the time its call ends.
 //
 // READ NEXT  LongReplies.swift
 

@@ -37,6 +37,7 @@ final class LoggedCall: GRPCCallHandler {
     private let log: ServerLog
     private var requests: [ObjectIdentifier: PendingRequest] = [:]
 
+    /// The methods whose request content is logged.
     private static let keyValuePaths = ["Range", "Put", "DeleteRange", "Txn"].map { "/etcdserverpb.KV/" + $0 }
 
     init(_ handler: any GRPCCallHandler, of schema: CallSchema, to log: ServerLog) {

@@ -152,7 +152,7 @@ final class RecipeCall: GRPCCallHandler {
         then done: @escaping (LeaderKey, ByteSlice, ResponseHeader?) -> Void
     ) {
         // The key needs a lease, or a crashed client would block the queue forever. If the client didn't bring one,
-        // grant one for 60 seconds. We don't keep it alive.
+        // grant one. We don't keep it alive.
         guard lease != .none else {
             return perform(LeaseGrantRequest(ttl: Self.defaultLeaseSeconds)) { [self] granted in
                 enqueue(name, granted.id, value, then: done)
@@ -170,8 +170,8 @@ final class RecipeCall: GRPCCallHandler {
         }
     }
 
-    /// Waits until no key in the queue is older than `clientKey`, and tells `done` whether it had to wait. This doesn't check
-    /// that `clientKey` still exists.
+    /// Waits until no key in the queue is older than `clientKey`, and tells `done` whether it had to wait. This doesn't
+    /// check that `clientKey` still exists.
     func waitUntilFirst(_ clientKey: LeaderKey, hasWaited: Bool = false, then done: @escaping (Bool) -> Void) {
         // Look up the key just ahead of ours. If there isn't one, we're at the front. Nobody can get ahead of us later,
         // since new keys always have higher create revisions.

@@ -117,6 +117,7 @@ struct Services {
         }
     }
 
+    /// Wraps a unary method's handler in a `LoggedCall` if debug logging is on.
     private static func logged(_ handler: any GRPCCallHandler, _ call: CallSchema, to log: ServerLog)
         -> any GRPCCallHandler
     {

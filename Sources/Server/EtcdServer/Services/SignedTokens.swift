@@ -141,6 +141,7 @@ struct SignedTokens: Sendable {
         return text
     }
 
+    /// Decodes base64url by converting it to standard Base64. Returns nil if it's malformed.
     private static func decode(_ text: Substring) -> ByteSlice? {
         var plain = ""
         for character in text {

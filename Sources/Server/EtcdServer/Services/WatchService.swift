@@ -13,7 +13,7 @@
 //     other responses   These answer the client's own requests, so we stop reading requests once more than 1 MiB is
 //                       waiting to be sent.
 //     long messages     A huge response, such as the events from deleting a million keys, is sent in parts
-//                       (ChunkedMessage.swift). Later messages wait in `sendQueue`. You can skip this at first.
+//                       (ChunkedMessage.swift). Later messages wait in `sendQueue`.
 //
 // A client that has closed its sending side (half-closed) still receives events, until it cancels the stream or
 // disconnects.
