@@ -128,8 +128,9 @@ extension Diagnosis {
         }
     }
 
-    private func verb(for change: StoredData.Change, after previous: StoredData.Change?, in store: StoredData) -> String
-    {
+    private func verb(
+        for change: StoredData.Change, after previous: StoredData.Change?, in store: StoredData
+    ) -> String {
         if change.value == nil { return "deleted" }
         if previous?.value != nil { return "changed" }
 

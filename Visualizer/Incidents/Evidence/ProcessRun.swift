@@ -48,8 +48,8 @@ package final class ProcessRun {
     /// The error that ended the process, if any.
     package var exitError: Fact? {
         // If the log carries on after a fatal error, another program must have written that line.
-        let fatalError = facts.first { $0.kind == .fatal && $0.time >= end - Self.exitGraceSeconds }
-        if let fatalError { return fatalError }
+        let fatalLine = facts.first { $0.kind == .fatal && $0.time >= end - Self.exitGraceSeconds }
+        if let fatalLine { return fatalLine }
 
         // A removed member exits with the same message whether it was running at the time or started afterward. Only
         // the second case counts as a failure.

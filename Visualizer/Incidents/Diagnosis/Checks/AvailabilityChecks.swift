@@ -32,6 +32,7 @@ extension Diagnosis {
 
             let restart = firstUncleanRestart(in: runs)
             let startupLines = restart?.newRun[.launched] ?? []
+
             let brokenConnections = connectionFailures(toReach: member)
                 .mentioning("unexpected EOF")
                 .filter { !isPlanned($0.time - 1) }

@@ -56,7 +56,8 @@ extension Diagnosis {
         let distinctLeaders = leaderStatuses.filter { status in
             leaderStatuses.last { $0.id == status.id }?.fact === status.fact
         }
-        let conflictingLeaders = distinctLeaders.filter { leader in distinctLeaders.count { $0.term == leader.term } > 1
+        let conflictingLeaders = distinctLeaders.filter { leader in
+            distinctLeaders.count { $0.term == leader.term } > 1
         }
         return conflictingLeaders.isEmpty ? groups : conflictingLeaders.map { [$0.fact] }
     }
