@@ -33,7 +33,7 @@ package struct Evidence {
     package internal(set) var paths: [String] = []
     /// The sources that could not be used, and why.
     package internal(set) var sourceErrors: [String] = []
-    /// The members that any source mentions, sorted.
+    /// The sorted names of the members that have a run or a scrape, or that appear in a member list.
     package internal(set) var members: [String] = []
     /// The URL at which the other members reach each member, by member name.
     package internal(set) var peerURLs: [String: String] = [:]

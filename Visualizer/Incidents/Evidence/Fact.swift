@@ -173,7 +173,7 @@ package final class Fact {
         "recovered-remote-peer-id", "remote-peer-id-from", "remote-peer-server-name",
     ]
 
-    /// Whether the message or a field contains one of these phrases.
+    /// Whether the message or the line's raw JSON contains one of these phrases.
     package func mentions(_ phrases: [String]) -> Bool { mentions(phrases.map { ByteSlice(utf8: $0) }) }
 
     func mentions(_ phrases: [ByteSlice]) -> Bool {

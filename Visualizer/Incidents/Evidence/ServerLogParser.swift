@@ -74,7 +74,7 @@ struct ServerLogParser {
     private mutating func readLogLine(_ line: LogLine, rawLine: ByteSlice) {
         if expectsStoredValue { return addOutput(rawLine, loggedAt: nil, entry: nil) }
 
-        // In etcd 3.4, Raft logs whole seconds. That mustn't move its line ahead of earlier ones in the same second.
+        // In etcd 3.4, Raft logs whole seconds. Keep the previous line's fraction, so the lines stay in order.
         let timestamp = Self.bestTimestamp(for: line)
         if let seconds = timestamp?.seconds, seconds != time.rounded(.down) { time = seconds }
 
@@ -108,7 +108,8 @@ struct ServerLogParser {
     private static func recognize(_ line: LogLine) -> MessagePattern.Match? {
         if line.isFatal { return line.isFromServer ? MessagePattern.Match(kind: .fatal) : nil }
 
-        // These two messages cover several events each, and only their fields say which.
+        // These two messages cover several events each, and only their fields say which. Our server logs the second one
+        // for every change of leadership.
         if line.message == "alarm raised" {
             return MessagePattern.Match(kind: line.json.jsonField("alarm") == "CORRUPT" ? .hashMismatch : .noSpace)
         }

@@ -33,6 +33,7 @@ extension Diagnosis {
             let restart = firstUncleanRestart(in: runs)
             let startupLines = restart?.newRun[.launched] ?? []
 
+            // `isPlanned` also looks a second ahead. Cancel that out, or a quick restart would excuse the crash.
             let brokenConnections = connectionFailures(toReach: member)
                 .mentioning("unexpected EOF")
                 .filter { !isPlanned($0.time - 1) }
@@ -81,7 +82,7 @@ extension Diagnosis {
             ? "Give etcd more memory, and have clients paginate large reads (--limit)."
             : "If it isn't running, restart it. It will recover from its WAL."
 
-        // Later checks skip blamed members. Don't blame one that came back, since it can still have other faults.
+        // Many checks skip blamed members. Don't blame one that came back, since it can still have other faults.
         let hasRecovered = evidence[.ready].of(member).count > 1
         report(
             Finding(

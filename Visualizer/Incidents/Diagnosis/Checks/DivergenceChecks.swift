@@ -39,7 +39,7 @@ extension Diagnosis {
         let outlier = divergedMember
         guard !divergences.isEmpty || !mismatches.isEmpty, !isReported(Catalogue["different-data"]) else { return }
 
-        // If etcd itself logged a hash mismatch, we don't need any more evidence.
+        // A hash mismatch is conclusive, so then we don't need any more evidence.
         let divergence = divergences.first { $0.member == outlier } ?? divergences.first
         let missingEvidence = mismatches.isEmpty ? (divergence?.missingEvidence ?? []) : []
 
@@ -71,7 +71,7 @@ extension Diagnosis {
         return conclusive.isEmpty ? all : conclusive
     }
 
-    /// The lines in which etcd's corruption check reports different hashes.
+    /// The hash mismatches found by etcd's corruption check, or by our comparison of live members (LiveCluster.swift).
     var hashMismatches: [Fact] { (evidence[.hashMismatch] + fatalErrors.mentioning("data inconsistency")).sortedByTime }
 
     /// The only member that differs from several others. Nil if the evidence doesn't single one out.
@@ -81,8 +81,8 @@ extension Diagnosis {
             if Set(differences.map(\.otherMember)).count > 1 { suspects.append(member) }
         }
 
-        // Fall back on etcd's check. A member that fails it at startup, or finds no majority for its own hash, is the
-        // outlier. A periodic check only says that the leader and another member differ, which doesn't help.
+        // Fall back on hash mismatches. A member is the outlier if it failed etcd's check at startup, or if we queried
+        // it and found no majority for its hash. etcd's periodic check only says that it differs from the leader.
         if suspects.isEmpty { suspects = hashMismatches.filter { $0.kind == .fatal || $0["own"] != nil }.members }
         return suspects.count == 1 ? suspects[0] : nil
     }

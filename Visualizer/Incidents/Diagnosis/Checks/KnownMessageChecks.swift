@@ -146,7 +146,7 @@ extension Diagnosis {
 
     /// The member or host that the entry's title refers to. Nil if the line doesn't say.
     private func subject(of entry: KnownMessage, in fact: Fact) -> String? {
-        // For a client's line, `member` is the client's own machine.
+        // For a client's line, `member` is the client's own machine. For a failed status request, it's the endpoint.
         let isFromClient = fact.kind == .output || fact.kind == .status
         let subject: String? =
             switch entry.subjectPlaceholder {

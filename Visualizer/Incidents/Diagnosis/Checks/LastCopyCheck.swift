@@ -21,7 +21,7 @@ private struct ReplicaPosition {
     let member: String
     let cluster: String?
     let revision: Int
-    /// The index of its last known Raft log entry.
+    /// The last index in its write-ahead log, or the commit index from its status. `Int.max` if the status has none.
     let index: Int
     /// The term from its status. Nil for a data directory.
     let term: Int?

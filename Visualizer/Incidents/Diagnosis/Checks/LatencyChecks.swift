@@ -36,7 +36,7 @@ private struct FsyncMetrics {
     }
 
     /// etcd recommends that 99% of fsyncs take under 10 ms. We only call a disk slow if it misses that by far: at least
-    /// 1% took over ten times as long, and the mean is over twice the limit.
+    /// 1% (and at least five) took over ten times as long, and the mean is over twice the limit.
     var showsSlowDisk: Bool {
         let minSlowCount = 5.0
         let maxMeanSeconds = 0.02
@@ -165,6 +165,7 @@ extension Diagnosis {
                 continue
             }
 
+            // One or two very long stalls suggest a pause. Repeated stalls or a competing process suggest starvation.
             let start = lateHeartbeats[0].time - 1
             let end = lateHeartbeats[lateHeartbeats.count - 1].time + Self.stallAftermathSeconds
             let slowRequests = evidence[.slowRequest].between(start, end).of(member)

@@ -50,7 +50,7 @@ extension Diagnosis {
         var missingEvidence: [String] = []
         var newestMember: String?
 
-        // The whole cluster is only down if the members without logs are too few to have a leader among themselves.
+        // We only know that the whole cluster is down if the members without logs are too few to elect a leader.
         // Even then, any one of them could have the newest data.
         let unseenCount = clusterOverview.membersWithoutLogs.count
         let isQuorumLost = clusterOverview.hasMemberList && 2 * unseenCount <= clusterOverview.members.count
@@ -170,7 +170,8 @@ extension Diagnosis {
             return LastLogPosition(member: member, term: term, index: index, fact: store.cite(summary)[0])
         }
 
-        // Without its files, use the position that it reported in a status or a vote request.
+        // Without its files, approximate it by the current term and commit index in its status. Failing that, use the
+        // position that it logged in its last election.
         guard let fact = evidence[.status].of(member).last ?? evidence[.voteRequested].of(member).last else {
             return nil
         }
