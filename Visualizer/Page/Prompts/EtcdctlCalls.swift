@@ -23,8 +23,8 @@ package struct EtcdctlCall {
     /// The gRPC method.
     package let path: String
     package let request: ByteSlice
-    /// A short label for the Raft log entry that the request creates, such as "x=1". Empty for reads and for operator
-    /// commands.
+    /// A short label for the Raft log entry that the request creates, such as "x=1". Empty for reads, keepalives and
+    /// operator commands.
     package let label: String
     /// What etcdctl prints for a response.
     package let formatResponse: (ByteSlice) throws(WireError) -> String

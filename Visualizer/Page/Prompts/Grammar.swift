@@ -1,12 +1,14 @@
 // Grammar.swift: parses and validates a prompt command, using the table in CommandTable.swift.
 //
-// A prompt can execute the result without checking its syntax again: the required arguments are there, numbers are in
-// range, and the words `leader` and `follower` have been replaced with member names. For example, if n2 is the leader:
+// The result matches the command's usage string: the required arguments are there, numbers are in range, and the words
+// `leader` and `follower` have been replaced with member names. For example, if n2 is the leader:
 //
 //     "partition leader"  --parse-->  partition, [n2, |, n1, n3]
 //
-// The grammar doesn't know whether the cluster is real or simulated. Each prompt supplies its member names, and
-// closures for whatever depends on the cluster's current state.
+// Arguments with a syntax of their own, such as those of `draw`, `txn` and `lease`, are checked when the command runs.
+//
+// The grammar never talks to a cluster. Each prompt supplies its member names, and closures for whatever depends on
+// the cluster's current state.
 //
 // SHOWN BY   SandboxTests, test_playground_prompt.py
 // READ NEXT  PromptHelp.swift

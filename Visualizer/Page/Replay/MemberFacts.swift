@@ -135,6 +135,8 @@ struct MemberFacts: Sendable {
 
     private func entryType(of entry: TraceEntry, at index: LogIndex) -> EntryType {
         guard entry.kind == .normal else { return .confChange }
+
+        // An entry with no data and no client request behind it, such as the one a new leader appends, is empty.
         let isEmpty = entry.sizeBytes == 0 && logHistory.arrival(of: index, entry.term) == nil
         return isEmpty ? .empty : .request
     }

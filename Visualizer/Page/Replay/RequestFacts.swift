@@ -49,7 +49,7 @@ struct RequestFacts: Sendable {
         guard arrivals.count > followLimit else { return Set(arrivals) }
         let half = followLimit / 2
 
-        // A request that never got a reply counts as the slowest.
+        // A request with no reply in the trace counts as the slowest.
         let timedRequests = arrivals.map { arrival in
             (latency: history.elapsed(from: arrival, to: replies[arrival]) ?? .max, arrival: arrival)
         }

@@ -48,7 +48,7 @@ struct RingFacts: Sendable {
     }
 
     /// Records one fact for each countdown of the election timer. A member campaigns to become leader when its timer
-    /// expires, so none is shown for a member that already leads or is down.
+    /// expires, so we show no timer for a member that already leads or is down.
     private mutating func addElectionTimer(_ step: ReplayStep, _ replica: Replica, _ cursor: HistoryCursor) {
         let subject = FactTable.Subject(member: step.member)
         if replica.role == .leader || replica.activity == .down {

@@ -54,7 +54,7 @@ struct DiskAnimation {
         let isNode: Bool
     }
 
-    /// The database's piece IDs at the time a meta page became current.
+    /// The database's piece IDs in the first frame in which a meta page was current.
     private struct Commit {
         let allPages: Set<Int>
         let treePages: Set<Int>

@@ -2,8 +2,8 @@
 //
 // Both render the simulated cluster's trace with the same code as the `visualizer` tool. The catch is that the sandbox
 // only keeps the last few seconds of Raft messages (TracePruning.swift). The diagram of an older episode, such as an
-// election or a write, would be incomplete, so we refuse to draw it. The timeline and the MVCC diagram don't need the
-// messages, and work for the whole run.
+// election or a write, would be incomplete, so we refuse to draw it. The summary timeline and the diagram of a key's
+// revisions (MVCC) don't need the messages, and work for the whole run.
 //
 // READ NEXT  Animation.swift
 

@@ -73,11 +73,11 @@ extension Sandbox {
 
     // MARK: Adding a member
 
-    /// How often to retry adding a learner while the cluster is unhealthy, and the milliseconds between attempts.
+    /// How many times to retry adding a learner while the cluster is unhealthy, and the milliseconds between attempts.
     /// Together they outlast the 5 s that the leader requires after a member connects.
     private static let maxAddRetries = 10
     private static let addRetryInterval = 1000
-    /// How often to try promoting the learner, and the milliseconds that it gets to catch up before each attempt.
+    /// How many times to try promoting the learner, and the milliseconds it gets to catch up before each attempt.
     private static let maxPromotionAttempts = 20
     private static let promotionInterval = 1500
 

@@ -1,8 +1,8 @@
 // Setup.swift: the configuration that a sandbox's cluster starts with.
 //
 // The page describes a cluster in a few words, such as "3 7 paper majority": three members, random seed 7, the `paper`
-// style, and the safety rule "majority" turned off. A style is a preset for the members' options. They exist because
-// etcd's refinements to Raft prevent some of the very situations that a story or challenge sets out to show.
+// style, and the safety rule "majority" turned off. A style is a preset for the members' options. We need styles
+// because etcd's refinements to Raft prevent some of the situations that a story or challenge sets out to show.
 //
 // READ NEXT  CommandDispatch.swift
 
@@ -25,7 +25,7 @@ package struct Setup {
         case manual
         /// Like `etcd`, but members get the IDs that real ones would and publish their URLs, for operator exercises.
         case operated
-        /// Elections are manual too, and each message carries one entry, as needed to recreate the paper's Figure 8.
+        /// Elections work as in `manual`, and a message carries at most one entry, to recreate the paper's Figure 8.
         case stepwise
         /// Like `paper`, but a snapshot replaces the log after every seven entries.
         case forgetful

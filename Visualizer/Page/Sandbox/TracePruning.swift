@@ -1,9 +1,9 @@
 // TracePruning.swift: keeps the sandbox's trace small by discarding old events.
 //
-// A sandbox can run for hours, and even an idle cluster records every heartbeat. Since the animation is rebuilt from
-// the whole trace, it would keep getting slower. So we only keep every event for the last few seconds. Before that, we
-// keep what's needed to reconstruct the members' state and draw the timeline. The trace then grows with the number of
-// log entries and elections, rather than with time.
+// A sandbox can run for hours, and even an idle cluster records every heartbeat. The page's animation is rebuilt from
+// the whole trace, which would take longer and longer. So we keep the complete trace for the last few seconds only. Of
+// the older events, we keep those needed to reconstruct the members' state and draw the timeline. The trace then grows
+// with the number of requests and elections, rather than with time.
 //
 // This is the last file of the module.
 

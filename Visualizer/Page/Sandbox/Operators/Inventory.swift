@@ -57,7 +57,7 @@ struct Inventory: Equatable {
     }
 
     let machines: [Machine]
-    /// There can be several, for example when only some of the machines have been restored.
+    /// There can be several, for example if only some machines have been restored, or two members claim to lead.
     let clusters: [ClusterHealth]
     let files: [File]
 }
