@@ -84,16 +84,16 @@ extension ClientSettings {
     /// Whether the connections are encrypted.
     func usesTLS() throws(ClientSettingsError) -> Bool {
         let hasTLS = tls != TLSFiles() || skipsVerification
-        let wants = Set(
+        let tlsChoices = Set(
             endpoints.map { text in
                 let scheme = Self.split(text).scheme
                 return scheme.isEmpty ? hasTLS : scheme == "https" || scheme == "unixs"
             })
-        guard wants.count == 1 else {
+        guard tlsChoices.count == 1 else {
             throw ClientSettingsError(
                 description: "some endpoints use TLS and others do not: \(endpoints.joined(separator: ", "))")
         }
-        return wants.contains(true)
+        return tlsChoices.contains(true)
     }
 
     /// Nil if the connections are not encrypted. The server's HTTP pages, such as its metrics, need `http/1.1`.

@@ -44,8 +44,8 @@ package struct DNSEndpoint: Hashable, Sendable {
     ) -> (found: [DNSEndpoint], errors: [(records: String, error: SystemError)]) {
         var found: [DNSEndpoint] = []
         var errors: [(records: String, error: SystemError)] = []
-        for (ending, scheme) in [("-ssl", "https"), ("", "http")] {
-            let records = "_" + kind + ending + (service.isEmpty ? "" : "-" + service)
+        for (tlsSuffix, scheme) in [("-ssl", "https"), ("", "http")] {
+            let records = "_" + kind + tlsSuffix + (service.isEmpty ? "" : "-" + service)
             do throws(SystemError) {
                 found += try ServiceRecord.lookUp("\(records)._tcp.\(domain)").map {
                     DNSEndpoint(url: "\(scheme)://\($0.target):\($0.port)", priority: $0.priority)

@@ -53,7 +53,7 @@ package final class EtcdCaller {
     package private(set) var settings: ClientSettings
     private let ownsLoop: Bool
     /// Clients that were created with `only`.
-    private var singles: [ByteSlice: EtcdCaller] = [:]
+    private var singleEndpointClients: [ByteSlice: EtcdCaller] = [:]
     /// The authentication token, which is requested before the first call (Login.swift).
     var token: String?
     /// The calls that wait for the login in progress, if logins are shared.
@@ -73,7 +73,7 @@ package final class EtcdCaller {
 
     /// Closes all connections. Calls in progress fail.
     package func close() {
-        for client in singles.values { client.close() }
+        for client in singleEndpointClients.values { client.close() }
         channel.close()
         if ownsLoop { loop.close() }
     }
@@ -131,14 +131,14 @@ package final class EtcdCaller {
     /// Returns a client that uses only one endpoint, for calls about a particular member, such as its status. It does
     /// not retry, so a call to a member that's down fails immediately.
     package func only(_ endpoint: String) throws(ClientSettingsError) -> EtcdCaller {
-        if let client = singles[endpoint.exact] { return client }
+        if let client = singleEndpointClients[endpoint.exact] { return client }
         var changed = settings
         changed.endpoints = [endpoint]
         changed.retriesCalls = false
         changed.requiresLeader = false
         let client = try EtcdCaller(changed, on: loop)
         client.channel.observer = channel.observer
-        singles[endpoint.exact] = client
+        singleEndpointClients[endpoint.exact] = client
         return client
     }
 }

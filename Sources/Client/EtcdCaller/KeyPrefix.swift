@@ -14,7 +14,8 @@ package import Bytes
 package func prefixRange(_ prefix: ByteSlice) -> (key: ByteSlice, end: ByteSlice) {
     var bytes = prefix.array
     while let last = bytes.popLast() {
-        if last < 255 { return (prefix, ByteSlice(bytes + [last + 1])) }
+        if last < UInt8.max { return (prefix, ByteSlice(bytes + [last + 1])) }
     }
+
     return (prefix.isEmpty ? [0] : prefix, [0])
 }

@@ -29,6 +29,8 @@ package import GRPC
 package import Identifiers
 internal import Protobuf
 
+private let nanosecondsPerSecond: UInt64 = 1_000_000_000
+
 extension GRPCStatus {
     /// The client has given up. Unlike after a member's "lease not found", the lease may still exist.
     package static let leaseNotRenewed = GRPCStatus(
@@ -46,7 +48,7 @@ extension EtcdCaller {
         received: @escaping (Result<LeaseKeepAliveResponse, GRPCStatus>) -> Void
     ) -> LeaseKeeper {
         let keeper = LeaseKeeper(lease, of: self, report: received)
-        if let expiry { keeper.expect(expiry) }
+        if let expiry { keeper.setExpiry(expiry) }
         keeper.open()
         return keeper
     }
@@ -55,10 +57,10 @@ extension EtcdCaller {
 package final class LeaseKeeper: ResumableStream {
     private let lease: LeaseID
     private let report: (Result<LeaseKeepAliveResponse, GRPCStatus>) -> Void
-    /// The next request. Without a reply to the latest one, the next member.
-    private let next = Deadline()
+    /// Fires when the next renewal is due or, while we're waiting for a reply, when it's time to try another member.
+    private let renewalTimer = Deadline()
     /// The time between two renewals, in nanoseconds: a third of the TTL, which the first reply contains.
-    private var interval: UInt64 = 1_000_000_000
+    private var interval: UInt64 = nanosecondsPerSecond
     /// Fires when a whole TTL has passed since the last successful renewal was sent.
     private let expiry = Deadline()
 
@@ -74,7 +76,7 @@ package final class LeaseKeeper: ResumableStream {
 
     /// Stops renewing. `received` is not called again.
     package override func cancel() {
-        client.loop.deadlines.cancel(next)
+        client.loop.deadlines.cancel(renewalTimer)
         client.loop.deadlines.cancel(expiry)
         super.cancel()
     }
@@ -83,29 +85,31 @@ package final class LeaseKeeper: ResumableStream {
     override func failed(_ status: GRPCStatus) { report(.failure(status)) }
 
     /// Reports the loss of the lease at this time, unless a later renewal succeeds.
-    fileprivate func expect(_ time: UInt64) {
+    fileprivate func setExpiry(_ time: UInt64) {
         let now = client.loop.now
         client.loop.deadlines.arm(expiry, after: time > now ? time - now : 0)
     }
 
     private func renew() {
         send(LeaseKeepAliveRequest(id: lease))
-        // A reply replaces this by the next renewal. A TTL of 10 seconds leaves time to ask seven times.
-        schedule(after: min(interval, max(interval / 4, 1_000_000_000))) { [unowned self] in openHedgedCall() }
+
+        // If no reply arrives soon, ask another member too. A TTL of 10 seconds leaves time for seven attempts.
+        let hedgeDelay = min(interval, max(interval / 4, nanosecondsPerSecond))
+        schedule(after: hedgeDelay) { [unowned self] in openHedgedCall() }
     }
 
     private func schedule(after delay: UInt64, _ action: @escaping () -> Void) {
-        next.action = action
-        client.loop.deadlines.arm(next, after: delay)
+        renewalTimer.action = action
+        client.loop.deadlines.arm(renewalTimer, after: delay)
     }
 
     override func received(_ message: ByteView) {
         guard let reply = try? LeaseKeepAliveResponse(decoding: ByteSlice(copying: message)) else { return }
         guard reply.ttl > 0 else { return end(GRPCStatus(.notFound, APIError.leaseNotFound.text)) }
         succeeded()
-        let lifetime = UInt64(reply.ttl) * 1_000_000_000
+        let lifetime = UInt64(reply.ttl) * nanosecondsPerSecond
         interval = lifetime / 3
-        expect(sent + lifetime)
+        setExpiry(lastSendTime + lifetime)
         schedule(after: interval) { [unowned self] in renew() }
         report(.success(reply))
     }

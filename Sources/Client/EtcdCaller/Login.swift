@@ -61,6 +61,7 @@ extension EtcdCaller {
 
     /// The header fields of a call, which contain the token.
     func metadata(_ fields: [(String, String)] = []) -> HeaderList {
-        HeaderList(fields + ((token ?? settings.token).map { $0.isEmpty ? [] : [("token", $0)] } ?? []))
+        guard let token = token ?? settings.token, !token.isEmpty else { return HeaderList(fields) }
+        return HeaderList(fields + [("token", token)])
     }
 }

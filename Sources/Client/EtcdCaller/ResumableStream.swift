@@ -22,6 +22,9 @@ package import HTTP2Session
 internal import Protobuf
 
 package class ResumableStream: GRPCClientHandler {
+    /// How many unanswered attempts stay open alongside the current one. Beyond that, the oldest is canceled.
+    private static let maxSlowAttempts = 3
+
     let client: EtcdCaller
     /// Called each time the stream has broken and will be opened again.
     package var interrupted: (() -> Void)?
@@ -30,13 +33,14 @@ package class ResumableStream: GRPCClientHandler {
     private let fields: [(String, String)]
     /// Nil between two attempts.
     private var call: GRPCClientCall?
-    /// When the latest message of `call` was sent, on the clock of the loop.
-    private(set) var sent: UInt64 = 0
+    /// When the latest message was sent on `call`, on the event loop's clock.
+    private(set) var lastSendTime: UInt64 = 0
     /// Earlier attempts that have not replied yet, oldest first.
-    private var overtaken: [(call: GRPCClientCall, sent: UInt64)] = []
-    private var pauses = Backoff(base: 25_000_000, factor: 2, limit: 1_000_000_000)
-    /// The end of the current pause.
-    private let pause = Deadline()
+    private var slowAttempts: [(call: GRPCClientCall, lastSendTime: UInt64)] = []
+    /// The delays between attempts, which double from 25 ms up to a second.
+    private var backoff = Backoff(base: 25_000_000, factor: 2, limit: 1_000_000_000)
+    /// Fires when it's time for the next attempt.
+    private let retryTimer = Deadline()
     /// Whether the latest attempt has used a new token because a member had rejected the old one.
     private var hasNewToken = false
     private var hasEnded = false
@@ -60,7 +64,7 @@ package class ResumableStream: GRPCClientHandler {
     /// Opens the stream, or leaves the current member and continues at another one.
     final func open() {
         guard !hasEnded else { return }
-        leave()
+        cancelCurrentAttempt()
         client.logIn(timeout: client.settings.requestTimeout) { [self] failure in
             // Meanwhile the call may have been canceled, or another attempt may have taken its place.
             guard !hasEnded, self.call == nil else { return }
@@ -76,24 +80,24 @@ package class ResumableStream: GRPCClientHandler {
 
     /// Asks the next member, too. The current one may only be slow, so the call continues with the first that replies.
     final func openHedgedCall() {
-        if let silent = call, silent.reachedServer, !silent.isEnded {
+        if let unanswered = call, unanswered.reachedServer, !unanswered.isEnded {
             client.retryObserver?(path, GRPCStatus(.deadlineExceeded, "the member has not replied yet"))
-            client.channel.failOver(from: silent)
-            overtaken.append((silent, sent))
+            client.channel.failOver(from: unanswered)
+            slowAttempts.append((unanswered, lastSendTime))
             call = nil
-            if overtaken.count > 3 { overtaken.removeFirst().call.cancel() }
+            if slowAttempts.count > Self.maxSlowAttempts { slowAttempts.removeFirst().call.cancel() }
         }
         open()
     }
 
     final func send(_ message: some WireMessage) {
-        sent = client.loop.now
+        lastSendTime = client.loop.now
         call?.send(message)
     }
 
     /// A member has sent a valid response, so the first pause after the next failure is short again.
     final func succeeded() {
-        pauses.reset()
+        backoff.reset()
         hasNewToken = false
     }
 
@@ -104,8 +108,8 @@ package class ResumableStream: GRPCClientHandler {
         else { return end(status) }
         // The token may have expired since the call began.
         client.token = nil
-        pause.action = { [self] in open() }
-        client.loop.deadlines.arm(pause, after: pauses.next())
+        retryTimer.action = { [self] in open() }
+        client.loop.deadlines.arm(retryTimer, after: backoff.next())
         client.retryObserver?(path, status)
         interrupted?()
     }
@@ -121,9 +125,9 @@ package class ResumableStream: GRPCClientHandler {
 
     // MARK: The end
 
-    private func leave() {
-        client.loop.deadlines.cancel(pause)
-        pause.action = nil
+    private func cancelCurrentAttempt() {
+        client.loop.deadlines.cancel(retryTimer)
+        retryTimer.action = nil
         let old = call
         call = nil
         old?.cancel()
@@ -132,11 +136,11 @@ package class ResumableStream: GRPCClientHandler {
     /// Ends the call. The subclass is not called again.
     package func cancel() {
         hasEnded = true
-        leave()
-        leaveOvertaken()
+        cancelCurrentAttempt()
+        cancelSlowAttempts()
     }
 
-    private func leaveOvertaken() { while let old = overtaken.popLast() { old.call.cancel() } }
+    private func cancelSlowAttempts() { while let old = slowAttempts.popLast() { old.call.cancel() } }
 
     final func end(_ status: GRPCStatus) {
         guard !hasEnded else { return }
@@ -145,12 +149,14 @@ package class ResumableStream: GRPCClientHandler {
     }
 
     package func call(_ call: GRPCClientCall, received message: ByteView) {
-        if let position = overtaken.firstIndex(where: { $0.call === call }) {
-            leave()
-            (self.call, sent) = (call, overtaken.remove(at: position).sent)
+        // If a slow attempt replies first after all, it becomes the current one again.
+        if let position = slowAttempts.firstIndex(where: { $0.call === call }) {
+            cancelCurrentAttempt()
+            self.call = call
+            lastSendTime = slowAttempts.remove(at: position).lastSendTime
         }
         guard call === self.call else { return }
-        leaveOvertaken()
+        cancelSlowAttempts()
         received(message)
     }
 

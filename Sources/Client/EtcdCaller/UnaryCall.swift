@@ -29,7 +29,8 @@ package final class UnaryCall<Request: UnaryRequest> {
     private let done: (Result<Request.Response, GRPCStatus>) -> Void
     /// The latest attempt.
     private var attempt: GRPCClientCall?
-    private var pauses = Backoff(base: 25_000_000, factor: 2, limit: 500_000_000)
+    /// The delays between attempts, which double from 25 ms up to 500 ms.
+    private var backoff = Backoff(base: 25_000_000, factor: 2, limit: 500_000_000)
     private var hasNewToken = false
     private var isCanceled = false
 
@@ -84,19 +85,19 @@ package final class UnaryCall<Request: UnaryRequest> {
             attempt = nil
             return start()
         }
-        let pause = pauses.next()
-        guard client.settings.retriesCalls, status.allowsRetry(Request.path, wasSent: wasSent), pause < timeLeft
+        let delay = backoff.next()
+        guard client.settings.retriesCalls, status.allowsRetry(Request.path, wasSent: wasSent), delay < timeLeft
         else {
             return done(.failure(status))
         }
         attempt = nil
         client.retryObserver?(Request.path, status)
-        client.loop.deadlines.arm(Deadline { [self] in start() }, after: pause)
+        client.loop.deadlines.arm(Deadline { [self] in start() }, after: delay)
     }
 }
 
-/// The calls that change nothing.
-private let readingCalls: Set<String> = [
+/// The gRPC paths of calls that are safe to execute twice.
+private let readOnlyCalls: Set<String> = [
     RangeRequest.path, MemberListRequest.path, StatusRequest.path, HashRequest.path, HashKVRequest.path,
     LeaseTimeToLiveRequest.path, LeaseLeasesRequest.path, AuthStatusRequest.path, AuthenticateRequest.path,
     AuthUserListRequest.path, AuthUserGetRequest.path, AuthRoleListRequest.path, AuthRoleGetRequest.path,
@@ -116,6 +117,6 @@ extension GRPCStatus {
         if apiError == .authOldRevision { return true }
         guard isUnavailable else { return false }
         let wasRejected = apiError == .noLeader || apiError == .notSupportedForLearner
-        return !wasSent || wasRejected || readingCalls.contains(path)
+        return !wasSent || wasRejected || readOnlyCalls.contains(path)
     }
 }

@@ -77,22 +77,23 @@ package final class Watcher: ResumableStream {
 
     override func received(_ message: ByteView) {
         do throws(WireError) {
-            take(try WatchResponse(decoding: ByteSlice(copying: message)))
+            handle(try WatchResponse(decoding: ByteSlice(copying: message)))
         } catch { end(GRPCStatus(.internal, "the server's response is malformed: \(error)")) }
     }
 
-    private func take(_ response: WatchResponse) {
+    private func handle(_ response: WatchResponse) {
         if response.compactRevision > .zero || response.canceled { lastResponse = response }
         if response.compactRevision > .zero { return end(GRPCStatus(.outOfRange, APIError.compacted.text)) }
         if response.canceled { return canceled(response.cancelReason) }
         succeeded()
+
         fragments += response.events
         guard !response.fragment else { return }
-        var whole = response
-        whole.events = fragments
+        var reassembled = response
+        reassembled.events = fragments
         fragments = []
-        if let next = revisionAfter(whole) { request.startRevision = next }
-        report(.success(whole))
+        if let next = revisionAfter(reassembled) { request.startRevision = next }
+        report(.success(reassembled))
     }
 
     /// A member ends the watch, for example because the user may not read the keys, or because the token has expired.

@@ -91,7 +91,7 @@ extension EtcdClient {
     /// Calls ``syncEndpoints()`` again and again, until the task is canceled.
     public func followMembers(every pause: Duration = .seconds(30)) async throws -> Never {
         while true {
-            _ = try await repeating { try await self.syncEndpoints() }
+            _ = try await retryingWhileUnavailable { try await self.syncEndpoints() }
             try await Task.sleep(for: pause)
         }
     }
@@ -184,12 +184,11 @@ extension EtcdClient {
 
     /// Ends an alarm, after you have removed its cause.
     public func disarm(_ alarm: Alarm) async throws {
-        let (type, id): (AlarmType, UInt64) =
+        let request =
             switch alarm {
-            case .noSpace(let id): (.nospace, id)
-            case .corrupt(let id): (.corrupt, id)
+            case .noSpace(let id): AlarmRequest(action: .deactivate, memberID: MemberID(rawValue: id), alarm: .nospace)
+            case .corrupt(let id): AlarmRequest(action: .deactivate, memberID: MemberID(rawValue: id), alarm: .corrupt)
             }
-        let request = AlarmRequest(action: .deactivate, memberID: MemberID(rawValue: id), alarm: type)
         try await thread.call(request, writes: true)
     }
 
@@ -197,12 +196,14 @@ extension EtcdClient {
     ///
     /// `write` receives the pieces in order, on a thread of its own. It may block, which slows down only the snapshot.
     public func snapshot(of endpoint: String, write: @escaping @Sendable ([UInt8]) throws -> Void) async throws {
-        let own = try ClientThread(settings, observer: thread.observer)
-        defer { own.close() }
-        let written: Result<Void, any Error> = try await own.perform("Snapshot") { caller, done in
-            var isOver = false
+        let snapshotThread = try ClientThread(settings, observer: thread.observer)
+        defer { snapshotThread.close() }
+
+        // `done` only accepts an `EtcdError`, so an error thrown by `write` travels in a nested result.
+        let writeResult: Result<Void, any Error> = try await snapshotThread.perform("Snapshot") { caller, done in
+            var isStopped = false
             try caller.only(endpoint).stream("/etcdserverpb.Maintenance/Snapshot", SnapshotRequest()) { message in
-                guard !isOver else { return }
+                guard !isStopped else { return }
                 do { try write(SnapshotResponse(decoding: ByteSlice(copying: message)).blob.array) } catch {
                     done(.success(.failure(error)))
                 }
@@ -210,10 +211,10 @@ extension EtcdClient {
                 done($0.code == .ok ? .success(.success(())) : .failure(EtcdError($0)))
             }
             return {
-                isOver = true
+                isStopped = true
                 return false
             }
         }
-        try written.get()
+        try writeResult.get()
     }
 }

@@ -44,27 +44,27 @@ extension EtcdClient {
     public struct Changes: AsyncSequence, Sendable {
         let client: EtcdClient
         var request: WatchCreateRequest
-        /// The key of the last change in the first revision that the reader has already handled.
-        var handled: ByteSlice?
+        /// The last key the reader has already handled in the starting revision. Nil to deliver that whole revision.
+        var lastHandledKey: ByteSlice?
 
-        init(_ keys: Keys, from start: Revision, handled: ByteSlice? = nil, of client: EtcdClient) {
+        init(_ keys: Keys, from start: Revision, lastHandledKey: ByteSlice? = nil, of client: EtcdClient) {
             self.client = client
-            self.handled = handled
+            self.lastHandledKey = lastHandledKey
             // Progress notifications keep the revision of a quiet watch ahead of compactions.
             request = WatchCreateRequest(
                 key: keys.start, rangeEnd: keys.end, startRevision: start, progressNotify: true)
         }
 
         /// The same changes, each with the entry that it has replaced, unless that entry was compacted.
-        public var withPreviousEntries: Changes { changed { $0.prevKV = true } }
+        public var withPreviousEntries: Changes { modifyingRequest { $0.prevKV = true } }
         /// The same changes without deletions.
-        public var onlyPuts: Changes { changed { $0.filters.append(.nodelete) } }
+        public var onlyPuts: Changes { modifyingRequest { $0.filters.append(.nodelete) } }
         /// The same changes without puts.
-        public var onlyDeletions: Changes { changed { $0.filters.append(.noput) } }
+        public var onlyDeletions: Changes { modifyingRequest { $0.filters.append(.noput) } }
         /// The same changes, with all those of one revision in one array, so that you never see half a transaction.
         public var revisions: Revisions { Revisions(source: self) }
 
-        private func changed(_ change: (inout WatchCreateRequest) -> Void) -> Changes {
+        private func modifyingRequest(_ change: (inout WatchCreateRequest) -> Void) -> Changes {
             var copy = self
             change(&copy.request)
             return copy
@@ -86,6 +86,7 @@ extension EtcdClient {
                 while true {
                     try Task.checkCancellation()
                     if let change = unread.popFirst() { return change }
+
                     if responses == nil { responses = source.client.thread.watch(request).makeAsyncIterator() }
                     guard let events = try await responses?.next() else {
                         responses = nil
@@ -98,8 +99,11 @@ extension EtcdClient {
         }
 
         private func unhandled(_ events: [Event]) -> ArraySlice<Event> {
-            let last = events.firstIndex { $0.kv?.modRevision == request.startRevision && $0.kv?.key == handled }
-            return events.dropFirst(last.map { $0 + 1 } ?? 0)
+            let lastHandledIndex = events.firstIndex {
+                $0.kv?.modRevision == request.startRevision && $0.kv?.key == lastHandledKey
+            }
+            guard let lastHandledIndex else { return events[...] }
+            return events.dropFirst(lastHandledIndex + 1)
         }
     }
 
@@ -146,7 +150,7 @@ extension EtcdClient {
     /// Continues a watch after the change with this ``Entry/modRevision`` and this key. Store both to continue after a
     /// restart of your program. If `keys` has no such change, the watch begins with the whole revision.
     public func watch(_ keys: Keys, after revision: Int64, key: some EtcdBytes) -> Changes {
-        Changes(keys, from: Revision(rawValue: max(revision, 1)), handled: ByteSlice(of: key), of: self)
+        Changes(keys, from: Revision(rawValue: max(revision, 1)), lastHandledKey: ByteSlice(of: key), of: self)
     }
 }
 

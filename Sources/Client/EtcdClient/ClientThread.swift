@@ -18,16 +18,23 @@ internal import Synchronization
 
 /// What only the client's thread may touch.
 final class ClientState {
+    /// A call, watch or lease renewal in progress.
+    struct RunningOperation {
+        var stop: ClientThread.Stop
+        /// Tells the waiting task that the operation was stopped.
+        let fail: (any Error) -> Void
+    }
+
     let caller: EtcdCaller
-    /// For each call, watch and renewal in progress: how to stop it, and how to tell its task that it was stopped.
-    var running: [Int: (stop: ClientThread.Stop, fail: (any Error) -> Void)] = [:]
+    /// The operations in progress, by ID.
+    var running: [Int: RunningOperation] = [:]
 
     init(_ caller: EtcdCaller) { self.caller = caller }
 
-    func stop(_ number: Int, isClosing: Bool) {
-        guard let (stop, fail) = running.removeValue(forKey: number) else { return }
-        let mayHaveHappened = stop()
-        fail(isClosing ? EtcdError.closed(mayHaveHappened: mayHaveHappened) : CancellationError())
+    func stop(_ id: Int, isClosing: Bool) {
+        guard let operation = running.removeValue(forKey: id) else { return }
+        let mayHaveHappened = operation.stop()
+        operation.fail(isClosing ? EtcdError.closed(mayHaveHappened: mayHaveHappened) : CancellationError())
     }
 }
 
@@ -38,10 +45,12 @@ final class ClientThread: Sendable {
     typealias Stop = () -> Bool
     typealias Start<Value> = @Sendable (EtcdCaller, @escaping Done<Value>) throws -> Stop
 
+    private static let maxUnreadWatchResponses = 256
+
     let observer: EtcdClient.Observer
     /// Nil once the client is closed. The lock makes sure that the job which closes it is the last one.
     private let mailbox = Mutex<Mailbox<Job>?>(nil)
-    private let numbers = Atomic(0)
+    private let lastOperationID = Atomic(0)
 
     init(_ settings: ClientSettings, observer: @escaping EtcdClient.Observer) throws(EtcdError) {
         self.observer = observer
@@ -69,7 +78,7 @@ final class ClientThread: Sendable {
     func close() {
         mailbox.withLock { mailbox in
             mailbox?.post { state in
-                for number in state.running.keys { state.stop(number, isClosing: true) }
+                for id in state.running.keys { state.stop(id, isClosing: true) }
                 state.caller.close()
                 state.caller.loop.stop()
             }
@@ -81,27 +90,29 @@ final class ClientThread: Sendable {
     @discardableResult
     private func post(_ job: @escaping Job) -> Bool { mailbox.withLock { $0?.post(job) != nil } }
 
-    func nextNumber() -> Int { numbers.add(1, ordering: .relaxed).newValue }
+    func nextOperationID() -> Int { lastOperationID.add(1, ordering: .relaxed).newValue }
 
-    func cancel(_ number: Int) { post { $0.stop(number, isClosing: false) } }
+    func cancel(_ id: Int) { post { $0.stop(id, isClosing: false) } }
 
     /// Starts something on the client's thread, and stops it when it calls `done`. `ended` is called once: on that
     /// thread, or at once if the client is closed.
     func begin<Value: Sendable>(
-        _ name: String, as number: Int, _ start: @escaping Start<Value>,
+        _ name: String, as id: Int, _ start: @escaping Start<Value>,
         ended: @escaping @Sendable (Result<Value, any Error>) -> Void
     ) {
         let isOpen = post { [observer] state in
             let done: Done<Value> = { result in
-                guard let running = state.running.removeValue(forKey: number) else { return }
+                guard let running = state.running.removeValue(forKey: id) else { return }
                 _ = running.stop()
                 if case .failure(let error) = result { observer(.failed(call: callName(name), error: error)) }
                 ended(result.mapError { $0 })
             }
-            state.running[number] = ({ false }, { ended(.failure($0)) })
+
+            // Register the operation first, because `start` may call `done` before it returns.
+            state.running[id] = ClientState.RunningOperation(stop: { false }, fail: { ended(.failure($0)) })
             do {
                 let stop = try start(state.caller, done)
-                state.running[number]?.stop = stop
+                state.running[id]?.stop = stop
             } catch { done(.failure(EtcdError(.invalid, "\(error)"))) }
         }
         if !isOpen { ended(.failure(EtcdError.closed())) }
@@ -110,15 +121,15 @@ final class ClientThread: Sendable {
     /// Like `begin`, but the task waits for the result.
     func perform<Value: Sendable>(_ name: String, _ start: @escaping Start<Value>) async throws -> Value {
         try Task.checkCancellation()
-        let number = nextNumber()
+        let id = nextOperationID()
         return try await withTaskCancellationHandler {
             try await withCheckedThrowingContinuation { (task: CheckedContinuation<Value, any Error>) in
-                begin(name, as: number, start) { task.resume(with: $0) }
-                // A cancellation before the post has found nothing to stop.
-                if Task.isCancelled { cancel(number) }
+                begin(name, as: id, start) { task.resume(with: $0) }
+                // If the task was canceled before `begin`, the cancellation handler found nothing to stop.
+                if Task.isCancelled { cancel(id) }
             }
         } onCancel: {
-            cancel(number)
+            cancel(id)
         }
     }
 
@@ -150,9 +161,10 @@ final class ClientThread: Sendable {
     /// Runs a watch until the stream ends or is released. If 256 responses are unread, the stream ends without an
     /// error after them.
     func watch(_ request: WatchCreateRequest) -> AsyncThrowingStream<[Event], any Error> {
-        let number = nextNumber()
-        let (stream, reader) = AsyncThrowingStream.makeStream(of: [Event].self, bufferingPolicy: .bufferingOldest(256))
-        reader.onTermination = { [self] _ in cancel(number) }
+        let id = nextOperationID()
+        let (stream, reader) = AsyncThrowingStream.makeStream(
+            of: [Event].self, bufferingPolicy: .bufferingOldest(Self.maxUnreadWatchResponses))
+        reader.onTermination = { [self] _ in cancel(id) }
         let isOpen = post { [observer] state in
             let watcher = state.caller.watch(request) { result in
                 switch result.mapError({ EtcdError($0) }) {
@@ -163,7 +175,8 @@ final class ClientThread: Sendable {
                     reader.finish(throwing: error)
                 }
             }
-            state.running[number] = (watcher.stopper, { reader.finish(throwing: $0) })
+            state.running[id] = ClientState.RunningOperation(
+                stop: watcher.stopper, fail: { reader.finish(throwing: $0) })
         }
         if !isOpen { reader.finish(throwing: EtcdError.closed()) }
         return stream

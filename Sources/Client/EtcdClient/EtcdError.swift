@@ -69,6 +69,7 @@ public struct EtcdError: Error, Hashable, Sendable, CustomStringConvertible {
         }
         var kind = error.map(Kind.init) ?? .other
         if kind == .other { kind = Kind(status.code) }
+
         let wasRejected =
             switch kind {
             case .compacted, .leaseLost, .denied, .invalid, .alreadyExists, .notFound, .failedPrecondition: true

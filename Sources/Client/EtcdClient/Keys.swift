@@ -208,11 +208,9 @@ extension RangeRequest {
     init(_ keys: EtcdClient.Keys, limit: Int?, at revision: Int64?, _ options: [EtcdClient.ReadOption]) throws {
         // To etcd, zero means that there is no limit or bound.
         func positive(_ number: Int64?) throws -> Int64 {
-            guard number ?? 1 > 0 else { throw EtcdError(.invalid, "a limit or a revision must be positive") }
-            return number ?? 0
-        }
-        func bounds(_ range: ClosedRange<Int64>) throws -> (Revision, Revision) {
-            (Revision(rawValue: range.lowerBound), Revision(rawValue: try positive(range.upperBound)))
+            guard let number else { return 0 }
+            guard number > 0 else { throw EtcdError(.invalid, "a limit or a revision must be positive") }
+            return number
         }
         self.init(
             key: keys.start, rangeEnd: keys.end, limit: try positive(limit.map(Int64.init)),
@@ -221,8 +219,12 @@ extension RangeRequest {
             switch option {
             case .keysOnly: keysOnly = true
             case .serializable: serializable = true
-            case .modified(let range): (minModRevision, maxModRevision) = try bounds(range)
-            case .created(let range): (minCreateRevision, maxCreateRevision) = try bounds(range)
+            case .modified(let range):
+                minModRevision = Revision(rawValue: range.lowerBound)
+                maxModRevision = Revision(rawValue: try positive(range.upperBound))
+            case .created(let range):
+                minCreateRevision = Revision(rawValue: range.lowerBound)
+                maxCreateRevision = Revision(rawValue: try positive(range.upperBound))
             case .sorted(let field, let descending):
                 sortOrder = descending ? .descend : .ascend
                 sortTarget =

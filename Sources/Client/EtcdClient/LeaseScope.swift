@@ -30,8 +30,8 @@ private final class BorrowedClosure<Value> {
 /// The time during which one function holds a lease, and perhaps a lock.
 final class LeaseScope: Sendable {
     private struct State {
-        /// The numbers of the renewal and of the watch on the client's thread.
-        var calls: [Int] = []
+        /// The operation IDs of the lease renewal and the lock watch on the client's thread.
+        var operationIDs: [Int] = []
         var work: Task<Void, Never>?
         var loss: EtcdError?
     }
@@ -43,9 +43,9 @@ final class LeaseScope: Sendable {
 
     /// Starts a call that lasts until `run` returns. If the call fails or the client is closed, the tenure is lost.
     func depend(on name: String, _ start: @escaping ClientThread.Start<Void>) {
-        let number = thread.nextNumber()
-        state.withLock { $0.calls.append(number) }
-        thread.begin(name, as: number, start) { [self] result in
+        let id = thread.nextOperationID()
+        state.withLock { $0.operationIDs.append(id) }
+        thread.begin(name, as: id, start) { [self] result in
             guard case .failure(let error as EtcdError) = result else { return }
             state.withLock { $0.loss = $0.loss ?? error }
             cancelWorkIfLost()
@@ -54,12 +54,12 @@ final class LeaseScope: Sendable {
 
     /// Runs `body` until it returns. A loss cancels `body`, and replaces its result.
     func run<Value>(isolation: isolated (any Actor)?, _ body: () async throws -> Value) async throws -> Value {
-        // The calls outlast a cancellation of the caller, because `body` may need time to stop.
-        defer { for number in state.withLock({ $0.calls }) { thread.cancel(number) } }
+        // Keep renewing even if the caller is canceled, because `body` may need time to stop.
+        defer { for id in state.withLock({ $0.operationIDs }) { thread.cancel(id) } }
         return try await withoutActuallyEscaping(body) { body in
-            let loan = BorrowedClosure<Value>()
-            loan.body = body
-            let work = Task { await loan.run(isolation: isolation) }
+            let borrowed = BorrowedClosure<Value>()
+            borrowed.body = body
+            let work = Task { await borrowed.run(isolation: isolation) }
             state.withLock { $0.work = work }
             cancelWorkIfLost()
             await withTaskCancellationHandler {
@@ -68,7 +68,7 @@ final class LeaseScope: Sendable {
                 work.cancel()
             }
             try throwIfLost()
-            return try loan.result!.get()
+            return try borrowed.result!.get()
         }
     }
 
@@ -84,8 +84,10 @@ final class LeaseScope: Sendable {
     }
 }
 
-/// Repeats a call that does no harm if it is executed twice, while the cluster is unavailable.
-func repeating<Value>(atMost attempts: Int = .max, _ call: @Sendable () async throws -> Value) async throws -> Value {
+/// Retries a call for as long as the cluster is unavailable. The call must be safe to execute twice.
+func retryingWhileUnavailable<Value>(atMost attempts: Int = .max, _ call: @Sendable () async throws -> Value)
+    async throws -> Value
+{
     for _ in 1..<attempts {
         do { return try await call() } catch let error as EtcdError where error.kind == .unavailable {}
         try await Task.sleep(for: .milliseconds(100))

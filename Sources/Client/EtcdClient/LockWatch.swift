@@ -19,17 +19,18 @@ internal import Identifiers
 
 final class LockWatch {
     private static let deleted = EtcdError(.leaseLost, "the client's key was deleted while it held the lock")
+    private static let retryDelayNanoseconds: UInt64 = 100_000_000
 
     private let lock: EtcdClient.Lock
     private let caller: EtcdCaller
-    private let lost: (EtcdError) -> Void
+    private let onLoss: (EtcdError) -> Void
     /// Cancels the watch, the read or the pause that is in progress.
     private var cancelStep: () -> Void = {}
 
-    init(_ lock: EtcdClient.Lock, of caller: EtcdCaller, lost: @escaping (EtcdError) -> Void) {
+    init(_ lock: EtcdClient.Lock, of caller: EtcdCaller, onLoss: @escaping (EtcdError) -> Void) {
         self.lock = lock
         self.caller = caller
-        self.lost = lost
+        self.onLoss = onLoss
     }
 
     /// Call this after a loss, too: the step in progress retains this object.
@@ -45,9 +46,9 @@ final class LockWatch {
         let watcher = caller.watch(request) { [self] result in
             switch result.mapError({ EtcdError($0) }) {
             case .success(let response):
-                if response.events.contains(where: { $0.type == .delete }) { lost(Self.deleted) }
+                if response.events.contains(where: { $0.type == .delete }) { onLoss(Self.deleted) }
             case .failure(let error) where error.kind == .compacted: read()
-            case .failure(let error): lost(error)
+            case .failure(let error): onLoss(error)
             }
         }
         cancelStep = watcher.cancel
@@ -58,10 +59,10 @@ final class LockWatch {
         let call = UnaryCall(request, of: caller, timeout: caller.settings.requestTimeout) { [self] result in
             switch result.mapError({ EtcdError($0) }) {
             case .success(let reply):
-                guard reply.kvs.first?.createRevision.rawValue == lock.revision else { return lost(Self.deleted) }
+                guard reply.kvs.first?.createRevision.rawValue == lock.revision else { return onLoss(Self.deleted) }
                 watch(after: reply.header.revision)
             case .failure(let error) where error.kind == .unavailable: readAfterPause()
-            case .failure(let error): lost(error)
+            case .failure(let error): onLoss(error)
             }
         }
         cancelStep = call.cancel
@@ -70,7 +71,7 @@ final class LockWatch {
 
     private func readAfterPause() {
         let pause = Deadline { [self] in read() }
-        caller.loop.deadlines.arm(pause, after: 100_000_000)
+        caller.loop.deadlines.arm(pause, after: Self.retryDelayNanoseconds)
         cancelStep = { [caller] in caller.loop.deadlines.cancel(pause) }
     }
 }

@@ -37,7 +37,8 @@ extension EtcdClient {
 
         /// Renews the lease until it is lost. Until a member has replied, its TTL counts from `start`.
         fileprivate func renewals(since start: UInt64) -> ClientThread.Start<Void> {
-            let expiry = ttl.map { start + UInt64(clamping: $0) * 1_000_000_000 }
+            let nanosecondsPerSecond: UInt64 = 1_000_000_000
+            let expiry = ttl.map { start + UInt64(clamping: $0) * nanosecondsPerSecond }
             return { caller, done in
                 caller.keepAlive(leaseID, until: expiry) { result in
                     guard case .failure(let status) = result else { return }
@@ -73,8 +74,8 @@ extension EtcdClient {
         ttl: Duration = .seconds(10), isolation: isolated (any Actor)? = #isolation,
         _ body: (Lease) async throws -> Value
     ) async throws -> Value {
-        try await withLeaseScope(ttl: ttl, isolation: isolation) { lease, tenure in
-            try tenure.throwIfLost()
+        try await withLeaseScope(ttl: ttl, isolation: isolation) { lease, scope in
+            try scope.throwIfLost()
             return try await body(lease)
         }
     }
@@ -82,28 +83,28 @@ extension EtcdClient {
     func withLeaseScope<Value>(
         ttl: Duration, isolation: isolated (any Actor)?, _ body: (Lease, LeaseScope) async throws -> Value
     ) async throws -> Value {
-        let tenure = LeaseScope(on: thread)
-        let lease = try await grant(ttl, for: tenure)
+        let scope = LeaseScope(on: thread)
+        let lease = try await grant(ttl, for: scope)
         let result: Result<Value, any Error>
         do {
-            result = .success(try await tenure.run(isolation: isolation) { try await body(lease, tenure) })
+            result = .success(try await scope.run(isolation: isolation) { try await body(lease, scope) })
         } catch { result = .failure(error) }
-        // A task of its own is not canceled with the caller. If it fails, the lease expires.
-        _ = await Task { try await repeating(atMost: 2) { try await self.revoke(lease) } }.result
+        // Revoke in a separate task, which runs even if the caller was canceled. If that fails, the lease just expires.
+        _ = await Task { try await retryingWhileUnavailable(atMost: 2) { try await self.revoke(lease) } }.result
         return try result.get()
     }
 
     /// Creates a lease that ends after `ttl`, rounded up to seconds, unless some client renews it.
     public func grantLease(ttl: Duration) async throws -> Lease { try await grant(ttl, for: nil) }
 
-    /// With a tenure, the renewals begin as soon as the reply arrives.
-    private func grant(_ ttl: Duration, for tenure: LeaseScope?) async throws -> Lease {
+    /// Grants a lease. If there's a scope, renewals begin as soon as the reply arrives.
+    private func grant(_ ttl: Duration, for scope: LeaseScope?) async throws -> Lease {
         let seconds = ttl.components.seconds + (ttl.components.attoseconds > 0 ? 1 : 0)
         // A lease whose reply was lost has no keys and expires, so asking again is harmless.
-        return try await repeating(atMost: 3) {
+        return try await retryingWhileUnavailable(atMost: 3) {
             let sent = EventLoop.preciseNow
             let granted = try await self.thread.call(LeaseGrantRequest(ttl: seconds), writes: false) { granted in
-                tenure?.depend(on: "LeaseKeepAlive", Lease(granted).renewals(since: sent))
+                scope?.depend(on: "LeaseKeepAlive", Lease(granted).renewals(since: sent))
             }
             return Lease(granted)
         }

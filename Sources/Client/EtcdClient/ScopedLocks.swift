@@ -76,9 +76,9 @@ extension EtcdClient {
         _ name: ByteSlice, _ value: ByteSlice, ttl: Duration, waits: Bool, isolation: isolated (any Actor)?,
         _ body: (Lock) async throws -> Value
     ) async throws -> Value? {
-        try await withLeaseScope(ttl: ttl, isolation: isolation) { lease, tenure -> Value? in
+        try await withLeaseScope(ttl: ttl, isolation: isolation) { lease, scope -> Value? in
             guard let (lock, revision) = try await acquire(name, value, with: lease, waits: waits) else { return nil }
-            tenure.depend(on: "Watch") { caller, done in
+            scope.depend(on: "Watch") { caller, done in
                 let watch = LockWatch(lock, of: caller) { done(.failure($0)) }
                 watch.watch(after: revision)
                 return {
@@ -86,7 +86,7 @@ extension EtcdClient {
                     return false
                 }
             }
-            try tenure.throwIfLost()
+            try scope.throwIfLost()
             return try await body(lock)
         }
     }
@@ -116,7 +116,7 @@ extension EtcdClient {
             while true {
                 let client = client
                 let queue = queue
-                let (entry, revision) = try await repeating { try await client.leader(in: queue) }
+                let (entry, revision) = try await retryingWhileUnavailable { try await client.leader(in: queue) }
                 if reported != .some(entry) {
                     reported = .some(entry)
                     return reported
@@ -137,20 +137,25 @@ extension EtcdClient {
     private func acquire(_ name: ByteSlice, _ value: ByteSlice, with lease: Lease, waits: Bool) async throws
         -> (lock: Lock, heldAt: Int64)?
     {
-        var own = LeaderKey(in: name, of: lease.leaseID)
-        let join = own.join(value)
-        own.joined(try await repeating { try await thread.call(join, writes: false) })
-        let look = own.ifUnchanged(.requestRange(own.previous))
+        var queueKey = LeaderKey(in: name, of: lease.leaseID)
+        let join = queueKey.join(value)
+        queueKey.joined(try await retryingWhileUnavailable { try await thread.call(join, writes: false) })
+
+        // Wait for the key just ahead of ours to change, then check again. Its owner may have left the queue without
+        // ever getting the lock.
+        let findPredecessor = queueKey.ifUnchanged(.requestRange(queueKey.previous))
         while true {
-            let reply = try await repeating { try await thread.call(look, writes: false) }
+            let reply = try await retryingWhileUnavailable { try await thread.call(findPredecessor, writes: false) }
             guard case .responseRange(let range) = reply.responses.first?.response else {
                 throw EtcdError(.leaseLost, "the client's key was deleted while it waited for the lock")
             }
-            guard let before = try range.firstInQueue() else {
-                return (Lock(key: own.key.array, lease: lease, revision: own.rev.rawValue), reply.header.revision)
+            guard let predecessor = try range.firstInQueue() else {
+                return (
+                    Lock(key: queueKey.key.array, lease: lease, revision: queueKey.rev.rawValue), reply.header.revision
+                )
             }
             guard waits else { return nil }
-            try await waitForChange(of: .key(before.key.array), after: reply.header.revision)
+            try await waitForChange(of: .key(predecessor.key.array), after: reply.header.revision)
         }
     }
 

@@ -85,19 +85,20 @@ extension EtcdClient {
     public func permissions(of role: String) async throws -> [Permission] {
         try await thread.call(AuthRoleGetRequest(role: role), writes: false).perm.map {
             let keys = Keys(start: $0.key, end: $0.rangeEnd)
-            return $0.permType == .read ? .read(keys) : $0.permType == .write ? .write(keys) : .readAndWrite(keys)
+            if $0.permType == .read { return .read(keys) }
+            if $0.permType == .write { return .write(keys) }
+            return .readAndWrite(keys)
         }
     }
 
     /// Gives a permission to a role, in place of an earlier one for exactly the same keys.
     public func grantPermission(_ permission: Permission, to role: String) async throws {
-        let (kind, keys): (AuthPermission.Kind, Keys) =
+        let granted =
             switch permission {
-            case .read(let keys): (.read, keys)
-            case .write(let keys): (.write, keys)
-            case .readAndWrite(let keys): (.readwrite, keys)
+            case .read(let keys): AuthPermission(permType: .read, key: keys.start, rangeEnd: keys.end)
+            case .write(let keys): AuthPermission(permType: .write, key: keys.start, rangeEnd: keys.end)
+            case .readAndWrite(let keys): AuthPermission(permType: .readwrite, key: keys.start, rangeEnd: keys.end)
             }
-        let granted = AuthPermission(permType: kind, key: keys.start, rangeEnd: keys.end)
         try await thread.call(AuthRoleGrantPermissionRequest(name: role, perm: granted), writes: true)
     }
 

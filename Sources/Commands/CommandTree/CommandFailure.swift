@@ -37,8 +37,8 @@ package struct CommandFailure: Error, Sendable {
         self.exitCode = exitCode
     }
 
-    /// After a mistake in the arguments, adds an example of the command.
-    func with(_ invocation: Invocation) -> CommandFailure {
+    /// Adds the command's example as a hint, if this is an argument error that has no hint yet.
+    func addingExample(from invocation: Invocation) -> CommandFailure {
         guard hint == nil, exitCode == Cause.arguments.rawValue, let example = invocation.command?.example else {
             return self
         }
@@ -48,7 +48,9 @@ package struct CommandFailure: Error, Sendable {
     }
 
     var text: String {
-        message.isEmpty ? "" : "Error: \(message)\n" + (hint.map { $0 + "\n" } ?? "")
+        guard !message.isEmpty else { return "" }
+        guard let hint else { return "Error: \(message)\n" }
+        return "Error: \(message)\n\(hint)\n"
     }
 }
 

@@ -148,7 +148,9 @@ package struct Tool: Sendable {
                 StandardStream.output.write(version)
             } else if let action = invocation.command?.action, !invocation.isOn("help") {
                 try invocation.checkFormat()
-                do throws(CommandFailure) { try action(invocation) } catch { throw error.with(invocation) }
+                do throws(CommandFailure) { try action(invocation) } catch {
+                    throw error.addingExample(from: invocation)
+                }
             } else {
                 StandardStream.output.write(help(invocation.path))
             }
@@ -166,10 +168,12 @@ package struct Tool: Sendable {
         var choices = commands
         let wantsHelp = rest.first == "help"
         if wantsHelp { rest.removeFirst() }
-        while !choices.isEmpty, let location = firstArgument(in: rest) {
-            guard let next = choice(rest[location], of: choices) else { throw unknown(rest[location], path, choices) }
+        while !choices.isEmpty, let index = firstArgument(in: rest) {
+            guard let next = matchingCommand(rest[index], of: choices) else {
+                throw unknownCommandFailure(rest[index], path, choices)
+            }
             path.append(next)
-            rest.remove(at: location)
+            rest.remove(at: index)
             choices = next.subcommands
         }
         return try Invocation(of: path, in: self, wantsHelp ? ["--help"] : rest)
@@ -177,17 +181,18 @@ package struct Tool: Sendable {
 
     /// The position of the first word that is neither a flag nor the value of one.
     private func firstArgument(in words: [String]) -> Int? {
-        var location = 0
-        while location < words.count, words[location] != "--" {
-            let word = words[location]
-            guard word.hasPrefix("-"), word.count > 1 else { return location }
+        var index = 0
+        while index < words.count, words[index] != "--" {
+            let word = words[index]
+            guard word.hasPrefix("-"), word.count > 1 else { return index }
             let isLong = word.hasPrefix("--")
             let includesValue = isLong ? word.contains("=") : word.count > 2
             // The flag may belong to a command that follows.
-            func isThis(_ flag: Flag) -> Bool {
+            func matchesWord(_ flag: Flag) -> Bool {
                 isLong ? flag.name == word.dropFirst(2) : flag.short == word.dropFirst().first
             }
-            location += includesValue || everyFlag.first(where: isThis)?.kind == .boolean ? 1 : 2
+            let isSingleWord = includesValue || everyFlag.first(where: matchesWord)?.kind == .boolean
+            index += isSingleWord ? 1 : 2
         }
         return nil
     }
@@ -197,20 +202,20 @@ package struct Tool: Sendable {
         return self.flags + flags(of: commands)
     }
 
-    private func choice(_ word: String, of commands: [Command]) -> Command? {
+    private func matchingCommand(_ word: String, of commands: [Command]) -> Command? {
         if let exact = commands.first(where: { $0.name == word }) { return exact }
-        let longer = commands.filter { $0.name.hasPrefix(word) }
-        return longer.count == 1 ? longer[0] : nil
+        let prefixMatches = commands.filter { $0.name.hasPrefix(word) }
+        return prefixMatches.count == 1 ? prefixMatches[0] : nil
     }
 
-    private func unknown(_ word: String, _ path: [Command], _ choices: [Command]) -> CommandFailure {
+    private func unknownCommandFailure(_ word: String, _ path: [Command], _ choices: [Command]) -> CommandFailure {
         let location = ([name] + path.map(\.name)).joined(separator: " ")
         if let replacement = replacement((path.map(\.name) + [word]).joined(separator: " ")) {
             return CommandFailure(replacement, .general)
         }
 
         // The user may have left out the group, so for `health` we suggest `endpoint health`.
-        let inGroups = leaves(choices, "").map(\.0).filter { $0.hasSuffix(" \(word)") }
+        let inGroups = runnableCommands(in: choices).map(\.name).filter { $0.hasSuffix(" \(word)") }
         let similar = closest(to: word, of: choices.map(\.name)).map { [$0] } ?? inGroups
         let question = similar.isEmpty ? "" : "\nDid you mean this?\n" + similar.map { "\t\($0)\n" }.joined()
         return CommandFailure(

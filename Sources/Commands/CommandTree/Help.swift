@@ -3,24 +3,43 @@
 // READ NEXT  Completion.swift
 
 extension Tool {
-    /// The help of a command, or of the tool if the path is empty.
-    func help(_ path: [Command]) -> String {
-        let names = path.map(\.name)
-        guard let command = path.last else {
-            return section("NAME", ["\(name) - \(about)"]) + section("USAGE", ["\(name) <command> [flags]"])
-                + section("COMMANDS", columns(leaves(commands, ""))) + options
-        }
-        let title = names.joined(separator: " ")
-        let usage = ([name] + names + [command.arguments, "[flags]"]).filter { !$0.isEmpty }.joined(separator: " ")
-        let own = path.flatMap(\.flags).map { ($0.usage, $0.about) }
-        return section("NAME", ["\(title) - \(command.about)"]) + section("USAGE", [usage])
-            + section("EXAMPLE", [command.example]) + section("DESCRIPTION", lines(command.details))
-            + section("COMMANDS", columns(leaves(command.subcommands, ""))) + section("OPTIONS", columns(own))
-            + section("GLOBAL OPTIONS", columns(flags.map { ($0.usage, $0.about) }))
+    /// One line in a list of commands or flags.
+    struct HelpRow {
+        let name: String
+        let about: String
     }
 
-    /// The flags that all commands have.
-    package var options: String { section("OPTIONS", columns(flags.map { ($0.usage, $0.about) })) }
+    /// The help of a command, or of the tool if the path is empty.
+    func help(_ path: [Command]) -> String {
+        guard let command = path.last else {
+            return [
+                section("NAME", ["\(name) - \(about)"]),
+                section("USAGE", ["\(name) <command> [flags]"]),
+                section("COMMANDS", columns(runnableCommands(in: commands))),
+                options,
+            ].joined()
+        }
+
+        let names = path.map(\.name)
+        let title = names.joined(separator: " ")
+        let usage = ([name] + names + [command.arguments, "[flags]"]).filter { !$0.isEmpty }.joined(separator: " ")
+        return [
+            section("NAME", ["\(title) - \(command.about)"]),
+            section("USAGE", [usage]),
+            section("EXAMPLE", [command.example]),
+            section("DESCRIPTION", lines(command.details)),
+            section("COMMANDS", columns(runnableCommands(in: command.subcommands))),
+            section("OPTIONS", flagLines(path.flatMap(\.flags))),
+            section("GLOBAL OPTIONS", flagLines(flags)),
+        ].joined()
+    }
+
+    /// The help section that lists the global flags.
+    package var options: String { section("OPTIONS", flagLines(flags)) }
+
+    private func flagLines(_ flags: [Flag]) -> [String] {
+        columns(flags.map { HelpRow(name: $0.usage, about: $0.about) })
+    }
 
     private func lines(_ text: String) -> [String] {
         text.split(separator: "\n", omittingEmptySubsequences: false).map(String.init)
@@ -31,17 +50,21 @@ extension Tool {
         return "\(title):\n" + lines.map { ($0.isEmpty ? "" : "    " + $0) + "\n" }.joined() + "\n"
     }
 
-    /// All commands that can be run, with their groups: `lease grant`.
-    func leaves(_ commands: [Command], _ group: String) -> [(String, String)] {
-        commands.flatMap { command in
-            (command.action == nil ? [] : [(group + command.name, command.about)])
-                + leaves(command.subcommands, group + command.name + " ")
+    /// Recursively lists the commands that can be run, by their full names, such as `lease grant`.
+    func runnableCommands(in commands: [Command], prefix: String = "") -> [HelpRow] {
+        var rows: [HelpRow] = []
+        for command in commands {
+            let fullName = prefix + command.name
+            if command.action != nil { rows.append(HelpRow(name: fullName, about: command.about)) }
+            rows += runnableCommands(in: command.subcommands, prefix: fullName + " ")
         }
+        return rows
     }
 
-    private func columns(_ rows: [(String, String)]) -> [String] {
-        let width = rows.map(\.0.count).max() ?? 0
-        return rows.map { $0.0 + String(repeating: " ", count: width - $0.0.count + 3) + $0.1 }
+    private func columns(_ rows: [HelpRow]) -> [String] {
+        let gap = 3
+        let width = rows.map(\.name.count).max() ?? 0
+        return rows.map { $0.name + String(repeating: " ", count: width - $0.name.count + gap) + $0.about }
     }
 }
 
@@ -49,19 +72,29 @@ extension Tool {
 /// `del`). Nil if all words are too different. Each letter of a common beginning makes up for a wrong one, so that
 /// `delete` means `del` and not `undelete`.
 package func closest(to word: String, of words: [String]) -> String? {
+    // Looser limits would catch more mistakes, but also suggest unrelated words.
+    let maxTypos = 2
+    let minPrefixLength = 3
+
     var best: (word: String, score: Int)?
-    for other in words {
-        let distance = distance(word, other)
-        let common = zip(word, other).prefix { $0 == $1 }.count
-        let isForm = common > 2 && common == min(word.count, other.count)
-        guard isForm || distance <= 2 && distance < word.count else { continue }
-        if best.map({ distance - common < $0.score }) ?? true { best = (other, distance - common) }
+    for candidate in words {
+        let distance = editDistance(word, candidate)
+        let sharedLength = zip(word, candidate).prefix { $0 == $1 }.count
+        let isPrefixMatch = sharedLength >= minPrefixLength && sharedLength == min(word.count, candidate.count)
+        let isTypo = distance <= maxTypos && distance < word.count
+        guard isPrefixMatch || isTypo else { continue }
+
+        // The lowest score wins. Each shared leading letter offsets one edit, so `delete` suggests `del` rather than
+        // `undelete`.
+        let score = distance - sharedLength
+        if let best, best.score <= score { continue }
+        best = (candidate, score)
     }
     return best?.word
 }
 
 /// How many letters must be added, removed or changed to get from one word to the other (Levenshtein distance).
-private func distance(_ left: String, _ right: String) -> Int {
+private func editDistance(_ left: String, _ right: String) -> Int {
     let right = Array(right)
     // The distances from the letters of `left` that were processed so far to each beginning of `right`.
     var row = Array(0...right.count)
@@ -69,9 +102,9 @@ private func distance(_ left: String, _ right: String) -> Int {
         var diagonal = row[0]
         row[0] += 1
         for column in right.indices {
-            let changed = diagonal + (right[column] == letter ? 0 : 1)
+            let substitutionCost = diagonal + (right[column] == letter ? 0 : 1)
             diagonal = row[column + 1]
-            row[column + 1] = min(changed, diagonal + 1, row[column] + 1)
+            row[column + 1] = min(substitutionCost, diagonal + 1, row[column] + 1)
         }
     }
     return row[right.count]

@@ -31,7 +31,7 @@ package struct Invocation: Sendable {
         self.tool = tool
         self.path = path
         flags = Dictionary((path.flatMap(\.flags) + tool.flags).map { ($0.name, $0) }) { first, _ in first }
-        do throws(CommandFailure) { try read(words) } catch { throw error.with(self) }
+        do throws(CommandFailure) { try parse(words) } catch { throw error.addingExample(from: self) }
     }
 
     /// Another command with the same flags of the tool, which it cannot change. `txn` and `watch -i` read such commands
@@ -80,7 +80,7 @@ package struct Invocation: Sendable {
 
     // MARK: Reading the command line
 
-    private mutating func read(_ words: [String]) throws(CommandFailure) {
+    private mutating func parse(_ words: [String]) throws(CommandFailure) {
         var rest = words[...]
         while let word = rest.popFirst() {
             if word == "--" {
@@ -89,16 +89,16 @@ package struct Invocation: Sendable {
                 return
             }
             if word.hasPrefix("--") {
-                try readLong(word, &rest)
+                try parseLongFlag(word, &rest)
             } else if word.hasPrefix("-"), word != "-" {
-                try readShort(word, &rest)
+                try parseShortFlags(word, &rest)
             } else {
                 arguments.append(word)
             }
         }
     }
 
-    private mutating func readLong(_ word: String, _ rest: inout ArraySlice<String>) throws(CommandFailure) {
+    private mutating func parseLongFlag(_ word: String, _ rest: inout ArraySlice<String>) throws(CommandFailure) {
         let parts = word.dropFirst(2).split(separator: "=", maxSplits: 1, omittingEmptySubsequences: false)
         guard let name = parts.first, !name.isEmpty, !name.hasPrefix("-") else {
             throw CommandFailure("bad flag syntax: \(word)")
@@ -114,7 +114,7 @@ package struct Invocation: Sendable {
     }
 
     /// Reads `-w json`, `-wjson`, `-w=json`, or several Boolean flags in one word.
-    private mutating func readShort(_ word: String, _ rest: inout ArraySlice<String>) throws(CommandFailure) {
+    private mutating func parseShortFlags(_ word: String, _ rest: inout ArraySlice<String>) throws(CommandFailure) {
         var letters = word.dropFirst()
         while let letter = letters.popFirst() {
             guard let flag = flags.values.first(where: { $0.short == letter }) else {
@@ -138,8 +138,11 @@ package struct Invocation: Sendable {
             let name = (flag.short.map { "-\($0), " } ?? "") + "--" + flag.name
             throw CommandFailure("invalid argument \(GoText.quoted(text)) for \"\(name)\" flag: \(problem)")
         }
-        let earlier = flag.kind == .list ? given[flag.name].map { $0 + "," } : nil
-        given[flag.name] = (earlier ?? "") + text
+        if flag.kind == .list, let earlier = given[flag.name] {
+            given[flag.name] = earlier + "," + text
+        } else {
+            given[flag.name] = text
+        }
     }
 
     // MARK: Reading the environment

@@ -59,21 +59,26 @@ package struct OutputBuffer: ~Copyable {
 
     package mutating func field(_ name: String, quoted text: String) { field(name, GoText.quoted(text)) }
 
+    /// A cell longer than this overflows its column. Otherwise, one huge value would widen every row.
+    private static let maxColumnWidth = 1000
+
     /// A table with a title above each column. Each row has as many cells as there are titles. A cell of more than
     /// 1,000 characters sticks out of its column, or it would make every row as long.
     package mutating func table(_ titles: [String], _ rows: [[String]]) {
         let widths = titles.indices.map { column in
-            max(titles[column].count, rows.map { $0[column].count }.filter { $0 <= 1000 }.max() ?? 0)
+            let cellWidths = rows.map { $0[column].count }.filter { $0 <= Self.maxColumnWidth }
+            return max(titles[column].count, cellWidths.max() ?? 0)
         }
         func space(_ count: Int) -> String { String(repeating: " ", count: max(1, count)) }
         let border = "+" + widths.map { String(repeating: "-", count: $0 + 2) + "+" }.joined()
+        let titleCells = zip(titles, widths).map { title, width in
+            let leftPadding = (width - title.count) / 2
+            let rightPadding = width - title.count - leftPadding
+            return space(1 + leftPadding) + title.uppercased() + space(1 + rightPadding) + "|"
+        }
+
         line(border)
-        line(
-            "|"
-                + zip(titles, widths).map { title, width in
-                    let free = width - title.count
-                    return space(1 + free / 2) + title.uppercased() + space(1 + free - free / 2) + "|"
-                }.joined())
+        line("|" + titleCells.joined())
         line(border)
         for row in rows {
             line("|" + zip(row, widths).map { cell, width in space(1 + width - cell.count) + cell + " |" }.joined())

@@ -13,19 +13,23 @@ internal import GoText
 internal import JSON
 
 package enum ShellWords {
-    /// Added to the byte. The last of these characters stands for 0xFF.
-    private static let privateUse: UInt32 = 0x10FF00
+    /// An escaped byte (0x80 to 0xFF) becomes the code point at this value plus the byte.
+    private static let escapeBase: UInt32 = 0x10FF00
 
-    private static func isOrdinary(_ scalar: Unicode.Scalar) -> Bool { scalar.value < privateUse + 0x80 }
+    private static func isOrdinary(_ scalar: Unicode.Scalar) -> Bool { scalar.value < escapeBase + 0x80 }
 
     package static func text(_ bytes: ByteSlice) -> String {
         if let text = bytes.utf8Text, text.unicodeScalars.allSatisfy(isOrdinary) { return text }
         var text = String.UnicodeScalarView()
         var position = 0
         while position < bytes.count {
-            let scalar = bytes.view.scalar(at: position).flatMap { isOrdinary($0) ? $0 : nil }
-            text.append(scalar ?? Unicode.Scalar(privateUse + UInt32(bytes[position])) ?? "?")
-            position += scalar.map { UTF8.width($0) } ?? 1
+            if let scalar = bytes.view.scalar(at: position), isOrdinary(scalar) {
+                text.append(scalar)
+                position += UTF8.width(scalar)
+            } else {
+                text.append(Unicode.Scalar(escapeBase + UInt32(bytes[position])) ?? "?")
+                position += 1
+            }
         }
         return String(text)
     }
@@ -34,7 +38,7 @@ package enum ShellWords {
         var bytes = ByteBuffer()
         for scalar in text.unicodeScalars {
             if !isOrdinary(scalar) {
-                bytes.append(UInt8(scalar.value - privateUse))
+                bytes.append(UInt8(scalar.value - escapeBase))
             } else {
                 bytes.append(String(Character(scalar)))
             }

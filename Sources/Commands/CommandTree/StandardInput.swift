@@ -6,6 +6,11 @@ package import Bytes
 internal import Files
 
 package enum StandardInput {
+    private static let controlC: UInt8 = 3
+    private static let controlD: UInt8 = 4
+    private static let backspace: UInt8 = 8
+    private static let delete: UInt8 = 127
+
     /// Everything until the end of the input.
     package static func all() -> ByteSlice {
         var bytes = ByteBuffer()
@@ -30,10 +35,10 @@ package enum StandardInput {
             while case .bytes(let key) = Keyboard.read(upTo: 1) {
                 switch key[0] {
                 case UInt8(ascii: "\r"), UInt8(ascii: "\n"): return true
-                // Ctrl-C and Ctrl-D.
-                case 3, 4: return false
-                // Backspace removes all bytes of the last character.
-                case 8, 127: while let byte = typed.popLast(), byte & 0xC0 == 0x80 {}
+                case controlC, controlD: return false
+                case backspace, delete:
+                    // Remove all bytes of the last character.
+                    while let byte = typed.popLast(), UTF8.isContinuation(byte) {}
                 default: typed += key
                 }
             }

@@ -26,36 +26,37 @@ extension Command {
     package static let database = Command(
         group: "db", "Shows the contents of a database or a saved snapshot",
         [
-            view("buckets", "Lists the buckets with their sizes") { saved, _, output in
+            inspectionCommand("buckets", "Lists the buckets with their sizes") { saved, _, output in
                 try saved.writeBuckets(to: &output)
             },
-            view("keys", "Lists the entries of a bucket", takesBucket: true) { saved, bucket, output in
+            inspectionCommand("keys", "Lists the entries of a bucket", takesBucket: true) { saved, bucket, output in
                 try saved.writeEntries(of: bucket ?? "key", to: &output)
             },
-            view("pages", "Shows how much of the file is in use") { saved, _, output in
+            inspectionCommand("pages", "Shows how much of the file is in use") { saved, _, output in
                 try saved.writePages(to: &output)
             },
-            view("check", "Reads the whole database and reports any corruption") { saved, _, output in
+            inspectionCommand("check", "Reads the whole database and reports any corruption") { saved, _, output in
                 try saved.checkEverything(&output)
             },
         ])
 
-    private static func view(
+    /// Declares a command that opens a database and passes it to `write`, along with the bucket argument, if any.
+    private static func inspectionCommand(
         _ name: String, _ about: String, takesBucket: Bool = false,
         _ write: @escaping @Sendable (SavedDatabase, String?, inout OutputBuffer) throws -> Void
     ) -> Command {
         let arguments = takesBucket ? "<filename> [bucket]" : "<filename>"
-        let most = takesBucket ? 2 : 1
+        let maxArguments = takesBucket ? 2 : 1
         return Command(
             name, taking: arguments, about, formats: [.simple], example: "etcdutl db \(name) s1.etcd",
             details: "The file can be a saved snapshot, a database, or a data directory."
         ) { (invocation) throws(CommandFailure) in
             let words = invocation.arguments
-            guard 1...most ~= words.count else {
+            guard 1...maxArguments ~= words.count else {
                 throw CommandFailure("db \(name) requires \(arguments)", .arguments)
             }
-            let inner = joinPath(words[0], "member/snap/db")
-            let saved = try SavedDatabase(FileSystem().contains(inner) ? inner : words[0])
+            let memberDatabase = joinPath(words[0], "member/snap/db")
+            let saved = try SavedDatabase(FileSystem().contains(memberDatabase) ? memberDatabase : words[0])
             try OutputBuffer.write { (output) throws(CommandFailure) in
                 var part = OutputBuffer()
                 try attempt { try write(saved, words.dropFirst().first, &part) }
@@ -116,24 +117,28 @@ extension SavedDatabase {
         if stored.isTombstone { return "\(stored.revision)  delete \(key)" }
         if value.isEmpty { return "\(stored.revision)  the revision was raised by a restore" }
         let lease = keyValue.lease == .none ? "" : ", lease \(keyValue.lease)"
-        return
-            "\(stored.revision)  put \(key), version \(keyValue.version), \(GoText.size(Int64(keyValue.value.count)))\(lease)"
+        let size = GoText.size(Int64(keyValue.value.count))
+        return "\(stored.revision)  put \(key), version \(keyValue.version), \(size)\(lease)"
     }
 
     fileprivate func writePages(to output: inout OutputBuffer) throws {
         let nodes = try version.nodes()
-        let all = Int(version.meta.highWater)
+        let totalPages = Int(version.meta.highWater)
         func row(_ name: String, _ nodes: [NodeSummary]) -> [String] {
             let pages = nodes.reduce(0) { $0 + $1.pages }
             return [name, "\(pages)", "\(nodes.reduce(0) { $0 + $1.elements })", size(pages)]
         }
         func size(_ pages: Int) -> String { GoText.size(Int64(pages * version.meta.pageSize)) }
-        let free = all - 2 - nodes.reduce(0) { $0 + $1.pages }
+        let metaPages = 2
+        let freePages = totalPages - metaPages - nodes.reduce(0) { $0 + $1.pages }
         output.table(
             ["use", "pages", "entries", "size"],
             [
-                row("leaf", nodes.filter(\.isLeaf)), row("branch", nodes.filter { !$0.isLeaf }),
-                ["meta", "2", "", size(2)], ["free", "\(free)", "", size(free)], ["all", "\(all)", "", size(all)],
+                row("leaf", nodes.filter(\.isLeaf)),
+                row("branch", nodes.filter { !$0.isLeaf }),
+                ["meta", "\(metaPages)", "", size(metaPages)],
+                ["free", "\(freePages)", "", size(freePages)],
+                ["all", "\(totalPages)", "", size(totalPages)],
             ])
     }
 
@@ -150,12 +155,14 @@ extension SavedDatabase {
     /// A long value continues over pages without a header, so no check can be sure that one of them is lost.
     private func warnAboutZeros(_ output: inout OutputBuffer) throws {
         let name = BackendBucket.key.name
-        let size = version.meta.pageSize / 2
+        let chunkBytes = version.meta.pageSize / 2
         guard let tree = try version.root.bucket(name.view) else { return }
         var found: [String] = []
         try forEach(in: tree) { entry in
-            let starts = stride(from: 0, through: entry.value.count - size, by: size)
-            if starts.contains(where: { entry.value[$0..<$0 + size].isAllZero }) { found.append(Self.describe(entry)) }
+            let starts = stride(from: 0, through: entry.value.count - chunkBytes, by: chunkBytes)
+            if starts.contains(where: { entry.value[$0..<$0 + chunkBytes].isAllZero }) {
+                found.append(Self.describe(entry))
+            }
         }
         guard let first = found.first else { return }
         output.line("But \(found.count) of the values contain long runs of zeros, such as: \(first)")

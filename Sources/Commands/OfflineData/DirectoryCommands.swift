@@ -124,9 +124,8 @@ extension Command {
     package static func defragmentFiles(_ invocation: Invocation) throws(CommandFailure) {
         let member = try StoppedMember.named(by: invocation)
         let (before, after) = try member.defragment()
-        StandardStream.error.write(
-            "finished defragmenting directory \(member.directory): \(GoText.size(Int64(before))) before, \(GoText.size(Int64(after))) now\n"
-        )
+        let sizes = "\(GoText.size(Int64(before))) before, \(GoText.size(Int64(after))) now"
+        StandardStream.error.write("finished defragmenting directory \(member.directory): \(sizes)\n")
     }
 }
 
@@ -181,14 +180,16 @@ extension StoppedMember {
         let database = try openDatabase()
         return try attempt {
             var backend = try database.backend()
-            let isChange = try Membership.storageVersion(in: backend) ?? .v3_5 != target
+            let currentVersion = try Membership.storageVersion(in: backend) ?? .v3_5
+            let isChange = currentVersion != target
             if !isForced, isChange, backend.applied.confState == nil || backend.applied.term == .zero {
                 throw CommandFailure(
                     "cannot determine storage version: the database was written by etcd 3.4 or earlier",
                     hint: "Start the member with etcd 3.5 once.")
             }
-            if !isForced, try checkLog(Self.log(of: directory, elsewhere: log), backend, for: target) == nil, isChange {
-                try Membership.setVersionOfNewCluster(target, in: &backend)
+            if !isForced {
+                let clusterVersion = try checkLog(Self.log(of: directory, elsewhere: log), backend, for: target)
+                if clusterVersion == nil, isChange { try Membership.setVersionOfNewCluster(target, in: &backend) }
             }
             try Membership.setStorageVersion(target, in: &backend)
             try database.commit(&backend)
@@ -202,6 +203,7 @@ extension StoppedMember {
     {
         let (snapshot, contents) = try read(log: log)
         var members = try Membership(of: Metadata(decoding: contents.metadata), snapshot, orStoredIn: backend)
+
         var isReadable = members.version ?? .oldest <= target
         for entry in contents.entries {
             guard let form = members.readAnnouncement(entry) else { continue }
@@ -233,10 +235,11 @@ extension FileSystem {
     package func copy(_ source: String, to target: String) throws(DiskError) {
         let source = try open(source, .reading)
         let target = try open(target, .creatingNew)
+        let chunkBytes = 1 << 20
         var offset = 0
         while true {
-            var bytes = ByteBuffer(capacity: 1 << 20)
-            let count = try source.read(1 << 20, at: offset, into: &bytes)
+            var bytes = ByteBuffer(capacity: chunkBytes)
+            let count = try source.read(chunkBytes, at: offset, into: &bytes)
             if count == 0 { break }
             try target.write(bytes.view, at: offset)
             offset += count

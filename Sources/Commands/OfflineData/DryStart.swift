@@ -17,10 +17,10 @@ internal import RaftMessages
 internal import Trace
 
 extension StoredLog {
-    /// Throws the `StopReason` of a start, or returns the members at the beginning of the log. Without a database, the
-    /// member gets an empty one, as in a server.
-    package func dryStart(with own: SavedDatabase?) throws -> Membership {
-        if let database = try receivedDatabase.map(SavedDatabase.init) ?? own {
+    /// Returns the membership at the start of the log, or throws the `StopReason` that a real startup would. If there's
+    /// no database, the member gets an empty one, as it would in a server.
+    package func dryStart(with localDatabase: SavedDatabase?) throws -> Membership {
+        if let database = try receivedDatabase.map(SavedDatabase.init) ?? localDatabase {
             defer { withExtendedLifetime(database) {} }
             return try restoreMember(from: database.backend())
         }

@@ -24,7 +24,10 @@ extension SavedDatabase {
         defer { withExtendedLifetime(backend) {} }
         var history = try History(of: backend, from: KeyRevision(main: .zero, sub: 0))
         var last: LastVersion?
-        while history.isValid, case let revision = history.stored.revision.main, revision <= limit ?? revision {
+        while history.isValid {
+            let revision = history.stored.revision.main
+            if let limit, revision > limit { break }
+
             if try history.keyValue().key == key.view {
                 if history.stored.isTombstone {
                     last?.deleted = revision

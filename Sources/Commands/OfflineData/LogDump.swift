@@ -37,12 +37,14 @@ extension Command {
         try attempt {
             let disk = FileSystem()
             let files = try LogReader.segments(in: directory, on: disk, reachingBackTo: nil)
+            // A WAL can be larger than memory, so we print it in chunks.
+            let chunkBytes = 1 << 16
             // A log can be larger than the memory, so it is printed in parts.
             var text = ByteBuffer()
             defer { StandardStream.output.write(text.view) }
             var current: SegmentName?
             let end = try LogReader.walk(files, in: directory, on: disk) { file, record in
-                if text.count > 1 << 16 {
+                if text.count > chunkBytes {
                     if !StandardStream.output.write(text.view) { ThisProcess.exit(1) }
                     text.removeAll()
                 }

@@ -67,7 +67,7 @@ private struct CheckedDatabase {
     init() {}
 
     init(_ path: String) throws {
-        guard try FileSystem().status(of: path)?.size ?? 0 > 0 else { return }
+        guard let status = try FileSystem().status(of: path), status.size > 0 else { return }
         let saved = try SavedDatabase(path)
         revision = try saved.checkedStore().revision
         applied = try saved.backend().applied
@@ -115,21 +115,24 @@ private struct LostQuorum {
     /// The newest one first.
     private(set) var members: [RemainingMember] = []
     private var corrupt: [(directory: String, reason: String)] = []
-    /// The corrupt databases whose logs still contain every entry.
-    private var replaceable: [String] = []
-    /// The last entry that the database of a corrupt directory contains.
-    private var lastInCorrupt = LogIndex.zero
+    /// The paths of corrupt databases that can be rebuilt, because their WAL still has every entry.
+    private var rebuildableDatabases: [String] = []
+    /// The highest applied index in any corrupt directory's database.
+    private var highestCorruptIndex = LogIndex.zero
     /// All directories, also those of the logs.
     private var sources: [String] = []
 
     mutating func examine(_ directory: String, log: String?) throws(CommandFailure) {
         let path = joinPath(directory, "member/snap/db")
+
         if !FileSystem().contains(log ?? joinPath(directory, "member/wal")) {
             _ = try StoppedMember(directory)
             _ = try StoppedMember.log(of: directory, elsewhere: log)
         }
         if FileSystem().contains(path) { try attempt { _ = try SavedDatabase.lock(path) } }
-        sources += [directory] + (log.map { [$0] } ?? [])
+        sources.append(directory)
+        if let log { sources.append(log) }
+
         var database: CheckedDatabase?
         do {
             database = try CheckedDatabase(path)
@@ -141,13 +144,13 @@ private struct LostQuorum {
             let stop = error as? StopReason
             let isDatabaseCorrupt = database == nil || stop?.fault == .databaseCorrupt
             let isLogComplete = (try? RemainingMember(directory, log: log, CheckedDatabase())) != nil
-            if isDatabaseCorrupt, isLogComplete { replaceable.append(path) }
+            if isDatabaseCorrupt, isLogComplete { rebuildableDatabases.append(path) }
             let details =
                 "its database cannot be read. For details: \(commandLine(["etcdutl", "db", "check", directory]))"
             // The rest of the error is advice for an operator who has a working cluster.
             let reason = (error as? StorageError)?.reason ?? stop?.reason ?? "\(error)"
             corrupt.append((directory, database == nil ? details : reason))
-            lastInCorrupt = max(lastInCorrupt, database?.applied.index ?? .zero)
+            highestCorruptIndex = max(highestCorruptIndex, database?.applied.index ?? .zero)
         }
         members.sort { ($0.last.term, $0.last.index) > ($1.last.term, $1.last.index) }
         for member in members where member.cluster.clusterID != members[0].cluster.clusterID {
@@ -171,11 +174,18 @@ private struct LostQuorum {
                 "The WAL in \(member.directory) ends in an incomplete write, which is discarded at startup. If its "
                     + "machine didn't crash, suspect the disk: that write may have been acknowledged.")
         }
-        guard replaceable.isEmpty else {
+        writeAdvice(to: &output)
+    }
+
+    /// Recommends the safest option available: rebuild a database, restart a quorum, force a new cluster, or salvage.
+    private func writeAdvice(to output: inout OutputBuffer) {
+        guard rebuildableDatabases.isEmpty else {
             output.line(
                 "At startup, a member can rebuild its database from a complete WAL. Do this, then run this command "
                     + "again:")
-            for path in replaceable { output.line("     " + commandLine(["mv", "-n", path, path + ".broken"])) }
+            for path in rebuildableDatabases {
+                output.line("     " + commandLine(["mv", "-n", path, path + ".broken"]))
+            }
             return
         }
         guard let newest = members.first else { return writeSalvage(to: &output) }
@@ -185,12 +195,12 @@ private struct LostQuorum {
         output.line(
             "\(present) of \(voters.count) voting members are \(state), and \(voters.count / 2 + 1) are needed.")
         guard present <= voters.count / 2 else {
-            let them = corrupt.isEmpty ? "them as usual" : "only the intact ones"
+            let whichMembers = corrupt.isEmpty ? "them as usual" : "only the intact ones"
             let rest = present < voters.count ? ", and then replace the others one by one" : ""
             let majority = members.contains(where: \.hasTornWrite) ? "Apart from that, a majority" : "A majority"
-            return output.line("\(majority) has every acknowledged write. Start \(them)\(rest).")
+            return output.line("\(majority) has every acknowledged write. Start \(whichMembers)\(rest).")
         }
-        guard newest.last.index >= lastInCorrupt else { return writeSalvage(to: &output) }
+        guard newest.last.index >= highestCorruptIndex else { return writeSalvage(to: &output) }
         writeForcedStart(of: newest, to: &output)
     }
 
@@ -216,10 +226,10 @@ private struct LostQuorum {
         let copy = sibling(of: newest.directory, ".backup")
         output.line("     " + commandLine(["etcdutl", "backup", "--data-dir"] + source + ["--backup-dir", copy]))
         output.line("2. Start this member alone. Use --force-new-cluster only this one time:")
-        let own = newest.cluster.own
+        let survivor = newest.cluster.own
         let start = startCommand(
-            newest.name, in: newest.directory, log: newest.log, urls: own?.peerURLs ?? [],
-            clientURLs: own?.clientURLs ?? [])
+            newest.name, in: newest.directory, log: newest.log, urls: survivor?.peerURLs ?? [],
+            clientURLs: survivor?.clientURLs ?? [])
         output.line("     \(start) --force-new-cluster")
         let others = newest.cluster.peers.filter { $0.id != newest.cluster.ownID }
         guard !others.isEmpty else { return }

@@ -50,6 +50,7 @@ package struct Restore {
         try checkDirectories()
         let saved = try SavedDatabase(source)
         if !skipsHashCheck { try saved.verify() }
+
         return try run(reserving: saved.version.byteCount + 1 << 30) { path in
             try copy(saved, to: path)
             return try saved.revision()
@@ -63,14 +64,14 @@ package struct Restore {
         do throws(CommandFailure) {
             return try attempt { try create(founder, reserving: bytes, fill) }
         } catch {
-            removeParts()
+            removePartialOutput()
             for path in created where disk.contains(path) { try? disk.removeTree(path) }
             throw error
         }
     }
 
     /// Removes what `create` has written to directories that existed before. They were empty.
-    private func removeParts() {
+    private func removePartialOutput() {
         var paths = [staging, wrongValuesDirectory, joinPath(directory, "member")]
         if let logDirectory, let stagedLog {
             let names = (try? disk.list(logDirectory)) ?? []
@@ -143,6 +144,7 @@ package struct Restore {
         do throws(RestoreError) { data = try founder.restore(in: files, at: revision, bump: revisionBump) } catch {
             throw CommandFailure(error.description, hint: error.hint)
         }
+
         let member = joinPath(directory, "member")
         if disk.contains(member) {
             // `--wal-dir` is a directory in `member`, so the log has already been written there.
@@ -165,8 +167,10 @@ package struct Restore {
         let file = try disk.open(path, .creatingNew)
         var pages = CopyStream(saved.version)
         var position = 0
-        let showsProgress = StandardStream.error.isTerminal && pages.byteCount > 100 << 20
-        while let bytes = pages.next(upTo: 4 << 20) {
+        let chunkBytes = 4 << 20
+        let progressThresholdBytes = 100 << 20
+        let showsProgress = StandardStream.error.isTerminal && pages.byteCount > progressThresholdBytes
+        while let bytes = pages.next(upTo: chunkBytes) {
             try file.write(bytes, at: position)
             position += bytes.count
             if showsProgress { StandardStream.error.write("\r\(100 * position / pages.byteCount) % ") }
@@ -175,7 +179,7 @@ package struct Restore {
     }
 }
 
-/// A directory next to another one, with a longer name. Shells complete the name of a directory with a slash.
-func sibling(of directory: String, _ ending: String) -> String {
-    String(directory.reversed().drop { $0 == "/" }.reversed()) + ending
+/// Appends a suffix to a directory's name, after dropping any trailing slashes, which tab completion tends to add.
+func sibling(of directory: String, _ suffix: String) -> String {
+    String(directory.reversed().drop { $0 == "/" }.reversed()) + suffix
 }

@@ -49,10 +49,14 @@ extension Command {
             throw CommandFailure("required flag(s) \"data-dir\" not set", hint: "For example: --data-dir salvaged.etcd")
         }
         var restore = try Restore(flagsOf: invocation)
-        let raise = restore.revisionBump > 0 ? restore.revisionBump : 1_000_000_000
+
+        // The salvage bumps the revision itself, so the restore mustn't do it again.
+        let defaultRevisionBump: Int64 = 1_000_000_000
+        let raise = restore.revisionBump > 0 ? restore.revisionBump : defaultRevisionBump
         restore.revisionBump = 0
-        let continuesAsOldMember = !["initial-cluster", "initial-advertise-peer-urls"].contains(
-            where: invocation.isGiven)
+
+        let continuesAsOldMember =
+            !invocation.isGiven("initial-cluster") && !invocation.isGiven("initial-advertise-peer-urls")
         // The checks below need some address, and the real one is in the sources.
         if continuesAsOldMember { restore.cluster = "\(restore.name)=http://localhost:2380" }
         if writes {
@@ -137,29 +141,43 @@ final class SalvageFiles {
     /// The first source that is a data directory.
     private(set) var dataDirectory: String?
     private var mappings: [MappedFile] = []
-    private let scratch: String
+    private let temporaryDirectory: String
     /// The existing directories in which the new ones will be created.
-    private let outputs: [String]
+    private let outputParents: [String]
     private let disk = FileSystem(syncs: false)
     private let progress = Progress()
 
     init(_ paths: [String], for restore: Restore, isDryRun: Bool) throws(CommandFailure) {
-        outputs = isDryRun ? [] : [restore.directory, restore.logDirectory].compactMap { $0.map(Self.existingPart) }
-        scratch = isDryRun ? ThisProcess.environment.first { $0.name == "TMPDIR" }?.value ?? "/tmp" : outputs[0]
-        // The new directories are empty, so they contain no source. But a restore also removes these.
-        for path in restore.stagedLog.map({ [$0, $0 + ".tmp"] }) ?? [] where !isDryRun && FileSystem().contains(path) {
-            throw CommandFailure("\(path) is in the way of --wal-dir", hint: "Move it away, or choose another name.")
+        if isDryRun {
+            outputParents = []
+            temporaryDirectory = ThisProcess.environment.first { $0.name == "TMPDIR" }?.value ?? "/tmp"
+        } else {
+            let outputs = [restore.directory, restore.logDirectory].compactMap { $0 }
+            outputParents = outputs.map(Self.deepestExistingDirectory)
+            temporaryDirectory = outputParents[0]
+        }
+
+        // A restore deletes its WAL staging directories. If they already exist, they could contain a source.
+        if !isDryRun, let stagedLog = restore.stagedLog {
+            for path in [stagedLog, stagedLog + ".tmp"] where FileSystem().contains(path) {
+                throw CommandFailure(
+                    "\(path) is in the way of --wal-dir", hint: "Move it away, or choose another name.")
+            }
         }
         for path in paths { try attempt { try add(path, checksHash: !restore.skipsHashCheck) } }
     }
 
     /// The last directory that exists on the way to this path, or the path itself.
-    private static func existingPart(of path: String) -> String {
+    private static func deepestExistingDirectory(of path: String) -> String {
         var existing = path.hasPrefix("/") ? "/" : "."
-        var missing = 0
+        var missingDepth = 0
         for name in path.split(separator: "/") where name != "." {
             let next = joinPath(existing, String(name))
-            if missing == 0, FileSystem().contains(next) { existing = next } else { missing += name == ".." ? -1 : 1 }
+            if missingDepth == 0, FileSystem().contains(next) {
+                existing = next
+            } else {
+                missingDepth += name == ".." ? -1 : 1
+            }
         }
         return existing
     }
@@ -167,13 +185,17 @@ final class SalvageFiles {
     /// Refuses a new directory inside a source. Links and mounts give a directory many names, so we look for a file of
     /// the source from each directory above the new one. It is the same file if our lock on it blocks another one.
     private func checkIsOutside(_ source: String, withFile relative: String) throws {
-        guard let own = try? disk.open(joinPath(source, relative), .reading) else { return }
-        defer { withExtendedLifetime(own) {} }
-        _ = try own.tryLock(.shared)
+        guard let sourceFile = try? disk.open(joinPath(source, relative), .reading) else { return }
+        defer { withExtendedLifetime(sourceFile) {} }
+        _ = try sourceFile.tryLock(.shared)
         let names = relative.split(separator: "/")
-        for above in outputs.flatMap({ output in (0..<64).map { output + String(repeating: "/..", count: $0) } }) {
+        let maxDepth = 64
+        let ancestors = outputParents.flatMap { parent in
+            (0..<maxDepth).map { parent + String(repeating: "/..", count: $0) }
+        }
+        for ancestor in ancestors {
             for start in names.indices {
-                let path = joinPath(above, names[start...].joined(separator: "/"))
+                let path = joinPath(ancestor, names[start...].joined(separator: "/"))
                 guard let file = try? disk.open(path, .reading), (try? file.tryLock(.exclusive)) != true else {
                     continue
                 }
@@ -193,7 +215,7 @@ final class SalvageFiles {
         for part in ["", "member/wal/", "member/snap/", "wal/", "snap/"] {
             let directoryPath = joinPath(path, part)
             guard try disk.status(of: directoryPath)?.isDirectory == true else { continue }
-            for name in try disk.list(directoryPath) where Self.isOfMember(name) {
+            for name in try disk.list(directoryPath) where Self.isMemberFile(name) {
                 try checkIsOutside(path, withFile: part + name)
                 source.files.append((name, try bytes(of: joinPath(directoryPath, name))))
             }
@@ -203,7 +225,7 @@ final class SalvageFiles {
         sources.append(source)
     }
 
-    private static func isOfMember(_ name: String) -> Bool {
+    private static func isMemberFile(_ name: String) -> Bool {
         ["db", "db.broken"].contains(name)
             || [".wal", ".wal.broken", ".snap", ".snap.db"].contains(where: name.hasSuffix)
     }
@@ -216,9 +238,10 @@ final class SalvageFiles {
             // The files of one log belong together.
             source = SalvageSource(parentPath(of: path))
             if let index = sources.firstIndex(where: { $0.name == source.name }) { source = sources.remove(at: index) }
-        } else if content.count % 512 == 32, SnapshotFiles.position(named: name) == nil {
-            let stored = ByteSlice(copying: content.dropFirst(content.count - 32))
-            content = content.prefix(content.count - 32)
+        } else if SavedDatabase.hasDigest(fileSize: content.count), SnapshotFiles.position(named: name) == nil {
+            let databaseBytes = content.count - SavedDatabase.digestBytes
+            let stored = ByteSlice(copying: content.dropFirst(databaseBytes))
+            content = content.prefix(databaseBytes)
             source.isVerified = checksHash && Digest.sha256.of(content) == stored
             if checksHash, !source.isVerified { remarks.append("\(path): its checksum is wrong") }
         }
@@ -246,29 +269,29 @@ final class SalvageFiles {
     }
 
     private func withTemporaryPath<File>(_ open: (String) throws -> File) throws -> File {
-        let path = joinPath(scratch, ".salvage-\(ThisProcess.id)")
+        let path = joinPath(temporaryDirectory, ".salvage-\(ThisProcess.id)")
         defer { try? disk.remove(path) }
         return try open(path)
     }
 
-    /// No database can be larger than this.
-    private var roomBytes: Int { 8 * mappings.reduce(0) { $0 + $1.count } + 1 << 30 }
+    /// The address space to reserve for a database. It's a generous upper bound: 8 times the sources' size, plus 1 GiB.
+    private var reservedBytes: Int { 8 * mappings.reduce(0) { $0 + $1.count } + 1 << 30 }
 
     func salvage(until revision: Revision?, trustsFreePages: Bool = false) throws(CommandFailure) -> SalvageResult {
         var sources = sources
         for index in sources.indices { sources[index].trustsFreePages = trustsFreePages }
-        var tools = Salvage.Environment { [unowned self] in
-            try withTemporaryPath { try DatabaseFile.open($0, on: disk, reserving: roomBytes).get() }
+        var environment = Salvage.Environment { [unowned self] in
+            try withTemporaryPath { try DatabaseFile.open($0, on: disk, reserving: reservedBytes).get() }
         }
-        tools.progress = progress.show
-        tools.isMalformed = StoredValue.isMalformed
-        tools.hashPassword = { password in
+        environment.progress = progress.show
+        environment.isMalformed = StoredValue.isMalformed
+        environment.hashPassword = { password in
             let salt = Randomness.bytes(16)
             return ByteSlice(utf8: Bcrypt.hash(password.view, cost: Bcrypt.defaultCost, salt: salt.view) ?? "")
         }
         defer { progress.finish() }
         return try attempt {
-            do { return try Salvage(sources, tools).run(until: revision) } catch let error as SalvageError {
+            do { return try Salvage(sources, environment).run(until: revision) } catch let error as SalvageError {
                 throw CommandFailure(error, wanted: revision)
             }
         }
@@ -278,8 +301,8 @@ final class SalvageFiles {
     {
         defer { progress.finish() }
         try restore.checkIsNewCluster(salvaged.findings)
-        return try restore.run(reserving: roomBytes) { path in
-            let database = try DatabaseFile.open(path, on: FileSystem(), reserving: roomBytes).get()
+        return try restore.run(reserving: reservedBytes) { path in
+            let database = try DatabaseFile.open(path, on: FileSystem(), reserving: reservedBytes).get()
             let revision = try salvaged.write(to: database, raise: raise)
             for (number, key) in zip(1..., salvaged.findings.corruptValues) {
                 try FileSystem().createDirectories(restore.wrongValuesDirectory)
@@ -299,16 +322,16 @@ final class SalvageFiles {
 
 /// Shows the current step: every second in a terminal, and otherwise every ten seconds.
 private final class Progress {
-    private var shown = SystemClock.monotonicNanoseconds
+    private var lastShownTime = SystemClock.monotonicNanoseconds
     private var isVisible = false
     private let isTerminal = StandardStream.error.isTerminal
 
-    func show(_ step: String, done: Int, of all: Int) {
+    func show(_ step: String, done: Int, of total: Int) {
         let now = SystemClock.monotonicNanoseconds
-        guard now - shown >= (isTerminal ? 1_000_000_000 : 10_000_000_000) else { return }
-        shown = now
+        guard now - lastShownTime >= (isTerminal ? 1_000_000_000 : 10_000_000_000) else { return }
+        lastShownTime = now
         isVisible = isTerminal
-        let line = "\(step): \(100 * done / max(1, all)) %"
+        let line = "\(step): \(100 * done / max(1, total)) %"
         StandardStream.error.write(isTerminal ? "\r\u{1B}[K\(line)" : line + "\n")
     }
 

@@ -37,33 +37,35 @@ struct SalvageReport {
             ? " A WAL ends in an incomplete write, which means data loss unless a power failure caused it." : ""
         var paragraphs = [[headline + ending], losses]
         paragraphs += KeyWarning.allCases.filter(\.hasEvidence).map(list)
-        if !doubtedKeys(withEvidence: true).isEmpty {
+        if !keysWithWarnings(withEvidence: true).isEmpty {
             paragraphs.append(["Once the member is running, check each of these keys and rewrite or delete it."])
         }
         paragraphs.append(unchecked)
         if listsAll { paragraphs += KeyWarning.allCases.filter { !$0.hasEvidence }.map(list) }
-        paragraphs += [
-            accounts,
-            list(findings.withRestoredLease, "with a lease that was gone, and has been granted again"),
-            list(findings.corrected, "wrong in a database, and corrected from another source"), unverified,
-            corruption.isEmpty ? [] : ["Found in the sources:"] + shortened(corruption) { $0.exact.printable }, limits,
-        ]
+        paragraphs.append(leaseAndAuthLines)
+        paragraphs.append(list(findings.withRestoredLease, "with a lease that was gone, and has been granted again"))
+        paragraphs.append(list(findings.corrected, "wrong in a database, and corrected from another source"))
+        paragraphs.append(unverified)
+        if !corruption.isEmpty {
+            paragraphs.append(["Found in the sources:"] + shortened(corruption) { $0.exact.printable })
+        }
+        paragraphs.append(caveatLines)
         return paragraphs.filter { !$0.isEmpty }.map { $0.joined(separator: "\n") + "\n\n" }.joined()
     }
 
     private var headline: String {
-        let keys = counted(findings.keyCount)
+        let keys = keyCountText(findings.keyCount)
         let unverified = "\(findings.unverified.count) of the values could not be verified"
         if findings.isLossless {
             if findings.unverified.isEmpty { return "Everything up to revision \(findings.revision) is back: \(keys)." }
             return "Revision \(findings.revision) is back with \(keys) and no known loss, but \(unverified)."
         }
-        let wrong = doubtedKeys(withEvidence: true).count
-        let unchecked = doubtedKeys(withEvidence: false)
+        let corruptCount = keysWithWarnings(withEvidence: true).count
+        let unchecked = keysWithWarnings(withEvidence: false)
         let present = unchecked.count(where: \.exists)
         var problems = findings.losses.isEmpty ? [] : ["some changes are lost"]
-        if wrong > 0 { problems.append("corruption affects \(counted(wrong))") }
-        if present > 0 { problems.append("\(counted(present)) cannot be checked") }
+        if corruptCount > 0 { problems.append("corruption affects \(keyCountText(corruptCount))") }
+        if present > 0 { problems.append("\(keyCountText(present)) cannot be checked") }
         if unchecked.count > present, findings.losses.isEmpty { problems.append("keys may be missing") }
         switch findings.logTail {
         case .lost: problems.append("later entries in the WAL are lost")
@@ -75,17 +77,18 @@ struct SalvageReport {
         return "Revision \(findings.revision) is back with \(keys), but \(problems.joined(separator: ", and "))."
     }
 
-    private func doubtedKeys(withEvidence: Bool) -> [SalvageFindings.Key] {
+    /// Returns either the keys with evidence of a problem, or those that merely couldn't be checked.
+    private func keysWithWarnings(withEvidence: Bool) -> [SalvageFindings.Key] {
         findings.keyWarnings.filter { $0.key.hasEvidence == withEvidence }.flatMap(\.value)
     }
 
     private var unchecked: [String] {
-        let keys = doubtedKeys(withEvidence: false)
+        let keys = keysWithWarnings(withEvidence: false)
         guard !keys.isEmpty else { return [] }
         let present = keys.count(where: \.exists)
-        var questions = present > 0 ? ["whether the result has the last change of \(counted(present))"] : []
+        var questions = present > 0 ? ["whether the result has the last change of \(keyCountText(present))"] : []
         if keys.count > present {
-            questions.append("whether \(counted(keys.count - present)) that the result lacks should exist")
+            questions.append("whether \(keyCountText(keys.count - present)) that the result lacks should exist")
         }
         return [
             "No source shows \(questions.joined(separator: ", or ")).",
@@ -96,21 +99,25 @@ struct SalvageReport {
 
     private var unverified: [String] {
         let meaning = "not verified, because only pages without a checksum have the value"
-        if listsAll || findings.unverified.count <= Self.longestList { return list(findings.unverified, meaning) }
+        if listsAll || findings.unverified.count <= Self.maxListLength { return list(findings.unverified, meaning) }
         return [
             "\(findings.unverified.count) keys are \(meaning). A backup can verify them, and --list-all names them."
         ]
     }
 
+    private static func describe(_ loss: LostRevisions) -> String {
+        if let entries = loss.entries { return "\(Self.entries(entries)) of the WAL, after revision \(loss.after)" }
+        guard let lastRevision = loss.upTo else { return "changes after revision \(loss.after)" }
+        return "changes after revision \(loss.after), up to revision \(lastRevision)"
+    }
+
     private var losses: [String] {
         var lines = findings.losses.map { loss in
-            let what =
-                loss.entries.map { "\(Self.entries($0)) of the WAL, after revision \(loss.after)" }
-                ?? "changes after revision \(loss.after)" + (loss.upTo.map { ", up to revision \($0)" } ?? "")
-            return "Lost: \(what). Keys that were written only there are missing, even if this report cannot name them."
+            let gap = Self.describe(loss)
+            return "Lost: \(gap). Keys that were written only there are missing, even if this report cannot name them."
         }
-        if !listsAll, lines.count > Self.longestList {
-            lines = lines.prefix(Self.longestList) + ["Lost: \(lines.count - Self.longestList) more such ranges."]
+        if !listsAll, lines.count > Self.maxListLength {
+            lines = lines.prefix(Self.maxListLength) + ["Lost: \(lines.count - Self.maxListLength) more such ranges."]
         }
         switch findings.logTail {
         case .lost(let entries):
@@ -146,7 +153,7 @@ struct SalvageReport {
         return lines
     }
 
-    private var accounts: [String] {
+    private var leaseAndAuthLines: [String] {
         var lines: [String] = []
         if findings.logTail == .chosen {
             lines.append("Leases, users and roles have no revisions, so they come from the newest source.")
@@ -165,7 +172,8 @@ struct SalvageReport {
         return lines
     }
 
-    private var limits: [String] {
+    /// The paragraph about kinds of data loss that a salvage can't detect.
+    private var caveatLines: [String] {
         guard findings.logTail != .chosen else { return [] }
         var lines = ["A WAL that has lost its last records looks complete, so such a loss would leave no trace here."]
         if !findings.unverified.isEmpty {
@@ -259,11 +267,11 @@ struct SalvageReport {
 
     // MARK: Lists
 
-    private static let longestList = 20
+    private static let maxListLength = 20
 
-    private func list(_ doubt: KeyWarning) -> [String] {
-        list(findings.keyWarnings[doubt] ?? [], doubt.meaning) { key in
-            switch doubt {
+    private func list(_ warning: KeyWarning) -> [String] {
+        list(findings.keyWarnings[warning] ?? [], warning.meaning) { key in
+            switch warning {
             case .refuted: replacement(of: key)
             case .corrupt: Self.removal(of: key).map { "  (to remove it: \($0))" }
             default: nil
@@ -277,7 +285,7 @@ struct SalvageReport {
         -> [String]
     {
         guard !keys.isEmpty else { return [] }
-        return ["\(counted(keys.count)) \(keys.count == 1 ? "is" : "are") \(meaning):"]
+        return ["\(keyCountText(keys.count)) \(keys.count == 1 ? "is" : "are") \(meaning):"]
             + shortened(keys) { "\(Self.name(of: $0))\($0.exists ? "" : "  (not in the result)")\(remark($0) ?? "")" }
     }
 
@@ -299,7 +307,7 @@ struct SalvageReport {
     }
 
     private func shortened<Item>(_ items: [Item], _ text: (Item) -> String) -> [String] {
-        let shown = items.prefix(listsAll ? .max : Self.longestList).map { "    " + text($0) }
+        let shown = items.prefix(listsAll ? .max : Self.maxListLength).map { "    " + text($0) }
         return shown
             + (items.count > shown.count ? ["    and \(items.count - shown.count) more, which --list-all shows"] : [])
     }
@@ -317,7 +325,7 @@ struct SalvageReport {
             ? "entry \(range.lowerBound)" : "entries \(range.lowerBound) to \(range.upperBound)"
     }
 
-    private func counted(_ keys: Int) -> String { keys == 1 ? "1 key" : "\(keys) keys" }
+    private func keyCountText(_ keys: Int) -> String { keys == 1 ? "1 key" : "\(keys) keys" }
 }
 
 extension KeyWarning {

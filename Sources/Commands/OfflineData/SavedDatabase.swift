@@ -31,6 +31,12 @@ package struct SavedDatabase {
     /// The checksum at the end. Nil for a file that was copied from a data directory.
     private let digest: ByteSlice?
 
+    static let digestBytes = 32
+    private static let blockBytes = 512
+
+    /// Whether a file of this size ends with a checksum.
+    static func hasDigest(fileSize: Int) -> Bool { fileSize % blockBytes == digestBytes }
+
     static let corruptionAdvice =
         "If the cluster has a healthy majority, replace this member. Otherwise, `etcdutl salvage` recovers what the "
         + "file and the WAL still contain."
@@ -48,8 +54,8 @@ package struct SavedDatabase {
                 hint: disk.contains(database) ? "The database of this data directory is \(database)." : nil)
         }
         mapping = try attempt { try Self.lock(path).map(reserving: status.size) }
-        let hasDigest = status.size % 512 == 32
-        let length = status.size - (hasDigest ? 32 : 0)
+        let hasDigest = Self.hasDigest(fileSize: status.size)
+        let length = status.size - (hasDigest ? Self.digestBytes : 0)
         digest = hasDigest ? ByteSlice(copying: mapping[length..<status.size]) : nil
         do throws(BoltError) {
             version = try FrozenVersion(mapping: mapping[0..<length], fileLength: length)
@@ -72,13 +78,13 @@ package struct SavedDatabase {
 
     /// What a file with this name is, if it is another one of a member's files.
     private static func explanation(of path: String) -> String? {
-        let names = "Use the file `db` in `member/snap`, or one that `etcdctl snapshot save` has written."
+        let advice = "Use the file `db` in `member/snap`, or one that `etcdctl snapshot save` has written."
         if path.hasSuffix(".snap") {
             let database = joinPath(parentPath(of: path), "db")
             return "A .snap file lists the members of the cluster. It has no keys. "
-                + (FileSystem().contains(database) ? "They are in \(database)." : names)
+                + (FileSystem().contains(database) ? "They are in \(database)." : advice)
         }
-        if path.hasSuffix(".wal") { return "A .wal file is a WAL segment. \(names)" }
+        if path.hasSuffix(".wal") { return "A .wal file is a WAL segment. \(advice)" }
         return nil
     }
 
@@ -144,8 +150,12 @@ extension Invocation {
         guard isGiven("timeout"), let file = try? FileSystem().open(path, .reading) else { return }
         let began = SystemClock.monotonicNanoseconds
         let limit = duration("timeout")
-        while (try? file.tryLock(.shared)) == false, limit == 0 || SystemClock.monotonicNanoseconds - began < limit {
-            _ = BinarySemaphore().wait(upTo: 50_000_000)
+        let pollIntervalNanoseconds: UInt64 = 50_000_000
+        while (try? file.tryLock(.shared)) == false {
+            if limit > 0, SystemClock.monotonicNanoseconds - began >= limit { return }
+
+            // Nothing signals this semaphore, so this just sleeps.
+            _ = BinarySemaphore().wait(upTo: pollIntervalNanoseconds)
         }
     }
 }

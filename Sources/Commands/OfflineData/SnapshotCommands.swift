@@ -92,9 +92,8 @@ extension Restore {
             throw CommandFailure("snapshot restore requires exactly one argument", .arguments)
         }
         let bump = invocation.integer("bump-revision")
-        if let objection = RestoredData.validationError(toBump: bump, marksCompacted: invocation.isOn("mark-compacted"))
-        {
-            throw CommandFailure(objection, .arguments)
+        if let message = RestoredData.validationError(toBump: bump, marksCompacted: invocation.isOn("mark-compacted")) {
+            throw CommandFailure(message, .arguments)
         }
         try self.init(flagsOf: invocation)
     }
@@ -122,7 +121,8 @@ extension Restore {
         reservedBytes = Int(reserved)
         guard invocation.isGiven("until-revision") else { return }
         let last = invocation.integer("until-revision")
-        guard 1..<(1 << 61) ~= last else {
+        let plausibleRevisions: Range<Int64> = 1..<(1 << 61)
+        guard plausibleRevisions.contains(last) else {
             throw CommandFailure("--until-revision must be a revision, 1 or higher", .arguments)
         }
         lastRevision = Revision(rawValue: last)

@@ -13,19 +13,19 @@ func startCommand(
     if let log { words += ["--wal-dir", log] }
     if urls != ["http://localhost:2380"] {
         words += ["--initial-advertise-peer-urls", urls.joined(separator: ",")]
-        words += ["--listen-peer-urls", urls.map(listener).joined(separator: ",")]
+        words += ["--listen-peer-urls", urls.map(listenURL).joined(separator: ",")]
     }
     if !clientURLs.isEmpty, clientURLs != ["http://localhost:2379"] {
         words += ["--advertise-client-urls", clientURLs.joined(separator: ",")]
-        words += ["--listen-client-urls", clientURLs.map(listener).joined(separator: ",")]
+        words += ["--listen-client-urls", clientURLs.map(listenURL).joined(separator: ",")]
     }
     return commandLine(words)
 }
 
-/// A server cannot listen on the name of a host, so it listens on all interfaces instead.
-private func listener(_ text: String) -> String {
+/// Converts an advertised URL to a listen URL. A server can't listen on a hostname, so we substitute all interfaces.
+private func listenURL(_ text: String) -> String {
     guard let url = try? MemberURL(text), !url.isLoopback else { return text }
-    let isAddress = url.host.contains(":") || url.host.allSatisfy { $0.isNumber || $0 == "." }
-    guard !isAddress, let port = url.address.split(separator: ":").last else { return text }
+    let isIPAddress = url.host.contains(":") || url.host.allSatisfy { $0.isNumber || $0 == "." }
+    guard !isIPAddress, let port = url.address.split(separator: ":").last else { return text }
     return "\(url.scheme.rawValue)://0.0.0.0:\(port)"
 }

@@ -19,7 +19,7 @@ package struct OptionReader<Failure: Error> {
     private var rest: ArraySlice<String>
     private var option = ""
     /// The text after the `=` of the current option, until the tool has taken it.
-    private var attached: String?
+    private var attachedValue: String?
     private let allowsDashInArguments: Bool
     private let failure: (String) -> Failure
 
@@ -35,14 +35,15 @@ package struct OptionReader<Failure: Error> {
 
     /// The name of the next option, with its dashes; nil at the end of the command line.
     package mutating func nextOption() throws(Failure) -> String? {
-        guard attached == nil else { throw failure("\(option) takes no value") }
+        guard attachedValue == nil else { throw failure("\(option) takes no value") }
         while let word = rest.popFirst(), word != "--" {
             guard isOption(word) else {
                 arguments.append(word)
                 continue
             }
             let parts = word.split(separator: "=", maxSplits: 1, omittingEmptySubsequences: false).map(String.init)
-            (option, attached) = (parts[0], parts.dropFirst().first)
+            option = parts[0]
+            attachedValue = parts.dropFirst().first
             return option
         }
         arguments += rest
@@ -52,12 +53,12 @@ package struct OptionReader<Failure: Error> {
 
     /// The value of the current option. It may begin with a dash.
     package mutating func value() throws(Failure) -> String {
-        guard let value = attached.take() ?? rest.popFirst() else { throw failure("\(option) needs a value") }
+        guard let value = attachedValue.take() ?? rest.popFirst() else { throw failure("\(option) needs a value") }
         return value
     }
 
     /// Treats the current option as an argument, for a subcommand that parses its own flags.
-    package mutating func keepAsArgument() { arguments.append(option + (attached.take().map { "=" + $0 } ?? "")) }
+    package mutating func keepAsArgument() { arguments.append(option + (attachedValue.take().map { "=" + $0 } ?? "")) }
 
     package mutating func number<Number: FixedWidthInteger>(_: Number.Type) throws(Failure) -> Number {
         let text = try value()
@@ -69,10 +70,11 @@ package struct OptionReader<Failure: Error> {
     package mutating func values() -> [String] {
         let following = rest.prefix { !isOption($0) }
         rest.removeFirst(following.count)
-        return (attached.take().map { [$0] } ?? []) + following
+        return (attachedValue.take().map { [$0] } ?? []) + following
     }
 
     private func isOption(_ word: String) -> Bool {
-        allowsDashInArguments ? word.hasPrefix("--") || word == "-h" : word.hasPrefix("-") && word != "-"
+        if allowsDashInArguments { return word.hasPrefix("--") || word == "-h" }
+        return word.hasPrefix("-") && word != "-"
     }
 }
