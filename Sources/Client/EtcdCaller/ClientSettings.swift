@@ -6,7 +6,7 @@
 //     https://10.0.0.1:2379    unixs:///run/etcd.sock     with TLS
 //     10.0.0.1:2379                                       with TLS if `tls` or `skipsVerification` is set
 //
-// Without a host, as in `:2379`, it is a member on this machine. A path after the port has no meaning.
+// An endpoint without a host, such as `:2379`, means localhost. A path after the port is ignored.
 //
 // READ NEXT  DNSEndpoints.swift
 
@@ -17,12 +17,11 @@ package import TLS
 
 package struct ClientSettings: Sendable {
     package var endpoints: [String]
-    /// How long a call may take, including its repetitions, in nanoseconds. Watches have no limit.
+    /// How long a call may take, including retries, in nanoseconds. Watches have no timeout.
     package var requestTimeout: UInt64 = 5_000_000_000
-    /// How long connecting may take, and then again how long the member may take to begin HTTP/2, in nanoseconds.
+    /// The timeout for connecting, in nanoseconds. It applies again while waiting for the member to start HTTP/2.
     package var connectTimeout: UInt64 = 2_000_000_000
-    /// When to check that a silent member is still reachable. etcd closes a connection if such checks arrive less than
-    /// 5 seconds apart.
+    /// When to ping a silent member. etcd closes a connection if pings arrive less than 5 seconds apart.
     package var keepalive = ClientKeepalive(time: 6_000_000_000, timeout: 2_000_000_000)
     /// The CAs that may sign the members' certificates, and the certificate of this client.
     package var tls = TLSFiles()
@@ -39,7 +38,7 @@ package struct ClientSettings: Sendable {
     package var requiresLeader = false
     /// Whether a call waits until a member is reachable, and is sent again if that is safe.
     package var retriesCalls = true
-    /// Whether to open another connection to a member if the calls in progress use all streams that it allows.
+    /// Whether to open another connection to a member when the calls in progress reach its HTTP/2 stream limit.
     package var addsConnections = false
     /// The flow-control window. It's large so that latency doesn't slow down backups and large responses, which costs
     /// no memory as long as each message is handled when it arrives.
@@ -107,7 +106,7 @@ extension ClientSettings {
         } catch { throw ClientSettingsError(description: error.description) }
     }
 
-    /// The parts of `https://10.0.0.1:2379/`, without the path. The scheme may be missing.
+    /// Splits an endpoint such as `https://10.0.0.1:2379/`, dropping the path. The scheme is empty if it's missing.
     package static func split(_ endpoint: String) -> (scheme: String, address: String) {
         // In a list, there may be a space after the comma.
         let endpoint = endpoint.drop { $0 == " " }
@@ -116,7 +115,7 @@ extension ClientSettings {
         }
         let scheme = endpoint[..<end].lowercased()
         let rest = endpoint[end...].dropFirst(3)
-        // The path of a Unix socket is its file.
+        // For a Unix socket, the path is the address.
         return (scheme, String(scheme.hasPrefix("unix") ? rest : rest.prefix { $0 != "/" }))
     }
 

@@ -44,8 +44,8 @@ internal import TLS
 ///
 ///     client.call(RangeRequest(key: "color")) { result in ... }
 ///
-/// Because the type of the request determines the call and the type of its reply, `call` works for all UNARY calls of
-/// etcd's API, which have one request and one reply (EtcdAPICalls.swift).
+/// The request's type determines the gRPC method and the reply's type, so `call` works for all of etcd's unary calls,
+/// which have one request and one reply (EtcdAPICalls.swift).
 package final class EtcdCaller {
     package let loop: EventLoop
     /// The connections to the endpoints. Use it for calls with several messages, such as a snapshot.

@@ -7,13 +7,13 @@
 //     client -- KeepAlive lease 7 --> member        after 0, 3, 6, ... seconds for a TTL of 9 seconds
 //     client <-------- TTL 9 -------- member
 //
-// If the connection breaks, the client continues with another member. A frozen leader breaks no connection, and the
-// followers forward renewals to it until they have elected another, so a client without a reply asks one member after
-// the other. If no renewal has succeeded for a whole TTL, the client must assume that the lease has expired, even if it
-// cannot ask: another client may already hold its lock.
+// If the connection breaks, the client fails over to another member. A frozen leader doesn't break any connections,
+// though, and followers keep forwarding renewals to it until they elect a new one. So a client that gets no reply also
+// tries the other members in turn. If no renewal succeeds for a whole TTL, the client must assume that the lease has
+// expired, since another client may already hold its lock.
 //
-// THE TTL BEGINS when the client sends the request, because the client cannot know when the server renewed the lease.
-// The reply can take seconds, for example while the cluster has no leader:
+// The client counts the TTL from when it sent the request, because it can't know when the server renewed the lease. The
+// reply can take seconds, for example while the cluster has no leader:
 //
 //     client    renewal sent |<------------- TTL 9 ------------->| the lease may be gone
 //     server           renewed |<------------- TTL 9 ------------->|
@@ -40,8 +40,8 @@ extension GRPCStatus {
 extension EtcdCaller {
     /// Renews a lease until it expires or `cancel` is called. `received` gets each reply, and finally an error.
     ///
-    /// `expiry` is the time on the clock of the loop at which the lease expires if no renewal succeeds. Without it, the
-    /// time begins with the first renewal.
+    /// `expiry` is when the lease expires if no renewal succeeds, on the event loop's clock. If it's nil, there's no
+    /// deadline until the first reply.
     @discardableResult
     package func keepAlive(
         _ lease: LeaseID, until expiry: UInt64? = nil,

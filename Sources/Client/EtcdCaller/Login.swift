@@ -1,4 +1,4 @@
-// Login.swift: how a client proves who its user is.
+// Login.swift: authenticates the client's user, and keeps its token up to date.
 //
 // Checking a password is slow on purpose, so that an attacker cannot try many. A client sends its password only once
 // and receives a token, which it adds to all later requests:
@@ -51,7 +51,7 @@ extension EtcdCaller {
         }
     }
 
-    /// Whether a member rejected a call because of its token. Then the token is not used again.
+    /// Returns whether a member rejected a call because of its token, and discards the token if so.
     func mustLogInAgain(after status: GRPCStatus) -> Bool {
         let errors: [APIError] = [.invalidAuthToken, .userEmpty, .authOldRevision]
         guard settings.user != nil, let error = status.apiError, errors.contains(error) else { return false }
@@ -59,7 +59,7 @@ extension EtcdCaller {
         return true
     }
 
-    /// The header fields of a call, which contain the token.
+    /// Returns a call's header fields: `fields`, plus the token if there is one.
     func metadata(_ fields: [(String, String)] = []) -> HeaderList {
         guard let token = token ?? settings.token, !token.isEmpty else { return HeaderList(fields) }
         return HeaderList(fields + [("token", token)])

@@ -1,11 +1,11 @@
 // ReplyStream.swift: calls with one request and many replies, and a queue for programs that wait for each reply.
 //
-// A snapshot of the database is too large for one message, so a member sends it in pieces:
+// A database snapshot is too large for one message, so a member streams it in chunks:
 //
 //     client -- Snapshot --> member
 //     client <-- 32 KiB ---- member     <-- 32 KiB ---- ...     <-- status
 //
-// Such a call is not repeated after an error, because the client has already processed the first replies.
+// We don't retry such a call after an error, because the client has already processed the earlier replies.
 //
 // READ NEXT  KeyPrefix.swift
 
@@ -44,7 +44,7 @@ private final class StreamReader: GRPCClientHandler {
     func callEnded(_ call: GRPCClientCall, _ status: GRPCStatus, trailers: HeaderList?) { ended(status) }
 }
 
-/// Collects what arrives in callbacks, for a simple program that waits for one element after another:
+/// A queue that turns callbacks into blocking reads, for simple programs that handle one element at a time:
 ///
 ///     let responses = Inbox<Result<WatchResponse, GRPCStatus>>(of: client)
 ///     client.watch(request) { responses.put($0) }

@@ -1,4 +1,4 @@
-// ResumableStream.swift: a stream that continues at another member when its connection breaks.
+// ResumableStream.swift: a gRPC stream that fails over to another member when its connection breaks.
 //
 // Watches and lease renewals run for days, so they outlive connections, members and tokens:
 //
@@ -6,10 +6,10 @@
 //       ^                                                                      |
 //       +------------------------ a pause, longer after each failure <---------+
 //
-// Watcher.swift and LeaseKeeper.swift add what is different: the first request, and what the messages mean.
+// The subclasses in Watcher.swift and LeaseKeeper.swift supply the first request and interpret the responses.
 //
-// A MEMBER WITHOUT A LEADER receives no changes, so its streams would be silent forever. The header field `hasleader`
-// tells it to end the stream instead, and the client continues at another member.
+// A member without a leader receives no changes, so its streams would just go silent. The `hasleader` header field
+// tells it to end the stream instead, so that the client can fail over.
 //
 // READ NEXT  Watcher.swift
 
@@ -51,17 +51,17 @@ package class ResumableStream: GRPCClientHandler {
         self.client = client
     }
 
-    // MARK: What a subclass adds
+    // MARK: Subclass hooks
 
     /// Sends the first request.
     func opened() {}
     func received(_ message: ByteView) {}
-    /// Called once, after an error that another attempt cannot solve.
+    /// Called once, after an error that retrying can't fix.
     func failed(_ status: GRPCStatus) {}
 
-    // MARK: Opening, and opening again
+    // MARK: Opening and retrying
 
-    /// Opens the stream, or leaves the current member and continues at another one.
+    /// Opens the stream, canceling the current attempt if there is one.
     final func open() {
         guard !hasEnded else { return }
         cancelCurrentAttempt()
@@ -78,7 +78,7 @@ package class ResumableStream: GRPCClientHandler {
         }
     }
 
-    /// Asks the next member, too. The current one may only be slow, so the call continues with the first that replies.
+    /// Opens the stream on the next member too. The current one may only be slow, so we keep whichever replies first.
     final func openHedgedCall() {
         if let unanswered = call, unanswered.reachedServer, !unanswered.isEnded {
             client.retryObserver?(path, GRPCStatus(.deadlineExceeded, "the member has not replied yet"))
@@ -95,7 +95,7 @@ package class ResumableStream: GRPCClientHandler {
         call?.send(message)
     }
 
-    /// A member has sent a valid response, so the first pause after the next failure is short again.
+    /// Resets the backoff. Subclasses call this when a member sends a valid response.
     final func succeeded() {
         backoff.reset()
         hasNewToken = false
@@ -103,7 +103,7 @@ package class ResumableStream: GRPCClientHandler {
 
     private func retry(after status: GRPCStatus) {
         guard !hasEnded, !logInAgain(after: status) else { return }
-        // The login has a time limit, and an outage may last longer. A member's lack of memory passes, too.
+        // Only retry transient errors. Those include a login that timed out during an outage, and an overloaded member.
         guard status.isUnavailable || status.code == .deadlineExceeded || status.apiError == .tooManyRequests
         else { return end(status) }
         // The token may have expired since the call began.
@@ -123,7 +123,7 @@ package class ResumableStream: GRPCClientHandler {
         return true
     }
 
-    // MARK: The end
+    // MARK: Canceling and receiving
 
     private func cancelCurrentAttempt() {
         client.loop.deadlines.cancel(retryTimer)

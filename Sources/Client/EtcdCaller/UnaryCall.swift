@@ -1,11 +1,11 @@
-// UnaryCall.swift: a call with one reply, and the decision whether to send it again.
+// UnaryCall.swift: a call with one reply, and the rules for when it's safe to retry.
 //
 //     start --> attempt --reply--------------------> done(reply)
 //                  ^   \--error--> safe to repeat? --no--> done(error)
 //                  |                     | yes
 //                  +------- pause -------+             each attempt goes to the next endpoint
 //
-// A call is sent again if one of these is true:
+// A call is retried if one of these is true:
 //
 //     no member has seen it            it was waiting for a connection, or the member refused the HTTP/2 stream
 //     a member has rejected it         because it has no leader, is a learner, or rejects the token (Login.swift)
@@ -31,6 +31,7 @@ package final class UnaryCall<Request: UnaryRequest> {
     private var attempt: GRPCClientCall?
     /// The delays between attempts, which double from 25 ms up to 500 ms.
     private var backoff = Backoff(base: 25_000_000, factor: 2, limit: 500_000_000)
+    /// Whether we've already logged in again after a rejected token. We only do that once per call.
     private var hasNewToken = false
     private var isCanceled = false
 
@@ -46,7 +47,7 @@ package final class UnaryCall<Request: UnaryRequest> {
 
     private var timeLeft: UInt64 { deadline > client.loop.now ? deadline - client.loop.now : 1 }
 
-    /// Whether a member may have received the latest attempt. No earlier attempt of a write was executed.
+    /// Whether a member may have received the latest attempt. For a write, earlier attempts were never executed.
     package var wasSent: Bool { attempt?.reachedServer ?? false }
 
     /// Stops the call. `done` is not called after this.
@@ -57,7 +58,7 @@ package final class UnaryCall<Request: UnaryRequest> {
 
     package func start() {
         guard !isCanceled else { return }
-        // Only a login needs no token.
+        // Every call needs a token first, except the login itself.
         if request is AuthenticateRequest { return send() }
         client.logIn(timeout: timeLeft) { [self] failure in
             guard !isCanceled else { return }
@@ -104,7 +105,7 @@ private let readOnlyCalls: Set<String> = [
 ]
 
 extension GRPCStatus {
-    /// The error of etcd's API with this text. Nil for errors of the connection.
+    /// The etcd API error that has this message. Nil for other errors, such as a broken connection.
     package var apiError: APIError? { APIError(rawValue: message) }
 
     /// Whether another member, or this one at a later time, may serve the call. etcd 3.6 has changed the code of two

@@ -1,7 +1,7 @@
-// Watcher.swift: a watch that continues after its connection was lost.
+// Watcher.swift: a watch that resumes without gaps or duplicates after losing its connection.
 //
-// Because every change of a key has a revision, and revisions increase, the client needs to store only one number, the
-// revision that it expects next:
+// Every change has a revision, and revisions only increase. So the client needs to remember just one number, the
+// revision it expects next:
 //
 //     member A    created at 7    events 8, 9    (fails)
 //     client      next: 8         next: 10        |
@@ -47,7 +47,7 @@ package final class Watcher: ResumableStream {
     /// `startRevision` is the revision to expect next.
     private var request: WatchCreateRequest
     private let report: (Result<WatchResponse, GRPCStatus>) -> Void
-    /// The response with which a member has ended the watch.
+    /// The response in which a member canceled the watch, if one did.
     package private(set) var lastResponse: WatchResponse?
     /// The first events of a response that the member has split into several messages.
     private var fragments: [Event] = []
@@ -87,6 +87,7 @@ package final class Watcher: ResumableStream {
         if response.canceled { return canceled(response.cancelReason) }
         succeeded()
 
+        // A large response arrives in fragments. Only advance and report once we have all of them.
         fragments += response.events
         guard !response.fragment else { return }
         var reassembled = response
@@ -96,13 +97,13 @@ package final class Watcher: ResumableStream {
         report(.success(reassembled))
     }
 
-    /// A member ends the watch, for example because the user may not read the keys, or because the token has expired.
+    /// Handles a member canceling the watch, for example because the user may not read the keys or the token expired.
     private func canceled(_ reason: String) {
         let error = reason.firstRange(of: "desc = ").map { String(reason[$0.upperBound...]) } ?? reason
         if !logInAgain(after: GRPCStatus(.unauthenticated, error)) { end(GRPCStatus(.cancelled, reason)) }
     }
 
-    /// The revision to expect after a response; see the head of this file. Nil if it does not change.
+    /// Returns the revision to expect after a response, following the table in the file header. Nil if it's unchanged.
     private func revisionAfter(_ response: WatchResponse) -> Revision? {
         if let last = response.events.last { return last.kv?.modRevision.next }
         // A reply to `requestProgress` belongs to no particular watcher.

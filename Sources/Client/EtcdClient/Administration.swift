@@ -1,6 +1,6 @@
-// Administration.swift: the calls for members and for maintenance.
+// Administration.swift: the client's cluster membership and maintenance calls.
 //
-// Most calls go to any member. Those that name an endpoint are about that one member, and are not repeated.
+// Most calls can go to any member. Those that take an endpoint are about that one member, and aren't retried.
 //
 // READ NEXT  UsersAndRoles.swift
 
@@ -14,13 +14,13 @@ internal import Protobuf
 extension EtcdClient {
     /// A member of the cluster.
     public struct Member: Hashable, Sendable {
-        /// The number by which the cluster knows it.
+        /// The member ID, which is unique within the cluster.
         public let id: UInt64
         /// Empty until the member has started, like ``clientURLs``.
         public let name: String
         /// Where other members reach it.
         public let peerURLs: [String]
-        /// Its endpoints.
+        /// Where clients reach it.
         public let clientURLs: [String]
         /// A learner receives the log, but does not vote.
         public let isLearner: Bool
@@ -46,13 +46,13 @@ extension EtcdClient {
         try await thread.call(MemberListRequest(linearizable: true), writes: false).members.map(Member.init)
     }
 
-    /// Announces a new member, which you start afterwards.
+    /// Adds a member to the cluster's configuration. Start the member after this returns.
     public func addMember(peerURLs: [String], asLearner: Bool = false) async throws -> Member {
         let reply = try await thread.call(MemberAddRequest(peerURLs: peerURLs, isLearner: asLearner), writes: true)
         return Member(reply.member ?? ClusterMember())
     }
 
-    /// Gives a vote to a learner that has caught up.
+    /// Promotes a learner to a voting member. The learner must have caught up with the leader.
     public func promoteMember(_ id: UInt64) async throws {
         try await thread.call(MemberPromoteRequest(id: MemberID(rawValue: id)), writes: true)
     }
@@ -62,7 +62,7 @@ extension EtcdClient {
         try await thread.call(MemberUpdateRequest(id: MemberID(rawValue: id), peerURLs: peerURLs), writes: true)
     }
 
-    /// Removes a member for good.
+    /// Permanently removes a member from the cluster.
     public func removeMember(_ id: UInt64) async throws {
         try await thread.call(MemberRemoveRequest(id: MemberID(rawValue: id)), writes: true)
     }
@@ -78,8 +78,8 @@ extension EtcdClient {
         }
     }
 
-    /// Uses the endpoints that the voting members advertise, and returns them. It ignores those that differ from the
-    /// client's in using TLS, and changes nothing if none is left.
+    /// Switches to the endpoints that the voting members advertise, and returns them. Endpoints that don't match the
+    /// client's TLS setting are ignored. If that leaves none, the client keeps its current endpoints.
     @discardableResult
     public func syncEndpoints() async throws -> [String] {
         let advertised = try await members().filter { !$0.isLearner }.flatMap(\.clientURLs)
@@ -88,7 +88,7 @@ extension EtcdClient {
         return usable
     }
 
-    /// Calls ``syncEndpoints()`` again and again, until the task is canceled.
+    /// Calls ``syncEndpoints()`` periodically until the task is canceled.
     public func followMembers(every pause: Duration = .seconds(30)) async throws -> Never {
         while true {
             _ = try await retryingWhileUnavailable { try await self.syncEndpoints() }
@@ -98,7 +98,7 @@ extension EtcdClient {
 
     // MARK: Maintenance
 
-    /// What one member says about itself.
+    /// A member's status, as reported by that member.
     public struct Status: Hashable, Sendable {
         /// Its ID.
         public let member: UInt64
@@ -108,9 +108,9 @@ extension EtcdClient {
         public let version: String
         /// The latest revision that it has.
         public let revision: Int64
-        /// Its term in Raft.
+        /// Its current Raft term.
         public let term: UInt64
-        /// The last entry of the log that it knows to be committed.
+        /// The index of the last Raft log entry it knows to be committed.
         public let committedIndex: UInt64
         /// The last entry that it has applied.
         public let appliedIndex: UInt64
@@ -118,7 +118,7 @@ extension EtcdClient {
         public let databaseBytes: Int64
         /// The part of that file which would remain after ``EtcdClient/defragment(_:)``.
         public let usedBytes: Int64
-        /// Its alarms and other troubles, in words.
+        /// Descriptions of its alarms and other problems.
         public let errors: [String]
 
         /// For tests of your own code.
@@ -148,7 +148,7 @@ extension EtcdClient {
         case corrupt(member: UInt64)
     }
 
-    /// Asks one member, also if it has no leader.
+    /// Returns one member's status. This works even if the member has no leader.
     public func status(of endpoint: String) async throws -> Status {
         let reply = try await thread.call(StatusRequest(), writes: false, at: endpoint)
         return Status(
@@ -170,7 +170,7 @@ extension EtcdClient {
         try await thread.call(DefragmentRequest(), writes: true, at: endpoint)
     }
 
-    /// Asks the leader, which must be at this endpoint, to hand over to another member.
+    /// Transfers leadership to another member. `endpoint` must be the current leader's.
     public func moveLeader(from endpoint: String, to member: UInt64) async throws {
         try await thread.call(MoveLeaderRequest(targetID: MemberID(rawValue: member)), writes: true, at: endpoint)
     }
@@ -182,7 +182,7 @@ extension EtcdClient {
         }
     }
 
-    /// Ends an alarm, after you have removed its cause.
+    /// Clears an alarm. Fix its cause first.
     public func disarm(_ alarm: Alarm) async throws {
         let request =
             switch alarm {
@@ -194,7 +194,7 @@ extension EtcdClient {
 
     /// Reads a snapshot of one member's database, for `etcdutl snapshot restore`. It is complete if this returns.
     ///
-    /// `write` receives the pieces in order, on a thread of its own. It may block, which slows down only the snapshot.
+    /// `write` receives the chunks in order, on a dedicated thread. It may block, which only slows down the snapshot.
     public func snapshot(of endpoint: String, write: @escaping @Sendable ([UInt8]) throws -> Void) async throws {
         let snapshotThread = try ClientThread(settings, observer: thread.observer)
         defer { snapshotThread.close() }

@@ -1,8 +1,8 @@
 // Changes.swift: a watch as an asynchronous sequence.
 //
-// Watcher.swift continues after a lost member. What remains is a reader that is slower than the writers. Its unread
-// responses must not fill the memory, and none may be dropped. The cluster's history is the larger buffer: when too
-// many are unread, the watch stops, and it begins again after the last revision that the reader has seen.
+// Watcher.swift resumes a watch when a member fails. This file handles a reader that's slower than the writers. We
+// can't buffer its responses without limit, and we can't drop any. So we use the cluster's history as the buffer: when
+// too many responses are unread we cancel the watch, and once the reader catches up we resume from where it left off.
 //
 // A response has only whole revisions, but a reader gets one change at a time, and can stop in the middle of a
 // transaction. Its position is therefore a revision and a key. To continue, it reads that revision again and skips the
@@ -15,9 +15,9 @@ internal import EtcdAPI
 internal import Identifiers
 
 extension EtcdClient {
-    /// A change of one key.
+    /// A change to one key.
     public enum Change: Hashable, Sendable {
-        /// The key was written. `previous` is nil for a new key, and without ``EtcdClient/Changes/withPreviousEntries``.
+        /// The key was written. `previous` is nil for a new key or without ``EtcdClient/Changes/withPreviousEntries``.
         case put(Entry, previous: Entry? = nil)
         /// The key was deleted. The entry has no value, and its `modRevision` is that of the deletion.
         case delete(Entry, previous: Entry? = nil)
@@ -37,9 +37,9 @@ extension EtcdClient {
         }
     }
 
-    /// Every change of some keys, once and in order, whichever members fail.
+    /// Every change to a range of keys, delivered exactly once and in order, even if members fail.
     ///
-    /// It never ends by itself. It throws if the task is canceled, the client is closed, the user may not read the keys,
+    /// It never finishes. It throws if the task is canceled, the client is closed, the user may not read the keys,
     /// or the changes that it needs were compacted. Leaving the loop ends the watch.
     public struct Changes: AsyncSequence, Sendable {
         let client: EtcdClient
@@ -76,7 +76,7 @@ extension EtcdClient {
         /// Reads the changes.
         public struct AsyncIterator: AsyncIteratorProtocol {
             let source: Changes
-            /// It starts at the first revision that has not reached `unread` yet.
+            /// The request to resume with. It starts at the first revision that hasn't been added to `unread` yet.
             var request: WatchCreateRequest
             var responses: AsyncThrowingStream<[Event], any Error>.Iterator?
             var unread: ArraySlice<Change> = []
@@ -87,6 +87,7 @@ extension EtcdClient {
                     try Task.checkCancellation()
                     if let change = unread.popFirst() { return change }
 
+                    // Fetch the next response. If the stream has ended because its buffer overflowed, start a new one.
                     if responses == nil { responses = source.client.thread.watch(request).makeAsyncIterator() }
                     guard let events = try await responses?.next() else {
                         responses = nil
@@ -98,6 +99,7 @@ extension EtcdClient {
             }
         }
 
+        /// Drops the events that the reader had already handled before it resumed this watch.
         private func unhandled(_ events: [Event]) -> ArraySlice<Event> {
             let lastHandledIndex = events.firstIndex {
                 $0.kv?.modRevision == request.startRevision && $0.kv?.key == lastHandledKey
@@ -136,7 +138,7 @@ extension EtcdClient {
 
     /// The changes after a whole revision, such as that of a ``Listing`` or of a write.
     ///
-    /// To continue an earlier watch, pass its last ``Change`` instead. Its revision alone is not enough, because the same
+    /// To resume an earlier watch, pass its last ``Change`` instead. The revision alone isn't enough, because the same
     /// transaction may have changed more keys.
     public func watch(_ keys: Keys, after revision: Int64) -> Changes {
         Changes(keys, from: Revision(rawValue: min(max(revision, 0), .max - 1)).next, of: self)

@@ -1,10 +1,11 @@
-// ClientThread.swift: the thread on which the callbacks run, and how a task waits for them.
+// ClientThread.swift: runs the callback-based client on its own thread, and lets tasks await the results.
 //
-// A task posts a function, and the thread runs it. Everything that is in progress has a number, by which a later
-// message can stop it. Stopping is the only way out besides a result, so no task waits forever:
+// A task posts a closure to the thread's mailbox, and the thread runs it. Each operation in progress (a call, watch or
+// lease renewal) has an ID, so a later message can stop it. An operation either produces a result or is stopped, and
+// its task is resumed in both cases:
 //
-//     the task is canceled      stop its number
-//     the client is closed      stop all numbers; later functions are refused
+//     the task is canceled      stop its operation
+//     the client is closed      stop all operations, and reject new ones
 //
 // READ NEXT  EtcdError.swift
 
@@ -16,7 +17,7 @@ internal import GRPC
 internal import Protobuf
 internal import Synchronization
 
-/// What only the client's thread may touch.
+/// The state that only the client's thread may access.
 final class ClientState {
     /// A call, watch or lease renewal in progress.
     struct RunningOperation {
@@ -41,8 +42,9 @@ final class ClientState {
 final class ClientThread: Sendable {
     typealias Job = @Sendable (ClientState) -> Void
     typealias Done<Value> = (Result<Value, EtcdError>) -> Void
-    /// Stops something that is in progress, and returns whether it may have changed data.
+    /// Stops an operation, and returns whether it may have changed data.
     typealias Stop = () -> Bool
+    /// Starts an operation, which reports its result to the callback. Returns a function that stops it.
     typealias Start<Value> = @Sendable (EtcdCaller, @escaping Done<Value>) throws -> Stop
 
     private static let maxUnreadWatchResponses = 256
@@ -94,8 +96,8 @@ final class ClientThread: Sendable {
 
     func cancel(_ id: Int) { post { $0.stop(id, isClosing: false) } }
 
-    /// Starts something on the client's thread, and stops it when it calls `done`. `ended` is called once: on that
-    /// thread, or at once if the client is closed.
+    /// Starts an operation on the client's thread, and cleans it up when it calls `done`. `ended` is called exactly
+    /// once: on that thread, or immediately if the client is closed.
     func begin<Value: Sendable>(
         _ name: String, as id: Int, _ start: @escaping Start<Value>,
         ended: @escaping @Sendable (Result<Value, any Error>) -> Void
@@ -142,7 +144,7 @@ final class ClientThread: Sendable {
     ) async throws -> Request.Response where Request.Response: Sendable {
         try await perform(Request.path) { caller, done in
             let caller = try endpoint.map(caller.only) ?? caller
-            // The function that stops the call owns it.
+            // This is weak to avoid a retain cycle. The stop function below keeps the call alive.
             weak var current: UnaryCall<Request>?
             let call = UnaryCall(request, of: caller, timeout: caller.settings.requestTimeout) { result in
                 if case .success(let reply) = result { replied?(reply) }
@@ -158,8 +160,8 @@ final class ClientThread: Sendable {
         }
     }
 
-    /// Runs a watch until the stream ends or is released. If 256 responses are unread, the stream ends without an
-    /// error after them.
+    /// Runs a watch until the stream ends or is released. If the reader falls too far behind, the stream delivers the
+    /// buffered responses and then ends without an error.
     func watch(_ request: WatchCreateRequest) -> AsyncThrowingStream<[Event], any Error> {
         let id = nextOperationID()
         let (stream, reader) = AsyncThrowingStream.makeStream(
@@ -184,6 +186,7 @@ final class ClientThread: Sendable {
 }
 
 extension ResumableStream {
+    /// A function that cancels this stream, and reports that it didn't change data.
     var stopper: ClientThread.Stop {
         {
             self.cancel()

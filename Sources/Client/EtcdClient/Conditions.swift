@@ -1,4 +1,8 @@
-// Conditions.swift: transactions, which are if, then and else in one step.
+// Conditions.swift: the client's transactions, with their conditions, operations and results.
+//
+// A transaction is an atomic if/then/else. The cluster checks a list of conditions and runs one of two lists of
+// operations, with no other write in between. That's enough to build compare-and-swap and locks. The types here wrap
+// etcd's protobuf messages, which keeps those out of the public API.
 //
 // READ NEXT  Changes.swift
 
@@ -7,7 +11,7 @@ internal import EtcdAPI
 internal import Identifiers
 
 extension EtcdClient {
-    /// Something that a transaction checks.
+    /// A comparison that a transaction checks before choosing its branch.
     public struct Condition: Sendable {
         let compare: Compare
 
@@ -70,14 +74,14 @@ extension EtcdClient {
         }
     }
 
-    /// How what is stored must relate to what a ``Condition`` names.
+    /// The comparison operator in a ``Condition``. The stored value is on its left.
     public enum Relation: Hashable, Sendable {
         case equal, notEqual, less, greater
     }
 
-    /// Something that a transaction does.
+    /// A read, write or nested transaction in one branch of a transaction.
     public struct Operation: Sendable {
-        /// An invalid operation makes its transaction throw.
+        /// Builds the request. This is deferred so that an invalid operation only throws when its transaction runs.
         let request: @Sendable () throws -> RequestOp.Request
         var writes = true
 
@@ -99,12 +103,12 @@ extension EtcdClient {
             return Operation(.requestPut(PutRequest(key: key, value: value, lease: lease, prevKV: returningPrevious)))
         }
 
-        /// Gives a new value to a key that exists, and keeps its lease.
+        /// Updates an existing key's value, and keeps its lease.
         public static func setValue(of key: some EtcdBytes, to value: some EtcdBytes) -> Operation {
             Operation(.requestPut(PutRequest(key: ByteSlice(of: key), value: ByteSlice(of: value), ignoreLease: true)))
         }
 
-        /// Gives another lease, or none, to a key that exists, and keeps its value.
+        /// Changes or removes an existing key's lease, and keeps its value.
         public static func setLease(of key: some EtcdBytes, to lease: Lease?) -> Operation {
             Operation(
                 .requestPut(PutRequest(key: ByteSlice(of: key), lease: lease?.leaseID ?? .none, ignoreValue: true)))
@@ -116,7 +120,7 @@ extension EtcdClient {
             return Operation(.requestDeleteRange(request))
         }
 
-        /// A transaction inside of another. Its conditions see the keys as they were before the outer one.
+        /// A nested transaction. Its conditions see the keys as they were before the outer one.
         public static func transaction(
             if conditions: [Condition], then success: [Operation], else failure: [Operation] = []
         )
@@ -147,10 +151,10 @@ extension EtcdClient {
         public let succeeded: Bool
         /// One result for each operation of the list that was executed, in the same order.
         public let results: [OperationResult]
-        /// The revision after it.
+        /// The store's revision after the transaction.
         public let revision: Int64
 
-        /// What all its reads have found, in their order.
+        /// The entries returned by all of its reads, in order.
         public var entries: [Entry] {
             results.flatMap { result -> [Entry] in
                 switch result {
@@ -161,7 +165,7 @@ extension EtcdClient {
             }
         }
 
-        /// The entries that it has replaced or deleted, as far as its operations have asked for them.
+        /// The entries it replaced or deleted, for the operations that set `returningPrevious`.
         public var previous: [Entry] {
             results.flatMap { result -> [Entry] in
                 switch result {
@@ -199,7 +203,8 @@ extension EtcdClient {
 
     /// Checks all conditions and executes one of two lists, with no other write in between.
     ///
-    ///     try await etcd.transaction(if: [.isAbsent("owner")], then: [.put("owner", "me")], else: [.get(.key("owner"))])
+    ///     try await etcd.transaction(
+    ///         if: [.isAbsent("owner")], then: [.put("owner", "me")], else: [.get(.key("owner"))])
     @discardableResult
     public func transaction(if conditions: [Condition] = [], then success: [Operation], else failure: [Operation] = [])
         async throws -> Outcome

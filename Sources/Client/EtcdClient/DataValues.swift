@@ -1,6 +1,6 @@
 // DataValues.swift: keys and values as `Data`, and values as JSON.
 //
-// This is the only file outside of tests and examples that uses Foundation. No program of this project contains it.
+// This is the only file outside tests and examples that uses Foundation. None of our own binaries link it.
 //
 // READ NEXT  Conditions.swift
 

@@ -1,7 +1,7 @@
 // EtcdError.swift: what went wrong, and whether a write may have happened anyway.
 //
-// An error does not mean that nothing was written: the reply may be all that was lost. A write has certainly not
-// happened only if no member has received it, or if a member has answered with a reason for rejecting it.
+// An error doesn't mean that nothing was written, since only the reply may have been lost. We can only be sure that a
+// write didn't happen if no member received it, or if a member explicitly rejected it.
 //
 // READ NEXT  Notices.swift
 
@@ -9,7 +9,7 @@ internal import EtcdAPI
 internal import EtcdCaller
 internal import GRPC
 
-/// The error of every call of ``EtcdClient/EtcdClient``, except in a canceled task, which gets `CancellationError`.
+/// The error that ``EtcdClient/EtcdClient`` calls throw. A canceled task gets `CancellationError` instead.
 public struct EtcdError: Error, Hashable, Sendable, CustomStringConvertible {
     /// The causes that a program can tell apart.
     public enum Kind: Hashable, Sendable {
@@ -40,9 +40,9 @@ public struct EtcdError: Error, Hashable, Sendable, CustomStringConvertible {
 
     /// The cause.
     public let kind: Kind
-    /// The words of the member, or of the client.
+    /// The error message from the member or the client.
     public let message: String
-    /// Whether the call was a write that may have been executed, or may still be. If false, it is safe to repeat.
+    /// Whether the call was a write that may have been executed, or may still be. If false, it's safe to retry.
     public let mayHaveHappened: Bool
 
     /// The message, with a warning if the write may have happened.
@@ -61,15 +61,18 @@ public struct EtcdError: Error, Hashable, Sendable, CustomStringConvertible {
 
     /// `afterWrite` says whether a member may have received a write.
     init(_ status: GRPCStatus, requestBytes: Int? = nil, afterWrite: Bool = false) {
-        // A member that ends a watch wraps its reason in the text of a status.
+        // etcd's protocol identifies errors by their text. When a member cancels a watch, that text is wrapped in a
+        // formatted gRPC status.
         var error = status.apiError ?? APIError.allCases.first { status.message.hasSuffix("desc = " + $0.text) }
-        // gRPC has the same words for a reply that is too large, whose write has happened. The size tells them apart.
+        // gRPC uses the same message for an oversized reply, in which case the write did happen. We tell them apart by
+        // the size it quotes.
         if let requestBytes, status.message.contains("larger than max (\(requestBytes) vs.") {
             error = .requestTooLarge
         }
         var kind = error.map(Kind.init) ?? .other
         if kind == .other { kind = Kind(status.code) }
 
+        // A write that the member explicitly rejected can't have happened.
         let wasRejected =
             switch kind {
             case .compacted, .leaseLost, .denied, .invalid, .alreadyExists, .notFound, .failedPrecondition: true
@@ -84,7 +87,7 @@ public struct EtcdError: Error, Hashable, Sendable, CustomStringConvertible {
 }
 
 extension EtcdError.Kind {
-    /// The code of an error decides, except where it is too vague.
+    /// Classifies an etcd error by its gRPC code, except where the code is too vague.
     fileprivate init(_ error: APIError) {
         self =
             switch error {
@@ -100,7 +103,7 @@ extension EtcdError.Kind {
             }
     }
 
-    /// The code PermissionDenied is missing here, because the reset of a stream can cause it, too.
+    /// Classifies a gRPC code. PermissionDenied isn't mapped to `denied`, because a stream reset can also cause it.
     fileprivate init(_ code: GRPCCode) {
         self =
             switch code {

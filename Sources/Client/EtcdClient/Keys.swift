@@ -1,4 +1,7 @@
-// Keys.swift: reading, writing and deleting keys.
+// Keys.swift: the client's calls for reading, writing and deleting keys.
+//
+// etcd keeps its keys sorted by their bytes, and requests address them by range (`Keys`). Every write that changes the
+// store gets the next revision number, and a read can ask for any earlier revision that hasn't been compacted.
 //
 // READ NEXT  DataValues.swift
 
@@ -36,11 +39,11 @@ extension EtcdClient {
         public let valueBytes: [UInt8]
         /// The revision at which the key was created.
         public let createRevision: Int64
-        /// The revision of its last change. All keys that one transaction changes have the same.
+        /// The revision of its last change. Keys changed by the same transaction share a revision.
         public let modRevision: Int64
-        /// How often it was written since its creation.
+        /// How many times it has been written since it was created.
         public let version: Int64
-        /// The lease with which the key ends, if it has one.
+        /// The lease the key is attached to, if any. The key is deleted when the lease ends.
         public let lease: Lease?
         /// The key as text. Invalid UTF-8 becomes U+FFFD.
         public var key: String { String(decoding: keyBytes, as: UTF8.self) }
@@ -73,6 +76,7 @@ extension EtcdClient {
     /// One key or a range of keys.
     public struct Keys: Hashable, Sendable {
         let start: ByteSlice
+        /// The exclusive upper bound. Empty means only `start`, and a single zero byte means there's no bound.
         let end: ByteSlice
 
         /// Only this key.
@@ -93,12 +97,13 @@ extension EtcdClient {
         public static func range(_ first: some EtcdBytes, upTo end: some EtcdBytes) -> Keys {
             let start = from(first).start
             let end = ByteSlice(of: end)
-            // An empty end and an end of one zero byte have other meanings in etcd's API.
+            // Use a fixed empty range if the bounds contain nothing, since `end` could be one of the special values.
             return start < end ? Keys(start: start, end: end) : Keys(start: [1], end: [1])
         }
 
-        /// Those of these keys that come after an entry, for reading the next page.
+        /// Returns the part of this range that comes after an entry, for reading the next page.
         public func after(_ entry: Entry) -> Keys {
+            // Appending a zero byte gives the smallest possible key after the entry's.
             let next = max(start, ByteSlice(entry.keyBytes + [0]))
             return next == start ? self : Keys(start: next, end: end.isEmpty ? next : end)
         }
@@ -127,7 +132,7 @@ extension EtcdClient {
     public struct Listing: Hashable, Sendable {
         /// The entries, in the order of their keys unless the read has asked for another.
         public let entries: [Entry]
-        /// Whether the limit has left some out.
+        /// Whether more keys matched than the limit allowed.
         public let hasMore: Bool
         /// The revision that was read. A watch after it misses no change.
         public let revision: Int64

@@ -1,7 +1,7 @@
 // LeaseScope.swift: runs a user's function until it returns, or until its lease or lock is lost.
 //
-// Swift runs tasks on a pool with one thread per core, and never interrupts a task. Functions that compute can occupy
-// the whole pool for longer than a lease lasts, so no task takes part in keeping the lease or in reporting its loss:
+// Swift runs tasks on a pool with one thread per core, and never preempts them. CPU-bound work can occupy the whole
+// pool for longer than a lease lasts, so we don't rely on a task to renew the lease or report its loss:
 //
 //     the client's thread                         the function's task
 //     renews the lease, from the grant on         computes
@@ -16,7 +16,8 @@
 
 internal import Synchronization
 
-/// Lends a function to a task. The task may outlive the loan, so it must not capture the function itself.
+/// Passes a non-escaping closure to a task. The task object may outlive the closure's scope, so it captures this box
+/// instead, and the box drops the closure after running it.
 private final class BorrowedClosure<Value> {
     var body: (() async throws -> Value)?
     var result: Result<Value, any Error>?
@@ -27,7 +28,7 @@ private final class BorrowedClosure<Value> {
     }
 }
 
-/// The time during which one function holds a lease, and perhaps a lock.
+/// Ties a running function to its lease, and optionally a lock, and cancels the function if either is lost.
 final class LeaseScope: Sendable {
     private struct State {
         /// The operation IDs of the lease renewal and the lock watch on the client's thread.
@@ -41,7 +42,7 @@ final class LeaseScope: Sendable {
 
     init(on thread: ClientThread) { self.thread = thread }
 
-    /// Starts a call that lasts until `run` returns. If the call fails or the client is closed, the tenure is lost.
+    /// Starts a call that lasts until `run` returns. If it fails or the client is closed, that counts as a loss.
     func depend(on name: String, _ start: @escaping ClientThread.Start<Void>) {
         let id = thread.nextOperationID()
         state.withLock { $0.operationIDs.append(id) }
@@ -52,7 +53,7 @@ final class LeaseScope: Sendable {
         }
     }
 
-    /// Runs `body` until it returns. A loss cancels `body`, and replaces its result.
+    /// Runs `body` until it returns. If the lease or lock is lost, cancels `body` and throws that error instead.
     func run<Value>(isolation: isolated (any Actor)?, _ body: () async throws -> Value) async throws -> Value {
         // Keep renewing even if the caller is canceled, because `body` may need time to stop.
         defer { for id in state.withLock({ $0.operationIDs }) { thread.cancel(id) } }
@@ -72,7 +73,7 @@ final class LeaseScope: Sendable {
         }
     }
 
-    /// A task may have waited long for a thread, so it calls this before it starts the user's function.
+    /// Call this just before the user's function. The lease may have been lost while the task waited for a thread.
     func throwIfLost() throws {
         if let loss = state.withLock({ $0.loss }) { throw loss }
     }

@@ -1,4 +1,4 @@
-// LockWatch.swift: notices on the client's thread that the key of a lock was deleted.
+// LockWatch.swift: detects, on the client's thread, that a held lock's key has been deleted.
 //
 //     watch the key ---- deleted ----> the lock is lost
 //       ^       |                            ^
@@ -39,7 +39,7 @@ final class LockWatch {
         cancelStep = {}
     }
 
-    /// The client must have held the lock at this revision.
+    /// Starts watching the key. The client must have held the lock at this revision.
     func watch(after revision: Int64) {
         let request = WatchCreateRequest(
             key: ByteSlice(lock.key), startRevision: Revision(rawValue: revision).next, progressNotify: true)

@@ -1,4 +1,4 @@
-// Notices.swift: the client tells its program about connections, repetitions and errors.
+// Notices.swift: how the client reports connections, retries and errors to the application.
 //
 // A watch survives any outage, so it cannot report one by throwing. Without another way to say so, a client with a
 // wrong address or certificate would look like a client whose keys never change.
@@ -12,7 +12,7 @@ internal import GRPC
 internal import Synchronization
 
 extension EtcdClient {
-    /// Something that the client has experienced, for a log or for metrics.
+    /// An event in the client, for logging or metrics.
     public enum Notice: Hashable, Sendable, CustomStringConvertible {
         /// A connection to a member is ready.
         case connected(endpoint: String)
@@ -43,7 +43,7 @@ extension EtcdClient {
     /// Receives notices on the client's thread. It must return quickly, because all calls and renewals wait for it.
     public typealias Observer = @Sendable (Notice) -> Void
 
-    /// The observer of a client that was given none. It repeats a warning only if the reason has changed.
+    /// Returns the default observer, which prints connection failures. It skips repeats with the same reason.
     static func standardErrorObserver() -> Observer {
         let reasons = Mutex<[String: String]>([:])
         return { notice in
@@ -69,5 +69,5 @@ extension EtcdCaller {
     }
 }
 
-/// The last part of the path of a call.
+/// Returns the method name from a gRPC path.
 func callName(_ path: String) -> String { String(path.split(separator: "/").last ?? "") }

@@ -1,6 +1,8 @@
-// ScopedLeases.swift: leases, which last as long as a function runs, or until they are revoked.
+// ScopedLeases.swift: the client's calls for granting, renewing and revoking leases.
 //
-// LeaseKeeper.swift renews a lease, and decides when it counts as lost.
+// A lease expires unless it's renewed within its time to live (TTL), and the keys attached to it are then deleted.
+// `withLease` holds a lease for as long as a function runs, and the other calls let you manage one by hand.
+// LeaseKeeper.swift sends the renewals and decides when a lease counts as lost.
 //
 // READ NEXT  ScopedLocks.swift
 
@@ -14,12 +16,12 @@ internal import Identifiers
 extension EtcdClient {
     /// A lease, to which ``EtcdClient/put(_:_:lease:)`` can attach keys.
     public struct Lease: Hashable, Sendable {
-        /// The number by which the cluster knows it.
+        /// The lease ID, which is unique within the cluster.
         public let id: Int64
         /// In seconds. Known only if this value is the result of a grant.
         var ttl: Int64?
 
-        /// The lease with this number, which any client may have been granted.
+        /// Refers to an existing lease by its ID. It may have been granted to any client.
         public init(id: Int64) { self.id = id }
 
         init(_ granted: LeaseGrantResponse) {
@@ -55,7 +57,7 @@ extension EtcdClient {
         public let remaining: Duration
         /// The time that each renewal gives it.
         public let ttl: Duration
-        /// The keys that end with it.
+        /// The keys attached to it.
         public let keys: [[UInt8]]
 
         /// For tests of your own code.
@@ -66,10 +68,10 @@ extension EtcdClient {
         }
     }
 
-    /// Runs a function with a lease, which is renewed meanwhile and revoked afterwards, also after an error.
+    /// Runs a function with a lease, which is renewed while it runs and revoked afterwards, even if it throws.
     ///
-    /// If the lease is lost, the function is canceled, and this throws ``EtcdError/Kind/leaseLost`` when it has returned.
-    /// If the process dies, the lease ends after `ttl`, which is rounded up to seconds.
+    /// If the lease is lost, the function is canceled, and this throws ``EtcdError/Kind/leaseLost`` once it returns. If
+    /// the process dies, the lease expires after `ttl`, which is rounded up to seconds.
     public func withLease<Value>(
         ttl: Duration = .seconds(10), isolation: isolated (any Actor)? = #isolation,
         _ body: (Lease) async throws -> Value

@@ -1,8 +1,8 @@
 // ScopedLocks.swift: locks and elections that last as long as a function runs.
 //
-// A lock is a lease with a key in a queue (LockQueue.swift). Its function is canceled when the lease is lost, or when a
-// watch reports that the key was deleted. An election is a lock whose key has a value. The keys are those of
-// `etcdctl lock` and of etcd's Go client, so all of them can share a lock.
+// Each client that wants a lock adds a key with a lease to a queue (LockQueue.swift), and the oldest key holds the
+// lock. The holder's function is canceled if its lease is lost or its key is deleted. An election is a lock whose key
+// has a value. We use the same key layout as `etcdctl lock` and etcd's Go client, so they can all share a lock.
 //
 // READ NEXT  LeaseScope.swift
 
@@ -14,7 +14,7 @@ extension EtcdClient {
     /// A lock that this client has acquired, or an election that it has won.
     ///
     /// A process can be paused for longer than its lease without noticing. Protect writes to etcd with
-    /// ``EtcdClient/Condition/holds(_:)``, and let other systems reject a ``revision`` that is lower than one they have seen.
+    /// ``EtcdClient/Condition/holds(_:)``, and have other systems reject a ``revision`` lower than one they've seen.
     public struct Lock: Hashable, Sendable {
         /// The lease that ends with the lock.
         public let lease: Lease
@@ -71,7 +71,8 @@ extension EtcdClient {
         guard outcome.succeeded else { throw EtcdError(.leaseLost, "the client is no longer the leader") }
     }
 
-    /// Returns nil only if it may not wait. Revoking the lease deletes the key in either case.
+    /// Runs `body` while holding the lock. Returns nil only if the lock is taken and `waits` is false. Either way,
+    /// revoking the lease removes our key from the queue.
     private func hold<Value>(
         _ name: ByteSlice, _ value: ByteSlice, ttl: Duration, waits: Bool, isolation: isolated (any Actor)?,
         _ body: (Lock) async throws -> Value
@@ -106,12 +107,13 @@ extension EtcdClient {
     public struct Leaders: AsyncSequence, AsyncIteratorProtocol, Sendable {
         let client: EtcdClient
         let queue: Keys
+        /// The last element returned, which is itself nil if there was no leader. Nil before the first element.
         var reported: Entry??
 
         /// The sequence is its own iterator.
         public func makeAsyncIterator() -> Leaders { self }
 
-        /// Waits until the leader is another one.
+        /// Waits until the leader changes.
         public mutating func next() async throws -> Entry?? {
             while true {
                 let client = client
@@ -133,7 +135,7 @@ extension EtcdClient {
         return (try reply.firstInQueue().map(Entry.init), reply.header.revision)
     }
 
-    /// Joins the queue, and waits until no key is before this client's. Each request is safe to repeat.
+    /// Joins the queue, and waits until this client's key is at the front. Each request is safe to retry.
     private func acquire(_ name: ByteSlice, _ value: ByteSlice, with lease: Lease, waits: Bool) async throws
         -> (lock: Lock, heldAt: Int64)?
     {
@@ -167,7 +169,7 @@ extension EtcdClient {
 }
 
 extension RangeResponse {
-    /// The key that a read of a queue has found. Every client joins with a lease, so a key without one is a mistake.
+    /// Returns the key found by a queue read. Clients always join with a lease, so this throws if the key has none.
     fileprivate func firstInQueue() throws -> KeyValue? {
         guard let found = kvs.first, found.lease == .none else { return kvs.first }
         throw EtcdError(

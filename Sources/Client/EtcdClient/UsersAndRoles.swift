@@ -1,4 +1,7 @@
-// UsersAndRoles.swift: the calls that decide who may read and write which keys.
+// UsersAndRoles.swift: the client's calls for managing authentication and access control.
+//
+// etcd uses role-based access control: a user has roles, and a role has permissions on key ranges. Permissions are only
+// enforced once authentication is enabled.
 //
 // This is the last file of the module.
 
@@ -12,11 +15,11 @@ extension EtcdClient {
         case read(Keys)
         /// Write and delete them.
         case write(Keys)
-        /// All of that.
+        /// Read, watch, write and delete them.
         case readAndWrite(Keys)
     }
 
-    /// Switches authentication on or off. Switching it on needs a user `root` who has the role of that name.
+    /// Enables or disables authentication. Enabling it requires a `root` user with the `root` role.
     public func setAuthentication(enabled: Bool) async throws {
         if enabled {
             try await thread.call(AuthEnableRequest(), writes: true)
@@ -61,7 +64,7 @@ extension EtcdClient {
         try await thread.call(AuthUserGrantRoleRequest(user: user, role: role), writes: true)
     }
 
-    /// Takes a role from a user.
+    /// Revokes a role from a user.
     public func revokeRole(_ role: String, from user: String) async throws {
         try await thread.call(AuthUserRevokeRoleRequest(name: user, role: role), writes: true)
     }
@@ -76,7 +79,7 @@ extension EtcdClient {
         try await thread.call(AuthRoleAddRequest(name: name), writes: true)
     }
 
-    /// Deletes a role, and takes it from all users.
+    /// Deletes a role, and revokes it from all users.
     public func deleteRole(_ name: String) async throws {
         try await thread.call(AuthRoleDeleteRequest(role: name), writes: true)
     }
@@ -102,7 +105,7 @@ extension EtcdClient {
         try await thread.call(AuthRoleGrantPermissionRequest(name: role, perm: granted), writes: true)
     }
 
-    /// Takes the permission for exactly these keys from a role.
+    /// Revokes a role's permission for exactly this key range.
     public func revokePermission(for keys: Keys, from role: String) async throws {
         let request = AuthRoleRevokePermissionRequest(role: role, key: keys.start, rangeEnd: keys.end)
         try await thread.call(request, writes: true)

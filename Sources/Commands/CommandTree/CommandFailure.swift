@@ -1,4 +1,4 @@
-// CommandFailure.swift: why a command has failed, and the exit code for scripts.
+// CommandFailure.swift: the error that a command throws, with a message for the user and an exit code for scripts.
 //
 //     1     the server has rejected the request, or another error
 //     2     no connection, or the login failed; also any error of `lease list` and `lease timetolive`
@@ -20,7 +20,7 @@ package struct CommandFailure: Error, Sendable {
     }
 
     package let message: String
-    /// Further lines: what the user can do.
+    /// Advice on what to do next, printed below the message.
     package private(set) var hint: String?
     package let exitCode: Int32
 
@@ -30,8 +30,8 @@ package struct CommandFailure: Error, Sendable {
         exitCode = cause.rawValue
     }
 
-    /// With an exit code that another program has returned. Without a message, the command has already printed the
-    /// reason.
+    /// Creates a failure with a specific exit code, such as a child process's. Omit the message if the command has
+    /// already printed the reason.
     package init(_ message: String = "", exitCode: Int32) {
         self.message = message
         self.exitCode = exitCode
@@ -47,6 +47,7 @@ package struct CommandFailure: Error, Sendable {
         return copy
     }
 
+    /// What to print to standard error.
     var text: String {
         guard !message.isEmpty else { return "" }
         guard let hint else { return "Error: \(message)\n" }
@@ -54,7 +55,7 @@ package struct CommandFailure: Error, Sendable {
     }
 }
 
-/// Runs an operation. Its error becomes the error of the command.
+/// Runs `body`, and converts any error it throws to a `CommandFailure`.
 package func attempt<Value: ~Copyable>(
     failingAs cause: CommandFailure.Cause = .general, _ body: () throws -> Value
 ) throws(CommandFailure) -> Value {

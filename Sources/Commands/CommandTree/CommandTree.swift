@@ -29,7 +29,7 @@ package struct Command: Sendable {
     package typealias Action = @Sendable (Invocation) throws(CommandFailure) -> Void
 
     package let name: String
-    /// As in the help: `<key> [range_end]`.
+    /// The argument synopsis for the help, such as `<key> [range_end]`.
     let arguments: String
     /// One line for the help.
     private(set) var about: String
@@ -72,7 +72,7 @@ package struct Command: Sendable {
         action = nil
     }
 
-    /// The same command under a name that etcd has removed. It still works, and says what to type instead.
+    /// Returns a copy of a command that etcd has removed. It still works, but prints a warning naming its replacement.
     package func removed(in version: String, use replacement: String) -> Command {
         var command = self
         command.about += " (removed in etcd \(version); use \(replacement))"
@@ -161,7 +161,7 @@ package struct Tool: Sendable {
         }
     }
 
-    /// Finds the command, and reads its flags and arguments.
+    /// Finds the command, and parses its flags and arguments.
     package func invocation(_ words: [String]) throws(CommandFailure) -> Invocation {
         var path = [Command]()
         var rest = words

@@ -1,6 +1,6 @@
-// Completion.swift: the Tab key in a shell.
+// Completion.swift: tab completion for bash, zsh and fish.
 //
-// A new command needs no new script, because the shell runs the tool itself to find out how a word could continue:
+// The shell script asks the tool itself for the completions, so it doesn't need to change when we add a command:
 //
 //     $ etcdctl lease gr<Tab>     shell: etcdctl __complete lease gr     tool: grant
 //
@@ -23,9 +23,9 @@ extension Command {
         }
     }
 
-    /// `source` reads a script when the shell starts. The shell can also find it as a file, in a directory for
-    /// completions. zsh then runs the file as the function `_TOOL` at the first Tab, so the script has to complete that
-    /// word, too.
+    /// The script for each shell, with TOOL standing for the tool's name. A script can be sourced or installed in the
+    /// shell's completions directory. In the second case, zsh runs the whole file as the function `_TOOL` on the first
+    /// Tab, so the script must also perform that first completion.
     private static let scripts = [
         "bash": """
         _TOOL() { COMPREPLY=($(TOOL __complete "${COMP_WORDS[@]:1:COMP_CWORD}" 2>/dev/null)); }
@@ -46,7 +46,7 @@ extension Command {
 }
 
 extension Tool {
-    /// How the last word could continue.
+    /// Returns the possible completions of the last word.
     package func completions(of words: [String]) -> [String] {
         guard let last = words.last, let invocation = try? invocation(Array(words.dropLast())) else { return [] }
         let choices =

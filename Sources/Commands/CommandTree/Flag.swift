@@ -1,4 +1,6 @@
-// Flag.swift: the declaration of a flag, and which values it accepts.
+// Flag.swift: declares a command-line flag, and validates its values.
+//
+// Values are stored as strings and follow Go's syntax, so a command line written for etcd's own tools works with ours.
 //
 // READ NEXT  Invocation.swift
 
@@ -11,16 +13,16 @@ package struct Flag: Sendable {
         case integer
         /// For example `1m30s`.
         case duration
-        /// Separated by commas. If the flag is repeated, its values are added.
+        /// Comma-separated values. Repeating the flag appends to the list.
         case list
     }
 
-    /// Without dashes.
+    /// The long name, without dashes.
     package let name: String
     /// For example `w` for `-w`.
     package let short: Character?
     package let kind: Kind
-    /// The value if the flag is not used.
+    /// The default value.
     let initial: String
     /// One line for the help.
     let about: String
@@ -33,12 +35,12 @@ package struct Flag: Sendable {
         self.about = about
     }
 
-    /// A Boolean flag that is false if it is not used.
+    /// Declares a Boolean flag that defaults to false.
     package init(_ name: String, short: Character? = nil, _ about: String) {
         self.init(name, short: short, .boolean, initial: "false", about)
     }
 
-    /// The reason why the flag cannot have this value, in the words of the original tools. Nil if it can.
+    /// Returns the error message for an invalid value, worded as in etcd's own tools. Nil if the value is valid.
     func problem(with text: String) -> String? {
         switch kind {
         case .text, .list: nil
@@ -50,7 +52,7 @@ package struct Flag: Sendable {
         }
     }
 
-    /// As in the help: `-w, --write-out="simple"`.
+    /// The flag as the help shows it, such as `-w, --write-out="simple"`.
     var usage: String {
         let value =
             switch kind {

@@ -1,4 +1,6 @@
-// Help.swift: the help of each command, and the word that the user probably meant.
+// Help.swift: generates the help text, and suggests corrections for mistyped commands and flags.
+//
+// Both are derived from the command declarations (CommandTree.swift), so they always match what the tool accepts.
 //
 // READ NEXT  Completion.swift
 
@@ -9,7 +11,7 @@ extension Tool {
         let about: String
     }
 
-    /// The help of a command, or of the tool if the path is empty.
+    /// Returns the help for a command, or for the whole tool if the path is empty.
     func help(_ path: [Command]) -> String {
         guard let command = path.last else {
             return [
@@ -68,9 +70,8 @@ extension Tool {
     }
 }
 
-/// The word that the user probably meant: with a typing mistake (`gte`), or in a longer or shorter form (`delete` for
-/// `del`). Nil if all words are too different. Each letter of a common beginning makes up for a wrong one, so that
-/// `delete` means `del` and not `undelete`.
+/// Returns the word the user probably meant, given a typo (`gte`) or a longer or shorter form (`delete` for `del`). Nil
+/// if nothing is similar enough.
 package func closest(to word: String, of words: [String]) -> String? {
     // Looser limits would catch more mistakes, but also suggest unrelated words.
     let maxTypos = 2
@@ -96,7 +97,7 @@ package func closest(to word: String, of words: [String]) -> String? {
 /// How many letters must be added, removed or changed to get from one word to the other (Levenshtein distance).
 private func editDistance(_ left: String, _ right: String) -> Int {
     let right = Array(right)
-    // The distances from the letters of `left` that were processed so far to each beginning of `right`.
+    // The distances from the part of `left` processed so far to each prefix of `right`.
     var row = Array(0...right.count)
     for letter in left {
         var diagonal = row[0]

@@ -1,13 +1,12 @@
-// Invocation.swift: a command line that has been read, as its command sees it.
+// Invocation.swift: parses a command line into the flags and arguments that a command receives.
 //
-// A command asks for its flags by name, and receives the value from the command line, from the environment or from the
-// declaration, in this order:
+// A command looks up its flags by name. The command line takes precedence, then the environment, then the default:
 //
 //     invocation.arguments           ["color"]
 //     invocation.isOn("prefix")      true
 //     invocation.integer("limit")    0, because it was not given
 //
-// All values were checked when the command line was read.
+// Values are validated during parsing, so the accessors don't throw.
 //
 // RULES    CommandTree-C1  A command uses only flags that it, its group or the tool declares.
 // READ NEXT  ShellWords.swift
@@ -34,8 +33,8 @@ package struct Invocation: Sendable {
         do throws(CommandFailure) { try parse(words) } catch { throw error.addingExample(from: self) }
     }
 
-    /// Another command with the same flags of the tool, which it cannot change. `txn` and `watch -i` read such commands
-    /// from their input.
+    /// Parses a nested command, which inherits the global flags and may not override them. `txn` and `watch -i` read
+    /// such commands from standard input.
     package func nested(_ command: Command, _ words: [String]) throws(CommandFailure) -> Invocation {
         var inner = try Invocation(of: [command], in: tool, words)
         for flag in tool.flags {
@@ -59,7 +58,7 @@ package struct Invocation: Sendable {
     package func duration(_ name: String) -> UInt64 { UInt64(max(0, GoValues.duration(self[name]) ?? 0)) }
     package func list(_ name: String) -> [String] { self[name].split(separator: ",").map(String.init) }
 
-    /// The values of the tool's flags, with the names of their variables (without the prefix of the tool).
+    /// The global flags' values, by environment variable name (without the tool's prefix).
     package var variables: [(name: String, value: String)] {
         tool.flags.sorted { $0.name < $1.name }.map { flag in
             (GoText.variable(for: flag.name), flag.kind == .list ? "[\(self[flag.name])]" : self[flag.name])
@@ -78,7 +77,7 @@ package struct Invocation: Sendable {
         }
     }
 
-    // MARK: Reading the command line
+    // MARK: Parsing the command line
 
     private mutating func parse(_ words: [String]) throws(CommandFailure) {
         var rest = words[...]
@@ -147,8 +146,8 @@ package struct Invocation: Sendable {
 
     // MARK: Reading the environment
 
-    /// Uses the variables of the tool for flags that are not on the command line. Returns warnings about variables that
-    /// have no effect.
+    /// Sets global flags from environment variables, unless they were on the command line. Returns warnings about
+    /// unknown variables and invalid values.
     mutating func read(_ environment: [(name: String, value: String)]) -> [String] {
         var warnings: [String] = []
         for (name, text) in environment where name.hasPrefix(tool.variablePrefix) && !text.isEmpty {

@@ -7,7 +7,7 @@
 //     table      only for lists of keys, members, endpoints and similar
 //     yaml       only for `get`: objects of Kubernetes as kubectl prints them
 //
-// A command collects its output in a `OutputBuffer`, which is then written with one call.
+// A command collects its output in an `OutputBuffer`, which is then written all at once.
 //
 // This is the last file of the module.
 
@@ -50,7 +50,7 @@ package struct OutputBuffer: ~Copyable {
         bytes.append(UInt8(ascii: "\n"))
     }
 
-    /// A line of the format `fields`.
+    /// Appends a line in the `fields` format.
     package mutating func field(_ name: String, _ value: some CustomStringConvertible) {
         line("\"\(name)\" : \(value)")
     }
@@ -62,8 +62,7 @@ package struct OutputBuffer: ~Copyable {
     /// A cell longer than this overflows its column. Otherwise, one huge value would widen every row.
     private static let maxColumnWidth = 1000
 
-    /// A table with a title above each column. Each row has as many cells as there are titles. A cell of more than
-    /// 1,000 characters sticks out of its column, or it would make every row as long.
+    /// Appends a table with centered titles and right-aligned cells. Each row must have one cell per title.
     package mutating func table(_ titles: [String], _ rows: [[String]]) {
         let widths = titles.indices.map { column in
             let cellWidths = rows.map { $0[column].count }.filter { $0 <= Self.maxColumnWidth }

@@ -1,7 +1,8 @@
-// ShellWords.swift: arguments that are not text, and lines that are split into words.
+// ShellWords.swift: splits and quotes command lines, and carries binary arguments in strings.
 //
-// A key of etcd may contain any bytes, but a `String` only valid characters. To carry them all, a byte that is not part
-// of a character is represented by one of the last 128 code points of Unicode, and so is each byte of these 128:
+// An etcd key can contain any bytes, but a `String` must be valid Unicode. So we escape each byte that isn't valid
+// UTF-8 as one of Unicode's last 128 code points. If the input contains one of those code points, we escape its bytes
+// too, which makes the round trip lossless:
 //
 //     6B FF       "k\u{10FFFF}"       6B FF
 //     argument    word               key
@@ -18,6 +19,7 @@ package enum ShellWords {
 
     private static func isOrdinary(_ scalar: Unicode.Scalar) -> Bool { scalar.value < escapeBase + 0x80 }
 
+    /// Converts arbitrary bytes to a string, escaping them where needed.
     package static func text(_ bytes: ByteSlice) -> String {
         if let text = bytes.utf8Text, text.unicodeScalars.allSatisfy(isOrdinary) { return text }
         var text = String.UnicodeScalarView()
@@ -34,6 +36,7 @@ package enum ShellWords {
         return String(text)
     }
 
+    /// Recovers the original bytes from a string that `text` returned.
     package static func bytes(_ text: String) -> ByteSlice {
         var bytes = ByteBuffer()
         for scalar in text.unicodeScalars {

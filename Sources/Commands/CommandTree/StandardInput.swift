@@ -11,15 +11,15 @@ package enum StandardInput {
     private static let backspace: UInt8 = 8
     private static let delete: UInt8 = 127
 
-    /// Everything until the end of the input.
+    /// Reads to the end of the input.
     package static func all() -> ByteSlice {
         var bytes = ByteBuffer()
         while case .bytes(let part) = Keyboard.read() { bytes.append(part) }
         return bytes.slice()
     }
 
-    /// The next line, which may be the end of the input without a newline. Reads byte by byte, so that the following
-    /// lines remain for whatever reads next.
+    /// Reads up to the next newline or the end of the input. It reads one byte at a time, so that it doesn't consume
+    /// any of the following lines.
     package static func line() -> String {
         var bytes: [UInt8] = []
         while case .bytes(let next) = Keyboard.read(upTo: 1), next != [UInt8(ascii: "\n")] { bytes += next }

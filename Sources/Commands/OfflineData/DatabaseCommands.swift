@@ -1,4 +1,4 @@
-// DatabaseCommands.swift: `db`, which shows what is in the database of a member or in a saved snapshot.
+// DatabaseCommands.swift: the `db` commands, which inspect a member's database or a saved snapshot.
 //
 //     db buckets FILE          the tables of the database, with their sizes
 //     db keys FILE [BUCKET]    the entries of one of them
@@ -97,7 +97,7 @@ extension SavedDatabase {
         guard let tree = try version.root.bucket(key.view) else {
             throw CommandFailure("there is no bucket \(name)", hint: "`etcdutl db buckets` lists them.")
         }
-        // Users have passwords, and the values of keys can be long or secret.
+        // Only print the size of user records and key values, since they can be secret or very large.
         try forEach(in: tree) { entry in
             if name == "key" {
                 output.line(Self.describe(entry))
@@ -108,7 +108,7 @@ extension SavedDatabase {
         }
     }
 
-    /// One revision of a key.
+    /// Describes an entry in the key bucket, which holds one revision of a key.
     private static func describe(_ entry: Cursor) -> String {
         guard let stored = StoredKey(entry.key) else { return "\(GoText.quoted(entry.key)): not a revision" }
         let value = ByteSlice(copying: entry.value)
@@ -152,7 +152,8 @@ extension SavedDatabase {
         try warnAboutZeros(&output)
     }
 
-    /// A long value continues over pages without a header, so no check can be sure that one of them is lost.
+    /// Warns about values that may contain a zeroed page. A large value spills onto overflow pages, which have no
+    /// header to check. We look at half-page chunks, since a zeroed page covers at least one however it's aligned.
     private func warnAboutZeros(_ output: inout OutputBuffer) throws {
         let name = BackendBucket.key.name
         let chunkBytes = version.meta.pageSize / 2

@@ -1,13 +1,13 @@
-// DirectoryCommands.swift: the commands that change or check the data directory of a member that is not running.
+// DirectoryCommands.swift: the commands that change or check a stopped member's data directory.
 //
 //     defrag     makes the database as small as its content
 //     hashkv     hashes the keys at a revision, to compare the data of two members
 //     migrate    prepares a directory for another version of etcd
 //
-// MIGRATION. The databases of 3.5, 3.6 and 3.7 differ in one key, `meta/storageVersion`. What keeps a program from
-// using a directory is the rest: a higher cluster version, or entries in the log that it cannot read. One member cannot
-// change those on its own, so `migrate` refuses and says how the running cluster does it (Member/Cluster/Downgrades.swift). A
-// directory that has just been restored has no cluster yet, and can be given any version.
+// Migration itself is simple, because the 3.5, 3.6 and 3.7 databases differ in just one key, `meta/storageVersion`.
+// What stops an etcd release from using a directory is a higher cluster version, or WAL entries it can't read. One
+// member can't change those on its own, so `migrate` refuses and explains how to do it on the running cluster
+// (Member/Cluster/Downgrades.swift). A freshly restored directory has no cluster yet, so it can be given any version.
 //
 // READ NEXT  LogDump.swift
 
@@ -44,6 +44,7 @@ package struct StoppedMember {
     package func openDatabase() throws(CommandFailure) -> DatabaseFile<FileSystem> {
         let result = try attempt {
             let size = try FileSystem().status(of: databasePath)?.size ?? 0
+            // Reserve enough address space for the file to double, plus 1 GiB.
             return try DatabaseFile.open(databasePath, on: FileSystem(), reserving: 2 * size + 1 << 30)
         }
         switch result {
@@ -55,7 +56,7 @@ package struct StoppedMember {
         }
     }
 
-    /// The directory of the log. A server that was started with `--wal-dir` has it elsewhere.
+    /// Returns the WAL directory, or throws if it doesn't exist. `elsewhere` is the value of `--wal-dir`, if given.
     package static func log(of directory: String, elsewhere: String?) throws(CommandFailure) -> String {
         let path = elsewhere ?? joinPath(directory, "member/wal")
         if FileSystem().contains(path) { return path }
@@ -74,6 +75,7 @@ package struct StoppedMember {
         return try files.readLog(for: applied ?? AppliedState())
     }
 
+    /// Returns the member in `--data-dir`. With `needsLock`, waits up to `--timeout` for a server to release it.
     package static func named(by invocation: Invocation, needsLock: Bool = true) throws(CommandFailure) -> StoppedMember
     {
         guard !invocation["data-dir"].isEmpty else { throw CommandFailure("required flag(s) \"data-dir\" not set") }
@@ -175,7 +177,7 @@ extension Command {
 // MARK: - Migration
 
 extension StoppedMember {
-    /// Returns false if the directory already had this version.
+    /// Sets the directory's storage version. Returns false if it already had this version.
     func migrate(to target: ClusterVersion, log: String?, isForced: Bool) throws(CommandFailure) -> Bool {
         let database = try openDatabase()
         return try attempt {
@@ -197,13 +199,15 @@ extension StoppedMember {
         }
     }
 
-    /// Throws if etcd of this version could not start with the log. Returns the cluster version, if it has one.
+    /// Throws if the target release couldn't start from this WAL. Returns the cluster version, if there is one.
     private func checkLog(_ log: String, _ backend: borrowing Backend, for target: ClusterVersion) throws
         -> ClusterVersion?
     {
         let (snapshot, contents) = try read(log: log)
         var members = try Membership(of: Metadata(decoding: contents.metadata), snapshot, orStoredIn: backend)
 
+        // Replay the WAL's announcements. The target must understand each one's format, and the cluster version must
+        // never exceed the target along the way.
         var isReadable = members.version ?? .oldest <= target
         for entry in contents.entries {
             guard let form = members.readAnnouncement(entry) else { continue }
@@ -249,7 +253,7 @@ extension FileSystem {
 }
 
 extension Command {
-    /// `migrate` of etcdctl 3.4 imported the v2 store. This is the answer to an operator who expects that.
+    /// Advice for an operator who expects `migrate` to import the v2 store, as it did in etcdctl 3.4.
     package static let importAdvice = Membership.v2StoreAdvice
 
     package static var migrate: Command {

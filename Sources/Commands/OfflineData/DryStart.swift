@@ -1,8 +1,9 @@
-// DryStart.swift: finds out whether a member can start from its files, by starting it without its writes.
+// DryStart.swift: checks whether a member could start from its files, without writing anything.
 //
-// A server reads the log, restores its member in memory, and only then writes (EtcdServer/MemberLoader.swift). A tool
-// reads the log with `DataDirectory.checkLog`, restores the same member here, and drops it. It therefore meets every
-// refusal of a start, except those that depend on flags or on other members.
+// At startup, a server reads the WAL and restores the member in memory before it writes
+// (EtcdServer/MemberLoader.swift). A tool can do the same: it reads the WAL with `DataDirectory.checkLog`, restores the
+// member here, and discards it. That finds every reason a server would refuse to start, except those that depend on
+// flags or on other members.
 //
 // READ NEXT  LostQuorum.swift
 
@@ -25,7 +26,7 @@ extension StoredLog {
             return try restoreMember(from: database.backend())
         }
         let empty = BoltFile.newFile(pageSize: 4096)
-        // The backend adds its buckets, so the file must be able to grow.
+        // Build the empty database in memory, with 1 MiB of room for the backend to add its buckets.
         let mapping = StableBytes(zeros: 1 << 20)
         defer { withExtendedLifetime(mapping) {} }
         mapping.write(empty.view, at: 0)

@@ -11,6 +11,7 @@ package import Identifiers
 internal import MVCC
 internal import Protobuf
 
+/// A key's last value, with the revisions at which it was written and, if applicable, deleted.
 package struct LastVersion {
     package let value: ByteSlice
     package let written: Revision
@@ -18,7 +19,7 @@ package struct LastVersion {
 }
 
 extension SavedDatabase {
-    /// Ignores the changes after `limit`.
+    /// Returns the key's last value, ignoring changes after `limit`. Nil if the history has none.
     package func lastVersion(of key: ByteSlice, upTo limit: Revision?) throws -> LastVersion? {
         let backend = try backend()
         defer { withExtendedLifetime(backend) {} }

@@ -1,11 +1,11 @@
-// LogDump.swift: `wal dump`, which prints the log of a member in words.
+// LogDump.swift: `wal dump`, which prints a member's write-ahead log (WAL) in readable form.
 //
 //     entry 5@2      grant lease 7b1fa1f813cbd206 for 86400 s          entry 5, written by the leader of term 2
 //     state          term 2, vote a3e83f3a1a14fb1f, committed 5        everything up to entry 5 is committed
 //     snapshot 121@2                                                   a .snap file lists the members at entry 121
 //
-// The last line says why the records end. If the log is damaged, that is an error with the words of a refused start.
-// Passwords are left out, and values of keys too, because they can be long or secret.
+// The last line says how the WAL ends. If it's corrupt, the command fails with the error a server would give at
+// startup. We omit passwords and key values, because they can be secret or very large.
 //
 // READ NEXT  DatabaseCommands.swift
 
@@ -39,7 +39,6 @@ extension Command {
             let files = try LogReader.segments(in: directory, on: disk, reachingBackTo: nil)
             // A WAL can be larger than memory, so we print it in chunks.
             let chunkBytes = 1 << 16
-            // A log can be larger than the memory, so it is printed in parts.
             var text = ByteBuffer()
             defer { StandardStream.output.write(text.view) }
             var current: SegmentName?
@@ -78,7 +77,7 @@ extension Command {
     }
 }
 
-/// The log of a data directory. `path` may also be the directory of the log itself.
+/// Returns a data directory's WAL directory. `path` may also be the WAL directory itself.
 func logDirectory(in path: String) -> String {
     let inner = joinPath(path, "member/wal")
     return FileSystem().contains(inner) ? inner : path

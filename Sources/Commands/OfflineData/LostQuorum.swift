@@ -1,18 +1,18 @@
-// LostQuorum.swift: `recover`, for a cluster that has lost its majority.
+// LostQuorum.swift: `recover`, which advises an operator whose cluster has lost quorum.
 //
-// Without a majority, a cluster accepts no writes, and it cannot remove the lost members either. If they cannot come
-// back, one of the others has to continue alone, with `--force-new-cluster`. It should be the member whose log is the
-// newest by Raft's rule: the last entry with the highest term, and among equal terms the highest index.
+// Without a quorum, a cluster can't accept writes, and it can't remove the lost members either. If they're gone for
+// good, one survivor has to continue alone, with `--force-new-cluster`. It should be the one with the most up-to-date
+// log by Raft's rule: compare the last entries' terms, and then their indexes.
 //
 //     s1.etcd   ... 897@4  898@5                     898@5 is entry 898 of term 5, so s1 is newer. It has every
 //     s2.etcd   ... 897@4  898@4  899@4  900@4       committed entry that s2 has: 898@4 to 900@4 were not committed
 //
-// DATA CAN BE LOST. An entry is committed when a majority has it. With less than a majority of the disks, there can be
-// committed entries that none of them has. Their number is unknown.
+// This can lose data. An entry is committed once a majority has it, so a minority of the disks may be missing committed
+// entries, and we can't tell how many.
 //
-// A DAMAGED DIRECTORY does not count, because no member can start from it. Each one is checked as a start would do it.
+// We run the server's startup checks on each directory. Corrupt ones don't count, since no member can start from them.
 //
-// This command changes nothing. It prints the commands with which to continue.
+// The command changes nothing. It only prints the commands to run next.
 //
 // READ NEXT  SalvageCommand.swift
 
@@ -88,7 +88,7 @@ private struct RemainingMember {
     let revision: Revision
     let hasTornWrite: Bool
 
-    /// Throws what a start would throw.
+    /// Dry-runs the member's startup, and throws the error that a server would.
     init(_ directory: String, log: String?, _ database: CheckedDatabase) throws {
         let files = DataDirectory(directory, logDirectory: log, on: FileSystem(), reserving: 0)
         guard let stored = try files.checkLog(against: database.applied) else {
@@ -111,20 +111,24 @@ private struct RemainingMember {
     var name: String { cluster.own.map(\.name) ?? "" }
 }
 
+/// Collects the state of each surviving directory, and works out the advice.
 private struct LostQuorum {
-    /// The newest one first.
+    /// The members that can start, with the most up-to-date log first.
     private(set) var members: [RemainingMember] = []
     private var corrupt: [(directory: String, reason: String)] = []
     /// The paths of corrupt databases that can be rebuilt, because their WAL still has every entry.
     private var rebuildableDatabases: [String] = []
     /// The highest applied index in any corrupt directory's database.
     private var highestCorruptIndex = LogIndex.zero
-    /// All directories, also those of the logs.
+    /// All the data and WAL directories examined.
     private var sources: [String] = []
 
+    /// Classifies a directory as intact or corrupt. Throws if it's in use, unusable for another reason, or from a
+    /// different cluster.
     mutating func examine(_ directory: String, log: String?) throws(CommandFailure) {
         let path = joinPath(directory, "member/snap/db")
 
+        // Without a WAL, the path is probably wrong. These calls throw an error that says what's missing.
         if !FileSystem().contains(log ?? joinPath(directory, "member/wal")) {
             _ = try StoppedMember(directory)
             _ = try StoppedMember.log(of: directory, elsewhere: log)
@@ -147,7 +151,7 @@ private struct LostQuorum {
             if isDatabaseCorrupt, isLogComplete { rebuildableDatabases.append(path) }
             let details =
                 "its database cannot be read. For details: \(commandLine(["etcdutl", "db", "check", directory]))"
-            // The rest of the error is advice for an operator who has a working cluster.
+            // Keep only the reason. The error's advice assumes a working cluster.
             let reason = (error as? StorageError)?.reason ?? stop?.reason ?? "\(error)"
             corrupt.append((directory, database == nil ? details : reason))
             highestCorruptIndex = max(highestCorruptIndex, database?.applied.index ?? .zero)
@@ -204,7 +208,7 @@ private struct LostQuorum {
         writeForcedStart(of: newest, to: &output)
     }
 
-    /// For the case that no intact log reaches as far as the database of a corrupt directory.
+    /// Recommends a salvage, for when no intact log reaches as far as a corrupt directory's database.
     private func writeSalvage(to output: inout OutputBuffer) {
         output.line(
             "If no other member can come back, salvage the data from the corrupt files. Add your newest backup to")

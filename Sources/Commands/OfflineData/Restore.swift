@@ -1,7 +1,7 @@
 // Restore.swift: creating a new cluster from a snapshot.
 //
-// This file checks the directories, copies the snapshot, and puts the result in its place. SnapshotRestore.swift changes the
-// copy and writes the new log, and explains what becomes of the IDs and of the revision.
+// This file checks the directories, copies the snapshot to a staging directory, and moves the result into place.
+// SnapshotRestore.swift updates the copy and writes the new WAL, and explains what happens to the IDs and the revision.
 //
 // A restore is all or nothing (`create`). The new cluster has the version of the snapshot, unless its members are
 // started with `--cluster-version`, or `etcdutl migrate` chooses another one.
@@ -23,7 +23,7 @@ package struct Restore {
     /// A saved snapshot, or a copy of a database.
     package var source: String
     package var directory: String
-    /// If the log should be in another directory, for example on a faster disk.
+    /// A separate WAL directory, for example on a faster disk. Nil to keep the WAL in the data directory.
     package var logDirectory: String?
     package var name = "default"
     /// All members of the new cluster, as in `--initial-cluster`.
@@ -36,7 +36,7 @@ package struct Restore {
     package var revisionBump: Int64 = 0
     /// How much of the address space to reserve for the database, if that is more than it needs now.
     package var reservedBytes = 0
-    /// The revision to go back to (SalvageCommand.swift).
+    /// The target revision for a point-in-time restore (SalvageCommand.swift).
     var lastRevision: Revision?
 
     private let disk = FileSystem()
@@ -51,6 +51,7 @@ package struct Restore {
         let saved = try SavedDatabase(source)
         if !skipsHashCheck { try saved.verify() }
 
+        // Reserve 1 GiB of extra address space, so the copy can grow.
         return try run(reserving: saved.version.byteCount + 1 << 30) { path in
             try copy(saved, to: path)
             return try saved.revision()
@@ -83,7 +84,7 @@ package struct Restore {
 
     // MARK: Checks
 
-    /// Also checks the members, so that a mistake in the flags shows before any long work.
+    /// Checks that the target directories are empty and the member flags are valid, before any slow work starts.
     func checkDirectories() throws(CommandFailure) {
         _ = try checkMembers()
         try checkIsEmpty(directory, "data-dir")
@@ -118,7 +119,7 @@ package struct Restore {
     // MARK: Writing
 
     private var staging: String { joinPath(directory, "restoring") }
-    /// Where a salvage saves the values that it has left out.
+    /// Where a salvage saves the corrupt values that it omitted.
     var wrongValuesDirectory: String { joinPath(directory, "wrong-values") }
     /// Nil if the log is in `staging`.
     var stagedLog: String? {
@@ -145,6 +146,7 @@ package struct Restore {
             throw CommandFailure(error.description, hint: error.hint)
         }
 
+        // Move the staged files into place, the database first and then a separate WAL.
         let member = joinPath(directory, "member")
         if disk.contains(member) {
             // `--wal-dir` is a directory in `member`, so the log has already been written there.

@@ -1,10 +1,10 @@
 // SalvageCommand.swift: `salvage`, which makes a new data directory from whatever is left of old ones.
 //
-// The module Salvage does the work. This file finds the files of the sources, maps them into memory, and passes the
-// result to `Restore`. `snapshot restore --until-revision` takes the same way with one source.
+// The Salvage module does the recovery. This file finds the source files, maps them into memory, and passes the result
+// to `Restore`. `snapshot restore --until-revision` uses the same code, with a single source.
 //
-// The sources are opened only for reading, and the new directory must be outside of them. The temporary databases are
-// on its disk, and have no names, so nothing remains of them however the command ends.
+// The sources are opened read-only, and the new directory must be outside them. Temporary databases go on the new
+// directory's disk. We unlink them as soon as they're open, so they disappear however the command ends.
 //
 // READ NEXT  SalvageReport.swift
 
@@ -57,7 +57,7 @@ extension Command {
 
         let continuesAsOldMember =
             !invocation.isGiven("initial-cluster") && !invocation.isGiven("initial-advertise-peer-urls")
-        // The checks below need some address, and the real one is in the sources.
+        // The checks below need a peer URL. Use a placeholder until we've read the real one from the sources.
         if continuesAsOldMember { restore.cluster = "\(restore.name)=http://localhost:2380" }
         if writes {
             try restore.chooseToken(invocation)
@@ -83,7 +83,7 @@ extension Command {
 }
 
 extension Restore {
-    /// `snapshot restore --until-revision`.
+    /// Performs a point-in-time restore, for `snapshot restore --until-revision`.
     func restoreToRevision(to revision: Revision) throws(CommandFailure) {
         try checkDirectories()
         let saved = try SavedDatabase(source)
@@ -98,8 +98,9 @@ extension Restore {
         if !salvaged.findings.isLossless { throw CommandFailure(exitCode: SalvageReport.possibleDataLossExitCode) }
     }
 
-    /// A cluster that has grown from one member has the ID that this member's URL and the usual token give. With that ID,
-    /// the result would accept the old members, and their leader would overwrite it.
+    /// Picks a random cluster token, unless the user gave one. The cluster ID is derived from the token and the
+    /// founding members' URLs, so the default token could reproduce the old ID. The new cluster would then accept the
+    /// old members, and their leader would overwrite the recovered data.
     mutating func chooseToken(_ invocation: Invocation) throws(CommandFailure) {
         guard !invocation.isGiven("initial-cluster-token") else { return }
         guard try checkMembers().members.peers.count == 1 else {
@@ -118,8 +119,8 @@ extension Restore {
             hint: "Nothing was changed. Choose another --initial-cluster-token.")
     }
 
-    /// Gives the new member the name and the address of an old one, so that its settings still fit. A backup does not
-    /// say which member has saved it, so any will do.
+    /// Gives the new member an old member's name and peer URLs, so its configuration still works. A backup doesn't
+    /// record which member saved it, so in that case we pick the first.
     fileprivate mutating func continueAsMember(of old: SalvageFindings, isNamed: Bool) throws(CommandFailure) {
         let member = isNamed ? old.members.first { $0.name == name } : old.member ?? old.members.first
         if isNamed, member == nil {
@@ -134,7 +135,7 @@ extension Restore {
     }
 }
 
-/// The open files of the sources. What is salvaged from them is valid as long as this object.
+/// The memory-mapped source files. Salvaged data points into them, so it's only valid while this object is alive.
 final class SalvageFiles {
     private(set) var sources: [SalvageSource] = []
     private(set) var remarks: [String] = []
@@ -182,8 +183,9 @@ final class SalvageFiles {
         return existing
     }
 
-    /// Refuses a new directory inside a source. Links and mounts give a directory many names, so we look for a file of
-    /// the source from each directory above the new one. It is the same file if our lock on it blocks another one.
+    /// Throws if a new directory would be inside a source. Comparing paths isn't enough, because of links and mounts.
+    /// Instead we lock one of the source's files, and look for it from each of the new directory's ancestors. If we
+    /// find a file that we can't lock, we take it to be the same one.
     private func checkIsOutside(_ source: String, withFile relative: String) throws {
         guard let sourceFile = try? disk.open(joinPath(source, relative), .reading) else { return }
         defer { withExtendedLifetime(sourceFile) {} }
@@ -235,7 +237,7 @@ final class SalvageFiles {
         var source = SalvageSource(path)
         var content = try bytes(of: path)
         if name.hasSuffix(".wal") || name.hasSuffix(".wal.broken") {
-            // The files of one log belong together.
+            // WAL segments from the same directory form one source.
             source = SalvageSource(parentPath(of: path))
             if let index = sources.firstIndex(where: { $0.name == source.name }) { source = sources.remove(at: index) }
         } else if SavedDatabase.hasDigest(fileSize: content.count), SnapshotFiles.position(named: name) == nil {
@@ -309,7 +311,8 @@ final class SalvageFiles {
                 try FileSystem().replace(
                     joinPath(restore.wrongValuesDirectory, "\(number)"), with: key.value ?? ByteView())
             }
-            // The bytes that could not be read have become zeros, perhaps after they were checked.
+            // Unreadable parts of a mapping turn into zeros, possibly after we checked them, so we can't trust the
+            // result.
             guard !mappings.contains(where: \.wasTruncated) else {
                 throw CommandFailure(
                     "a source was truncated while it was being read, or its disk has unreadable sectors",

@@ -1,8 +1,8 @@
-// SalvageReport.swift: the findings of a salvage, in words for an operator.
+// SalvageReport.swift: formats a salvage's findings as a report for the operator.
 //
-// The first sentence is the result. What is known to be lost or wrong follows, then one sentence about what cannot be
-// checked, each with what to do. What is only good to know comes after that, and the next steps last.
-// Values are never printed, because they can be secret.
+// The report puts the most important things first: a one-sentence result, what's known to be lost or wrong, and what
+// couldn't be checked, with advice for each. Background information and the next steps follow. We never print values,
+// because they can be secret.
 //
 // READ NEXT  StartCommand.swift
 
@@ -82,6 +82,7 @@ struct SalvageReport {
         findings.keyWarnings.filter { $0.key.hasEvidence == withEvidence }.flatMap(\.value)
     }
 
+    /// The paragraph about keys whose latest state no source can confirm.
     private var unchecked: [String] {
         let keys = keysWithWarnings(withEvidence: false)
         guard !keys.isEmpty else { return [] }
@@ -97,6 +98,7 @@ struct SalvageReport {
         ]
     }
 
+    /// The paragraph about values that no checksum covers.
     private var unverified: [String] {
         let meaning = "not verified, because only pages without a checksum have the value"
         if listsAll || findings.unverified.count <= Self.maxListLength { return list(findings.unverified, meaning) }
@@ -111,6 +113,7 @@ struct SalvageReport {
         return "changes after revision \(loss.after), up to revision \(lastRevision)"
     }
 
+    /// The paragraph about gaps in the history, and about how the WAL ends.
     private var losses: [String] {
         var lines = findings.losses.map { loss in
             let gap = Self.describe(loss)
@@ -217,7 +220,7 @@ struct SalvageReport {
             """ + stepsForOthers(than: restored)
     }
 
-    /// An earlier salvage may have taken the name.
+    /// Returns `path`, with a number appended if it already exists, for example from an earlier salvage.
     private static func unusedPath(like path: String) -> String {
         guard FileSystem().contains(path) else { return path }
         var number = 2
@@ -247,7 +250,7 @@ struct SalvageReport {
             """
     }
 
-    /// For `--history`.
+    /// Prints one line per change, for `--history`.
     func writeHistory(_ changes: [SalvageFindings.Key], to output: inout OutputBuffer) {
         for key in changes {
             var line = "\(key.revision)  \(key.exists ? "put" : "delete")  \(Self.name(of: key))"
@@ -300,12 +303,14 @@ struct SalvageReport {
         return "  (\(text))"
     }
 
-    /// Nil for a name that cannot be typed, because the command would remove another key.
+    /// Returns a command that deletes the key. Nil if it doesn't exist, or if its name isn't printable, since the
+    /// command would then delete a different key.
     private static func removal(of key: SalvageFindings.Key) -> String? {
         guard key.exists, let name = key.name.utf8Text, name == key.name.printable else { return nil }
         return commandLine(["etcdctl", "del", "--", name])
     }
 
+    /// Formats an indented list, which is truncated unless the user passed `--list-all`.
     private func shortened<Item>(_ items: [Item], _ text: (Item) -> String) -> [String] {
         let shown = items.prefix(listsAll ? .max : Self.maxListLength).map { "    " + text($0) }
         return shown

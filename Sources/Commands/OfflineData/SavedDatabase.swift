@@ -5,9 +5,9 @@
 //
 //     | pages of the database, a multiple of 512 bytes | SHA-256 of them, 32 bytes |
 //
-// A file that was copied from a data directory (`member/snap/db`) has no checksum. If a server was writing to it at
-// that moment, the copy can contain pages of different times. The structure of its tree is checked instead, which finds
-// pages that do not fit together, but not a changed byte within a value.
+// A file copied from a data directory (`member/snap/db`) has no checksum, and if a server was writing to it, the copy
+// can mix old and new pages. We check its B+tree structure instead. That finds pages that don't fit together, but not a
+// changed byte within a value.
 //
 // READ NEXT  Restore.swift
 
@@ -76,7 +76,7 @@ package struct SavedDatabase {
         return file
     }
 
-    /// What a file with this name is, if it is another one of a member's files.
+    /// Returns a hint if the user passed a .snap or .wal file instead of a database.
     private static func explanation(of path: String) -> String? {
         let advice = "Use the file `db` in `member/snap`, or one that `etcdctl snapshot save` has written."
         if path.hasSuffix(".snap") {
@@ -93,7 +93,7 @@ package struct SavedDatabase {
         try Backend(BoltFile(mapping: mapping.reserved, fileLength: mapping.count - (digest?.count ?? 0)))
     }
 
-    /// Compares the checksum. A file without one must be a correct tree.
+    /// Verifies the checksum or, if the file has none, the tree structure.
     package func verify() throws(CommandFailure) {
         guard let digest else { return try checkTree() }
         let found = Digest.sha256.of(mapping[0..<(mapping.count - digest.count)])
@@ -129,8 +129,8 @@ package struct SavedDatabase {
     /// The newest revision of the keys.
     func revision() throws -> Revision { try DatabaseHash(of: version, .file).revision }
 
-    /// What `snapshot status` prints. The original checks only the tree, so it also accepts files that
-    /// `snapshot restore` rejects.
+    /// Returns what `snapshot status` prints. We also verify the checksum. Go's etcdutl only checks the tree, so it
+    /// accepts files that `snapshot restore` rejects.
     package func status() throws(CommandFailure) -> SnapshotStatus {
         try checkTree()
         if digest != nil { try verify() }

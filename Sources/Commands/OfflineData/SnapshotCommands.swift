@@ -1,5 +1,8 @@
 // SnapshotCommands.swift: `snapshot status` and `snapshot restore`, which etcdutl and etcdctl share.
 //
+// This file declares the commands, validates their flags and formats their output. SavedDatabase.swift and
+// Restore.swift do the work.
+//
 // READ NEXT  DirectoryCommands.swift
 
 package import CommandTree
@@ -98,6 +101,7 @@ extension Restore {
         try self.init(flagsOf: invocation)
     }
 
+    /// Parses the flags that `snapshot restore` and `salvage` share.
     init(flagsOf invocation: Invocation) throws(CommandFailure) {
         let bump = invocation.integer("bump-revision")
         guard bump >= 0 else { throw CommandFailure("--bump-revision cannot be negative", .arguments) }

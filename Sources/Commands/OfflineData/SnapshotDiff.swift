@@ -38,7 +38,7 @@ extension Command {
 }
 
 extension SavedDatabase {
-    /// The last change of each existing key. The value is in the file.
+    /// Maps each live key to the revision of its last change. The values stay on disk until they're compared.
     private func keys() throws -> [ByteSlice: KeyRevision] {
         var keys: [ByteSlice: KeyRevision] = [:]
         let backend = try backend()

@@ -1,11 +1,12 @@
-// StartCommand.swift: the command that starts a member, as an operator would type it.
+// StartCommand.swift: builds the `etcd` command line that we suggest after a restore or recovery.
 //
 // This is the last file of the module.
 
 internal import CommandTree
 internal import Membership
 
-/// `urls` is where the other members reach this one, and `clientURLs` where clients do.
+/// Returns a shell command that starts a member. `urls` are its peer URLs. URL flags are omitted if they're the
+/// default.
 func startCommand(
     _ name: String, in directory: String, log: String? = nil, urls: [String], clientURLs: [String] = []
 ) -> String {
