@@ -23,10 +23,14 @@ package struct CommandFailure: Error, Sendable {
     /// Advice on what to do next, printed below the message.
     package private(set) var hint: String?
     package let exitCode: Int32
+    /// The error behind the message, if any, for callers that need to tell failures apart.
+    package private(set) var underlyingError: (any Error)?
 
-    package init(_ message: String, _ cause: Cause = .general, hint: String? = nil) {
+    package init(_ message: String, _ cause: Cause = .general, hint: String? = nil, underlyingError: (any Error)? = nil)
+    {
         self.message = message
         self.hint = hint
+        self.underlyingError = underlyingError
         exitCode = cause.rawValue
     }
 
@@ -63,5 +67,5 @@ package func attempt<Value: ~Copyable>(
         return try body()
     } catch let failure as CommandFailure {
         throw failure
-    } catch { throw CommandFailure("\(error)", cause) }
+    } catch { throw CommandFailure("\(error)", cause, underlyingError: error) }
 }

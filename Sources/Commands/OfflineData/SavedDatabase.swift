@@ -12,7 +12,7 @@
 // READ NEXT  Restore.swift
 
 package import Backend
-internal import BoltFile
+package import BoltFile
 internal import Bytes
 package import CommandTree
 internal import Disk
@@ -24,6 +24,15 @@ internal import TLS
 
 /// A database file that is open for reading.
 package struct SavedDatabase {
+    /// Why a file couldn't be opened or verified. Callers find it in a `CommandFailure`'s `underlyingError`.
+    package enum Fault: Error {
+        /// A running server has locked the file.
+        case inUse
+        case checksumMismatch
+        /// The file can't be opened as a B+tree.
+        case invalidFile(BoltError)
+    }
+
     private let path: String
     private let mapping: MappedFile
     /// Valid as long as this value exists: do not read it from a temporary `SavedDatabase`.
@@ -60,8 +69,10 @@ package struct SavedDatabase {
         do throws(BoltError) {
             version = try FrozenVersion(mapping: mapping[0..<length], fileLength: length)
         } catch {
+            if let hint = Self.explanation(of: path) { throw CommandFailure("invalid database", hint: hint) }
             throw CommandFailure(
-                "invalid database", hint: Self.explanation(of: path) ?? "\(path), \(error).\n\(Self.corruptionAdvice)")
+                "invalid database", hint: "\(path), \(error).\n\(Self.corruptionAdvice)",
+                underlyingError: Fault.invalidFile(error))
         }
     }
 
@@ -71,7 +82,8 @@ package struct SavedDatabase {
         guard try file.tryLock(.shared) else {
             throw CommandFailure(
                 "\(path) is in use by a running server",
-                hint: "Save a snapshot with `etcdctl snapshot save FILE`, or stop the server first.")
+                hint: "Save a snapshot with `etcdctl snapshot save FILE`, or stop the server first.",
+                underlyingError: Fault.inUse)
         }
         return file
     }
@@ -105,7 +117,8 @@ package struct SavedDatabase {
                 "expected sha256 \(list(digest)), got \(list(found))",
                 hint:
                     "The file has changed since it was saved, or it is incomplete. Use another snapshot. As a last resort, "
-                    + "--skip-hash-check restores what is readable.")
+                    + "--skip-hash-check restores what is readable.",
+                underlyingError: Fault.checksumMismatch)
         }
     }
 

@@ -42,10 +42,10 @@ package struct BoltError: Error, Hashable, Sendable, CustomStringConvertible {
         }
     }
 
-    package var description: String {
-        if isRejection { return meaning }
-        return "page \(page), byte \(offset): \(meaning). \(remedy)"
-    }
+    package var description: String { isRejection ? reason : "\(reason). \(remedy)" }
+
+    /// What's wrong and where, without advice on how to fix it.
+    package var reason: String { isRejection ? meaning : "page \(page), byte \(offset): \(meaning)" }
 
     private var meaning: String {
         switch kind {

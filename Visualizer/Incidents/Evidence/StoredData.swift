@@ -131,7 +131,7 @@ package struct StoredData {
                 intactDatabase = database
             }
         } catch let failure as CommandFailure {
-            databaseCorruption = try Self.describeCorruption(failure, at: path)
+            databaseCorruption = try Self.describeCorruption(failure)
         } catch {
             databaseCorruption = "\(error)"
         }
@@ -152,13 +152,15 @@ package struct StoredData {
     private static let checksumBytes = 32
 
     /// Returns a short reason why the database couldn't be opened. Rethrows failures that don't indicate corruption.
-    private static func describeCorruption(_ failure: CommandFailure, at path: String) throws(CommandFailure) -> String
-    {
-        if failure.message.containsAny("in use by", "ermission denied") { throw failure }
-        if failure.message.containsAny("sha256") { return "its checksum is wrong" }
+    private static func describeCorruption(_ failure: CommandFailure) throws(CommandFailure) -> String {
+        if let diskError = failure.underlyingError as? DiskError, diskError.kind == .notPermitted { throw failure }
 
-        let details = failure.hint ?? failure.message
-        return details.text(after: path + ", ", until: ".") ?? details.abbreviated(to: maxReasonLength)
+        switch failure.underlyingError as? SavedDatabase.Fault {
+        case .inUse: throw failure
+        case .checksumMismatch: return "its checksum is wrong"
+        case .invalidFile(let error): return error.reason
+        case nil: return (failure.hint ?? failure.message).abbreviated(to: maxReasonLength)
+        }
     }
 
     private var databaseProblem: Problem? {
