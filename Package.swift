@@ -668,9 +668,9 @@ let tests: [Target] = [
 ]
 
 /// Tests/run.sh and Tests/Processes/Fuzzing/fuzz.sh set these variables.
-let fuzzing = Context.environment["ETCD_FUZZING"].map { "-sanitize=\($0)" }
-let isSanitized = fuzzing != nil || !Context.environment["ETCD_TEST_SANITIZE", default: ""].isEmpty
-let hasTestPrograms = fuzzing != nil || Context.environment["ETCD_TEST_PROGRAMS"] != nil
+let fuzzingFlag = Context.environment["ETCD_FUZZING"].map { "-sanitize=\($0)" }
+let isSanitized = fuzzingFlag != nil || !Context.environment["ETCD_TEST_SANITIZE", default: ""].isEmpty
+let hasTestPrograms = fuzzingFlag != nil || Context.environment["ETCD_TEST_PROGRAMS"] != nil
 
 let layers = [
     base, wire, consensus, storage, stateMachine, member, simulation, recovery, system, net, client, server, commands,
@@ -699,12 +699,13 @@ extension Target {
 
 // Without the shell, what remains is the pure layers, and those of their tests that need no module of `System`.
 if !hasShell {
-    let pure = [base, wire, consensus, storage, stateMachine, member, simulation, recovery].joined().map(\.name)
-    // The simulator's tests draw.
-    let kept = Set(pure + ["TraceModel", "Diagrams", "TestSupport"])
+    let pureModules = [base, wire, consensus, storage, stateMachine, member, simulation, recovery].joined().map(\.name)
+    // The simulator's tests draw diagrams, so they need two of the visualizer's modules.
+    let portableModules = Set(pureModules + ["TraceModel", "Diagrams", "TestSupport"])
     package.targets.removeAll { target in
-        guard target.type == .test else { return !kept.contains(target.name) }
-        return !pure.contains(String(target.name.dropLast("Tests".count))) || !kept.isSuperset(of: target.imports)
+        guard target.type == .test else { return !portableModules.contains(target.name) }
+        return !pureModules.contains(String(target.name.dropLast("Tests".count)))
+            || !portableModules.isSuperset(of: target.imports)
     }
 }
 
@@ -729,7 +730,7 @@ for target in package.targets {
 
 // MARK: Settings for all targets
 
-let strict: [SwiftSetting] = [
+let commonSettings: [SwiftSetting] = [
     .swiftLanguageMode(.v6), .strictMemorySafety(),
     .enableUpcomingFeature("ExistentialAny"), .enableUpcomingFeature("InternalImportsByDefault"),
     .enableUpcomingFeature("MemberImportVisibility"), .enableExperimentalFeature("Lifetimes"),
@@ -737,24 +738,24 @@ let strict: [SwiftSetting] = [
     .unsafeFlags(["-Xllvm", "-sil-disable-pass=copy-to-borrow-optimization"]),
 ]
 
-/// The quick build compiles each module at once and not file by file, which saves more than a third of its time.
-/// In spite of its name, the first flag optimizes nothing. The second one keeps the object files that SwiftPM expects.
-let byModule = [
+/// The debug build compiles whole modules instead of single files, which cuts build time by more than a third. Despite
+/// its name, the first flag doesn't turn on the optimizer. The second keeps the object files that SwiftPM expects.
+let wholeModuleFlags = [
     "-whole-module-optimization", "-num-threads", "2", "-disable-batch-mode", "-no-emit-module-separately-wmo",
     "-index-ignore-system-modules",
 ]
 /// These read megabytes of text, so the quick build optimizes them, too. A diagram would otherwise take five seconds.
 let alwaysOptimized = ["Bytes", "Containers", "JSON", "Trace", "ArchitectureTests"]
-/// Tests that compute much themselves. All others mostly call the code that they test, and need no optimizer.
-let busyTests = ["ArchitectureTests", "DiagramsTests", "LogBenchmarks", "StoreBenchmarks"]
+/// Tests that do heavy computation themselves. The others mostly call the code under test, so we don't optimize them.
+let computeHeavyTests = ["ArchitectureTests", "DiagramsTests", "LogBenchmarks", "StoreBenchmarks"]
 /// These must be fast, but no request for a key passes through them. With `-Osize`, they compile in four fifths of the time.
 let optimizedForSize = [
     "Kubernetes", "Membership", "Simulation", "Course", "Disasters", "Salvage", "V2API", "V2Server", "GRPCProxy",
     "Gateway", "TraceModel", "Diagrams", "StorageMap", "Replay", "Evidence",
 ]
-/// Requests and their traces pass through the classes of these modules. Swift checks at run time that no two accesses
-/// to a property overlap, which costs up to a tenth of a request's time. The optimized build leaves that to the quick one.
-let withoutAccessChecks = [
+/// These modules have classes on the request and tracing paths. Swift's runtime checks for overlapping property
+/// accesses cost up to a tenth of a request's time, so we only keep them in debug builds.
+let withoutExclusivityChecks = [
     "Trace", "Files", "Faults", "TLS", "EventLoop", "HTTP2Session", "TraceFiles", "HTTP", "GRPC", "Peers",
     "OpenTelemetry",
     "EtcdServer", "SimulatedKernel",
@@ -768,15 +769,15 @@ let isCI = !Context.environment["CI", default: ""].isEmpty
 
 let cTargets = ["CChecksum", "CFiles", "CEmbeddedFiles", "AllocationCounter", "SystemCalls"]
 for target in package.targets where target.type != .system && !cTargets.contains(target.name) {
-    var settings = strict + (target.swiftSettings ?? [])
+    var settings = commonSettings + (target.swiftSettings ?? [])
     if isCI { settings.append(.treatAllWarnings(as: .error)) }
-    let quick = alwaysOptimized.contains(target.name) ? byModule + ["-O"] : byModule
-    settings.append(.unsafeFlags(quick, .when(platforms: [.linux], configuration: .debug)))
-    if target.type == .test, !busyTests.contains(target.name) { settings += unoptimized }
+    let debugFlags = alwaysOptimized.contains(target.name) ? wholeModuleFlags + ["-O"] : wholeModuleFlags
+    settings.append(.unsafeFlags(debugFlags, .when(platforms: [.linux], configuration: .debug)))
+    if target.type == .test, !computeHeavyTests.contains(target.name) { settings += unoptimized }
     if optimizedForSize.contains(target.name) {
         settings.append(.unsafeFlags(["-Osize"], .when(configuration: .release)))
     }
-    if withoutAccessChecks.contains(target.name) {
+    if withoutExclusivityChecks.contains(target.name) {
         settings.append(.unsafeFlags(["-enforce-exclusivity=unchecked"], .when(configuration: .release)))
     }
     // Debug information for every module would slow the build by up to a seventh, so only the core gets it, and only
@@ -787,16 +788,16 @@ for target in package.targets where target.type != .system && !cTargets.contains
             isCore ? .when(platforms: [.linux], configuration: .release) : .when(platforms: [.linux])
         settings.append(.unsafeFlags(["-Xfrontend", "-gnone"], condition))
     }
-    if let fuzzing { settings.append(.unsafeFlags([fuzzing])) }
+    if let fuzzingFlag { settings.append(.unsafeFlags([fuzzingFlag])) }
     target.swiftSettings = settings
     if target.type == .executable, isSanitized {
         target.linkerSettings = [.unsafeFlags(["-Xlinker", "--export-dynamic"])]
     }
 }
 
-if let fuzzing, let fuzz = package.targets.first(where: { $0.name == "fuzz" }) {
+if let fuzzingFlag, let fuzz = package.targets.first(where: { $0.name == "fuzz" }) {
     package.targets.append(.systemLibrary(name: "CLibFuzzer", path: "Tests/Processes/Fuzzing/CLibFuzzer"))
     fuzz.dependencies.append("CLibFuzzer")
     fuzz.swiftSettings?.append(.define("LIBFUZZER"))
-    fuzz.linkerSettings = [.unsafeFlags([fuzzing, "-use-ld=lld"])]
+    fuzz.linkerSettings = [.unsafeFlags([fuzzingFlag, "-use-ld=lld"])]
 }

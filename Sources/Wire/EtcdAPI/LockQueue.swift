@@ -29,10 +29,11 @@ extension LeaderKey {
     /// Creates the key, or reads it if it exists, so that a client that has received no response can repeat the request
     /// without losing its place.
     package func join(_ value: ByteSlice) -> TxnRequest {
-        var new = self
-        new.rev = .zero
+        // A key that doesn't exist has a create revision of zero.
+        var absentKey = self
+        absentKey.rev = .zero
         return TxnRequest(
-            compare: [new.isUnchanged],
+            compare: [absentKey.isUnchanged],
             success: [RequestOp(request: .requestPut(PutRequest(key: key, value: value, lease: lease)))],
             failure: [RequestOp(request: .requestRange(RangeRequest(key: key)))])
     }

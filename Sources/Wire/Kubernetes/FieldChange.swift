@@ -23,83 +23,124 @@ package struct FieldChange: Sendable, CustomStringConvertible {
     /// Nil if the field was removed.
     package let new: JSONValue?
 
+    /// How much of each value `description` shows, in Unicode scalars.
+    private static let excerptLength = 100
+    /// How much of an excerpt comes before the first difference.
+    private static let contextLength = 20
+
     /// One line. Of long values it has only the part where they begin to differ.
     package var description: String {
         let before = old?.oneLine ?? "(none)"
         let after = new?.oneLine ?? "(none)"
-        let limit = 100
-        let shared = zip(before.unicodeScalars, after.unicodeScalars).prefix { $0 == $1 }.count
-        let skipped = max(before.unicodeScalars.count, after.unicodeScalars.count) > limit ? max(0, shared - 20) : 0
-        func excerpt(_ text: String) -> String {
-            let rest = text.unicodeScalars.dropFirst(skipped)
-            return (skipped > 0 ? "…" : "") + String(rest.prefix(limit)) + (rest.count > limit ? "…" : "")
+
+        var start = 0
+        if max(before.unicodeScalars.count, after.unicodeScalars.count) > Self.excerptLength {
+            let commonPrefix = zip(before.unicodeScalars, after.unicodeScalars).prefix { $0 == $1 }
+            start = max(0, commonPrefix.count - Self.contextLength)
         }
-        return "\(path) \(excerpt(before)) → \(excerpt(after))"
+        return "\(path) \(Self.excerpt(of: before, from: start)) → \(Self.excerpt(of: after, from: start))"
+    }
+
+    private static func excerpt(of text: String, from start: Int) -> String {
+        let excerpt = String(text.unicodeScalars.dropFirst(start)).clipped(to: excerptLength)
+        return start > 0 ? "…" + excerpt : excerpt
     }
 }
 
 extension KubernetesObject {
     /// The first `limit` changes. Leaves out `managedFields`, which only records who made these changes.
     package func changes(since earlier: KubernetesObject, limit: Int) -> (first: [FieldChange], count: Int) {
-        var first = [FieldChange]()
+        var changes: [FieldChange] = []
         var count = 0
         compare(earlier.withoutWriters, withoutWriters, at: "") { change in
-            if count < limit { first.append(change) }
+            if count < limit { changes.append(change) }
             count += 1
         }
-        return (first, count)
+        return (changes, count)
     }
 }
 
-private typealias Children = [(label: ByteSlice, value: JSONValue)]
+/// An object's member or a list's element.
+private struct Child {
+    /// The name or index that identifies it in both versions.
+    let label: ByteSlice
+    let value: JSONValue
+}
 
 private func compare(_ old: JSONValue?, _ new: JSONValue?, at path: String, report: (FieldChange) -> Void) {
-    let before: Children
-    let after: Children
+    // For two objects or two lists, label the children so we can pair them up. Anything else is compared as a whole.
+    let before: [Child]
+    let after: [Child]
     var isList = false
     switch (old, new) {
-    case (.object(let first)?, .object(let second)?):
-        before = first.map { ($0.name.exact, $0.value) }
-        after = second.map { ($0.name.exact, $0.value) }
-    case (.array(let first)?, .array(let second)?):
+    case (.object(let oldMembers)?, .object(let newMembers)?):
+        before = oldMembers.map { Child(label: $0.name.exact, value: $0.value) }
+        after = newMembers.map { Child(label: $0.name.exact, value: $0.value) }
+    case (.array(let oldElements)?, .array(let newElements)?):
         isList = true
-        if let one = named(first), let other = named(second) {
-            before = one
-            after = other
-            if let change = reordering(from: one.map(\.label), to: other.map(\.label), at: path) { report(change) }
+        if let oldByName = labeledByName(oldElements), let newByName = labeledByName(newElements) {
+            before = oldByName
+            after = newByName
+            if let change = reordering(from: before.map(\.label), to: after.map(\.label), at: path) { report(change) }
         } else {
-            (before, after) = (numbered(first), numbered(second))
+            before = labeledByIndex(oldElements)
+            after = labeledByIndex(newElements)
         }
     default:
         let isSame = old == new && old?.string?.exact == new?.string?.exact
         if !isSame { report(FieldChange(path: path, old: old, new: new)) }
         return
     }
-    let olds = Dictionary(before) { $1 }
-    let news = Dictionary(after) { $1 }
-    var seen: Set<ByteSlice> = []
-    for label in (after + before).map(\.label) where seen.insert(label).inserted {
-        // Each change has a copy of its path, so a long name is shortened.
-        let name = label.count > 320 ? label.prefix(320).printable + "…" : label.printable
-        let step = isList ? "[\(name)]" : path.isEmpty ? name : ".\(name)"
-        compare(olds[label], news[label], at: path.utf8.count > 1_000 ? path : path + step, report: report)
+
+    // Visit each label once: first the new version's, in order, and then the ones that were removed.
+    let oldValues = valuesByLabel(before)
+    let newValues = valuesByLabel(after)
+    var visited: Set<ByteSlice> = []
+    for label in (after + before).map(\.label) where visited.insert(label).inserted {
+        let childPath = extendPath(path, with: label, isList: isList)
+        compare(oldValues[label], newValues[label], at: childPath, report: report)
     }
 }
 
-private func numbered(_ elements: [JSONValue]) -> Children { elements.enumerated().map { ("\($0)".exact, $1) } }
+/// Appends ".label" to a path, or "[label]" for a list element.
+private func extendPath(_ path: String, with label: ByteSlice, isList: Bool) -> String {
+    // Every change holds a copy of its path, so we bound the length to keep huge names from multiplying in memory.
+    let maxPathBytes = 1_000
+    let maxLabelBytes = 320
+    guard path.utf8.count <= maxPathBytes else { return path }
+    let name = label.count > maxLabelBytes ? label.prefix(maxLabelBytes).printable + "…" : label.printable
 
-/// Nil unless each element has a name of its own.
-private func named(_ elements: [JSONValue]) -> Children? {
+    if isList { return "\(path)[\(name)]" }
+    return path.isEmpty ? name : "\(path).\(name)"
+}
+
+/// If a label is repeated, its last value wins.
+private func valuesByLabel(_ children: [Child]) -> [ByteSlice: JSONValue] {
+    var values = [ByteSlice: JSONValue](minimumCapacity: children.count)
+    for child in children { values[child.label] = child.value }
+    return values
+}
+
+private func labeledByIndex(_ elements: [JSONValue]) -> [Child] {
+    elements.enumerated().map { index, element in Child(label: String(index).exact, value: element) }
+}
+
+/// Returns nil unless every element has a unique name or type.
+private func labeledByName(_ elements: [JSONValue]) -> [Child]? {
     let names = elements.compactMap { ($0["name"] ?? $0["type"])?.string?.exact }
-    return Set(names).count == elements.count ? Array(zip(names, elements)) : nil
+    guard Set(names).count == elements.count else { return nil }
+    return zip(names, elements).map { name, element in Child(label: name, value: element) }
 }
 
 private func reordering(from old: [ByteSlice], to new: [ByteSlice], at path: String) -> FieldChange? {
-    let kept = Set(old).intersection(new)
-    let orders = [old, new].map { $0.filter(kept.contains) }
-    guard orders[0] != orders[1] else { return nil }
-    let lists = orders.map { JSONValue.array($0.map { .string($0.lossyText) }) }
-    return FieldChange(path: path + " (order)", old: lists[0], new: lists[1])
+    let commonNames = Set(old).intersection(new)
+    let oldOrder = old.filter(commonNames.contains)
+    let newOrder = new.filter(commonNames.contains)
+    guard oldOrder != newOrder else { return nil }
+    return FieldChange(
+        path: path + " (order)",
+        old: .array(oldOrder.map { .string($0.lossyText) }),
+        new: .array(newOrder.map { .string($0.lossyText) }))
 }
 
 extension JSONValue {

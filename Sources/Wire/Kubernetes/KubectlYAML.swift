@@ -16,41 +16,47 @@ internal import Bytes
 package import JSON
 
 package struct KubectlYAML {
-    private static let width = 80
+    /// A string wraps at the first space past this column.
+    static let lineWidth = 80
+    static let indentWidth = 2
 
-    private var text: [UInt8] = []
+    private var output: [UInt8] = []
     private var column = 0
-    /// Whether the line has only spaces and the signs that begin an element. A nested map or list then starts on it.
-    private var isLineOpen = true
+    /// Whether the current line has nothing but indentation and indicators such as a list item's dash. If so, a nested
+    /// map or list starts on this line, as in "- name: web".
+    private var isAtLineStart = true
 
     /// Ends with a line feed.
     package static func text(of tree: JSONValue) -> String {
         var writer = KubectlYAML()
         writer.write(tree, indent: 0)
         if writer.column > 0 { writer.put("\n") }
-        return String(decoding: writer.text, as: UTF8.self)
+        return String(decoding: writer.output, as: UTF8.self)
     }
 
     /// `indent` is the column of the keys of a map, of the dashes of a list, and of the further lines of a text.
     private mutating func write(_ value: JSONValue, indent: Int) {
         switch value {
-        case .null: word("null")
-        case .bool(let value): word("\(value)")
-        case .number(let number): word(YAMLScalar.number(number))
-        case .string(let string): write(YAMLScalar(string), indent: indent, mayBreak: true)
+        case .null: putToken("null")
+        case .bool(let value): putToken("\(value)")
+        case .number(let number): putToken(YAMLScalar.number(number))
+        case .string(let string): write(YAMLScalar(string), indent: indent, mayWrap: true)
         case .array(let elements):
-            if elements.isEmpty { word("[]") }
-            let indent = isLineOpen ? indent : indent - 2
+            if elements.isEmpty { putToken("[]") }
+
+            // A list that follows a key lines up with that key instead of being indented.
+            let indent = isAtLineStart ? indent : indent - Self.indentWidth
             for element in elements {
-                begin("-", at: indent)
-                write(element, indent: indent + 2)
+                putIndicator("-", at: indent)
+                write(element, indent: indent + Self.indentWidth)
             }
         case .object(let members):
-            if members.isEmpty { word("{}") }
-            let sorted = members.map { (key: YAMLScalar($0.name), value: $0.value) }.sorted { $0.key.precedes($1.key) }
+            if members.isEmpty { putToken("{}") }
+            let entries = members.map { (key: YAMLScalar($0.name), value: $0.value) }
+            let sorted = entries.sorted { $0.key.precedes($1.key) }
             for (key, value) in sorted {
                 write(key: key, indent: indent)
-                write(value, indent: indent + 2)
+                write(value, indent: indent + Self.indentWidth)
             }
         }
     }
@@ -58,64 +64,74 @@ package struct KubectlYAML {
     private mutating func write(key: YAMLScalar, indent: Int) {
         if key.isSimpleKey {
             startLine(at: indent)
-            write(key, indent: indent, mayBreak: false)
+            write(key, indent: indent, mayWrap: false)
             put(":")
         } else {
-            begin("?", at: indent)
-            write(key, indent: indent + 2, mayBreak: true)
-            begin(":", at: indent)
+            putIndicator("?", at: indent)
+            write(key, indent: indent + Self.indentWidth, mayWrap: true)
+            putIndicator(":", at: indent)
         }
     }
 
     // MARK: Lines
 
     private mutating func put(_ scalar: Unicode.Scalar) {
-        if scalar.isASCII { text.append(UInt8(scalar.value)) } else { text += scalar.utf8 }
+        if scalar.isASCII { output.append(UInt8(scalar.value)) } else { output += scalar.utf8 }
         column = scalar.isLineBreak ? 0 : column + 1
-        isLineOpen = scalar.isLineBreak
+        isAtLineStart = scalar.isLineBreak
     }
 
     private mutating func put(all string: String) { for scalar in string.unicodeScalars { put(scalar) } }
 
-    private mutating func word(_ word: String) {
-        if column > 0, text.last != UInt8(ascii: " ") { put(" ") }
-        put(all: word)
+    /// Appends a token, separated from the previous one by a space.
+    private mutating func putToken(_ token: String) {
+        if column > 0, output.last != UInt8(ascii: " ") { put(" ") }
+        put(all: token)
     }
 
     private mutating func startLine(at indent: Int) {
-        if !isLineOpen || column > indent { put("\n") }
-        text.append(contentsOf: repeatElement(UInt8(ascii: " "), count: indent - min(column, indent)))
+        if !isAtLineStart || column > indent { put("\n") }
+        output.append(contentsOf: repeatElement(UInt8(ascii: " "), count: indent - min(column, indent)))
         column = max(column, indent)
-        isLineOpen = true
+        isAtLineStart = true
     }
 
-    private mutating func begin(_ sign: Unicode.Scalar, at indent: Int) {
+    /// Writes the "-", "?" or ":" that introduces a list item, an explicit key or its value.
+    private mutating func putIndicator(_ indicator: Unicode.Scalar, at indent: Int) {
         startLine(at: indent)
-        put(sign)
-        isLineOpen = true
+        put(indicator)
+        isAtLineStart = true
     }
 
     // MARK: Texts
 
-    private mutating func write(_ scalar: YAMLScalar, indent: Int, mayBreak: Bool) {
+    /// Writes a string in the style it needs, wrapping long lines if `mayWrap` is set.
+    private mutating func write(_ scalar: YAMLScalar, indent: Int, mayWrap: Bool) {
         let characters = scalar.characters
         let style = scalar.style
-        if style == .block { return writeBlock(characters, indent: indent) }
-        let quote = style == .plain ? "" : style == .singleQuoted ? "'" : "\""
-        word(quote)
-        // kubectl escapes every character of a text that begins with a byte order mark.
-        let escapesAll = characters.first == "\u{FEFF}"
-        for (position, character) in characters.enumerated() {
-            let isInside = position > 0 && position < characters.count - 1
-            let isBreakable = mayBreak && character == " " && isInside && characters[position - 1] != " "
+        let quote: String
+        switch style {
+        case .block: return writeBlock(characters, indent: indent)
+        case .plain: quote = ""
+        case .singleQuoted: quote = "'"
+        case .doubleQuoted: quote = "\""
+        }
+
+        // As a quirk, kubectl escapes every character of a string that begins with a byte order mark.
+        let escapesAll = characters.first == .byteOrderMark
+
+        putToken(quote)
+        for (index, character) in characters.enumerated() {
             if style == .doubleQuoted, escapesAll || character.needsEscape {
                 put(all: character.escaped)
-            } else if isBreakable, column > Self.width, style == .doubleQuoted || characters[position + 1] != " " {
+            } else if mayWrap, column > Self.lineWidth, Self.canWrap(characters, at: index, style: style) {
                 // A reader turns the line break into the space again, and ignores spaces at the start of a line.
                 startLine(at: indent)
-                if characters[position + 1] == " " { put("\\") }
+                if characters[index + 1] == " " { put("\\") }
             } else {
-                if column == 0, position > 0, !character.isLineBreak { startLine(at: indent) }
+                let followsLineBreak = column == 0 && index > 0
+                if followsLineBreak, !character.isLineBreak { startLine(at: indent) }
+
                 if style == .singleQuoted, character == "'" { put("'") }
                 put(character)
             }
@@ -123,12 +139,29 @@ package struct KubectlYAML {
         put(all: quote)
     }
 
+    /// Whether the character at `index` is a space that a line break can replace. In a run of spaces, only the first
+    /// qualifies, and only in double quotes, where the next one can be escaped.
+    private static func canWrap(_ characters: [Unicode.Scalar], at index: Int, style: YAMLScalar.Style) -> Bool {
+        let isInterior = index > 0 && index < characters.count - 1
+        guard isInterior, characters[index] == " ", characters[index - 1] != " " else { return false }
+        return style == .doubleQuoted || characters[index + 1] != " "
+    }
+
     /// After `|`, a 2 states the indentation if the first line does not show it. `-` means that the text has no line
     /// feed at its end, and `+` that it ends with an empty line.
     private mutating func writeBlock(_ characters: [Unicode.Scalar], indent: Int) {
-        let indentation = characters[0] == " " || characters[0].isLineBreak ? "2" : ""
-        let ending = characters.suffix(2).map(\.isLineBreak)
-        word("|" + indentation + (ending.last == false ? "-" : ending.first == true ? "+" : "") + "\n")
+        // A parser infers the indentation from the first line. If that's empty or starts with a space, we state it.
+        var header = "|"
+        if characters[0] == " " || characters[0].isLineBreak { header += String(Self.indentWidth) }
+
+        // By default, a block ends with exactly one line feed. "-" strips it, and "+" keeps trailing empty lines.
+        if characters.last?.isLineBreak == false {
+            header += "-"
+        } else if characters.suffix(2).allSatisfy(\.isLineBreak) {
+            header += "+"
+        }
+        putToken(header + "\n")
+
         for character in characters {
             if column == 0, !character.isLineBreak { startLine(at: indent) }
             put(character)

@@ -31,11 +31,14 @@ package enum StoredValue: Sendable {
     /// Written by another program, corrupt, or too large once decoded.
     case other
 
+    /// The length of "k8s\0", which precedes an object in protobuf.
+    private static let magicLength = 4
+
     package init(_ bytes: ByteSlice) {
         if let encrypted = EncryptedValue(bytes) {
             self = .encrypted(encrypted)
         } else if bytes.view.starts(with: "k8s\0") {
-            self = (try? ObjectDecoder.object(bytes.dropFirst(4))).map(Self.object) ?? .other
+            self = (try? ObjectDecoder.object(bytes.dropFirst(Self.magicLength))).map(Self.object) ?? .other
         } else if bytes.view.starts(with: "{"), let tree = try? JSONValue(parsing: bytes.view) {
             self = KubernetesObject(stored: tree, in: bytes.count).map(Self.object) ?? .other
         } else {
@@ -48,7 +51,7 @@ package enum StoredValue: Sendable {
     package static func isMalformed(_ bytes: ByteView, at key: ByteView) -> Bool {
         do {
             if bytes.starts(with: "k8s\0") {
-                _ = try ObjectDecoder.object(ByteSlice(copying: bytes.dropFirst(4)))
+                _ = try ObjectDecoder.object(ByteSlice(copying: bytes.dropFirst(Self.magicLength)))
             } else if key.starts(with: "/registry/"),
                 bytes.starts(with: #"{"apiVersion":"#) || bytes.starts(with: #"{"kind":"#)
             {
@@ -86,9 +89,12 @@ package struct EncryptedValue: Sendable {
     /// tell for sure where the encrypted bytes begin.
     package let nameAndData: ByteSlice
 
+    /// How far into the value we look for the end of the header.
+    private static let maxHeaderBytes = 300
+
     init?(_ bytes: ByteSlice) {
         guard bytes.view.starts(with: "k8s:enc:") else { return nil }
-        let head = bytes.prefix(min(bytes.count, 300)).array
+        let head = bytes.prefix(min(bytes.count, Self.maxHeaderBytes)).array
         let parts = head.split(separator: UInt8(ascii: ":"), maxSplits: 5, omittingEmptySubsequences: false)
         guard parts.count == 6 else { return nil }
         provider = String(decoding: parts[2], as: UTF8.self)

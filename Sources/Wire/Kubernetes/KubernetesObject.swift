@@ -21,22 +21,29 @@ package struct KubernetesObject: Sendable {
     package let tree: JSONValue
     /// What it costs to keep and to show the tree (TreeSize.swift).
     package let size: Int
-    /// Whether it has fields that the table does not know.
-    var hasNumberedFields = false
+    /// Whether any fields are missing from the type table, and so are named by their protobuf number.
+    var hasUnknownFields = false
 
     /// Nil unless the tree has a version, a kind and metadata, and its size is in proportion to its stored bytes. If only
     /// the version that the API server would serve is too large, the object keeps the stored one.
     init?(stored: JSONValue, in byteCount: Int) {
         let limit = JSONValue.sizeLimit(forBytes: byteCount)
-        guard let storedSize = stored.size(atMost: limit), stored["apiVersion"]?.string != nil,
-            stored["kind"]?.string != nil, stored["metadata"]?.members != nil
-        else { return nil }
+        guard let storedSize = stored.size(atMost: limit) else { return nil }
+        let hasType = stored["apiVersion"]?.string != nil && stored["kind"]?.string != nil
+        guard hasType, stored["metadata"]?.members != nil else { return nil }
+
         let served = stored.inServedVersion
-        (tree, size) = served.size(atMost: limit).map { (served, $0) } ?? (stored, storedSize)
+        if let servedSize = served.size(atMost: limit) {
+            tree = served
+            size = servedSize
+        } else {
+            tree = stored
+            size = storedSize
+        }
     }
 
     /// The field at a path: `object["spec", "replicas"]`.
-    package subscript(path: String...) -> JSONValue? { path.reduce(tree) { (node: JSONValue?, name) in node?[name] } }
+    package subscript(path: String...) -> JSONValue? { tree.field(at: path) }
 
     package var apiVersion: String { self["apiVersion"]?.string ?? "" }
     package var kind: String { self["kind"]?.string ?? "" }
@@ -94,9 +101,9 @@ package struct KubernetesObject: Sendable {
 
     /// The tree without `managedFields`, which is often half of it.
     package var withoutWriters: JSONValue {
-        var rest = tree
-        rest.set(["metadata", "managedFields"], to: nil)
-        return rest
+        var stripped = tree
+        stripped.set(["metadata", "managedFields"], to: nil)
+        return stripped
     }
 
     /// The tree that `kubectl get` prints, given the `mod_revision` of the key.
@@ -108,17 +115,23 @@ package struct KubernetesObject: Sendable {
 }
 
 extension JSONValue {
+    /// Returns the field at a path of member names, or nil if there's none.
+    func field(at path: [String]) -> JSONValue? {
+        path.reduce(self) { (parent: JSONValue?, name) in parent?[name] }
+    }
+
     /// Replaces the field at a path, or removes it. Does nothing if the path leads through a missing object.
     mutating func set(_ path: [String], to value: JSONValue?) {
         guard var members, let name = path.first else { return }
-        var new = value
+        var replacement = value
         if path.count > 1 {
-            new = self[name]
-            new?.set(Array(path.dropFirst()), to: value)
+            replacement = self[name]
+            replacement?.set(Array(path.dropFirst()), to: value)
         }
+
         let position = members.firstIndex { $0.name == name } ?? members.count
         members.removeAll { $0.name == name }
-        if let new { members.insert(Member(name, new), at: position) }
+        if let replacement { members.insert(Member(name, replacement), at: position) }
         self = .object(members)
     }
 }

@@ -17,41 +17,51 @@ package struct Manifest {
     /// Nil for a kind whose fields have no names in the table.
     package init?(_ object: KubernetesObject) {
         var tree = object.tree
-        var leftOut = [String]()
-        if object.hasNumberedFields {
+        var omitted = [String]()
+
+        // A field that we only know by its protobuf number would mean nothing to the API server.
+        if object.hasUnknownFields {
             guard TypeTable.fields(ofKind: object.kind, apiVersion: object.apiVersion) != nil else { return nil }
-            tree = Self.withoutNumberedFields(tree, at: [], noting: &leftOut)
+            tree = Self.removingUnknownFields(tree, at: [], recordingIn: &omitted)
         }
-        for name in Self.bookkeeping { tree.set(["metadata", name], to: nil) }
+
+        // Drop routine metadata silently, but record the other fields we remove.
+        for name in Self.serverMetadata { tree.set(["metadata", name], to: nil) }
         tree.set(["metadata", "annotations", "kubectl.kubernetes.io/last-applied-configuration"], to: nil)
-        for path in Self.assigned(in: object)
-        where path.reduce(tree, { (node: JSONValue?, name) in node?[name] }) != nil {
+        for path in Self.clusterAssignedPaths(in: object) where tree.field(at: path) != nil {
             tree.set(path, to: nil)
-            leftOut.append(path.joined(separator: "."))
+            omitted.append(path.joined(separator: "."))
         }
+
         // The API server adds these two while it deletes an object.
         let finalizers = (object["metadata", "finalizers"]?.elements ?? [])
             .filter { $0 != .string("orphan") && $0 != .string("foregroundDeletion") }
         tree.set(["metadata", "finalizers"], to: finalizers.isEmpty ? nil : .array(finalizers))
         if tree["metadata"]?["annotations"] == .object([]) { tree.set(["metadata", "annotations"], to: nil) }
+
         yaml = KubectlYAML.text(of: tree)
-        self.omittedFields = leftOut
+        omittedFields = omitted
     }
 
-    private static let bookkeeping = [
+    /// The metadata fields that the API server maintains for all kinds.
+    private static let serverMetadata = [
         "uid", "resourceVersion", "generation", "selfLink", "managedFields", "creationTimestamp", "deletionTimestamp",
         "deletionGracePeriodSeconds",
     ]
 
-    /// The fields that the cluster fills in for this kind.
-    private static func assigned(in object: KubernetesObject) -> [[String]] {
+    /// The paths of the fields that get filled in for this kind of object once it's in a cluster.
+    private static func clusterAssignedPaths(in object: KubernetesObject) -> [[String]] {
         var paths = [["status"], ["metadata", "ownerReferences"]]
         switch (object.apiVersion, object.kind) {
         case ("v1", "Service") where object["spec", "clusterIP"] != .string("None"):
             // Another Service may have the address by now.
             paths += [["spec", "clusterIP"], ["spec", "clusterIPs"]]
-        case ("v1", "Pod"): paths += [["spec", "ephemeralContainers"]]
-        case ("v1", "PersistentVolume"): paths += ["uid", "resourceVersion"].map { ["spec", "claimRef", $0] }
+        case ("v1", "Pod"):
+            // Debug containers can only be added to an existing Pod.
+            paths += [["spec", "ephemeralContainers"]]
+        case ("v1", "PersistentVolume"):
+            // Refer to the claim only by name, since a recreated claim gets a new UID.
+            paths += ["uid", "resourceVersion"].map { ["spec", "claimRef", $0] }
         case ("v1", "PersistentVolumeClaim"):
             paths += ["bind-completed", "bound-by-controller"].map {
                 ["metadata", "annotations", "pv.kubernetes.io/\($0)"]
@@ -66,23 +76,30 @@ package struct Manifest {
         return paths
     }
 
-    private static let namedFieldLimit = 100
+    private static let maxListedUnknownFields = 100
+    /// Longer field names are truncated in `omittedFields`.
+    private static let maxNameLength = 320
 
-    private static func withoutNumberedFields(_ value: JSONValue, at path: [String], noting leftOut: inout [String])
+    /// Recursively removes the fields that aren't in the type table, and appends their paths to `omitted`.
+    private static func removingUnknownFields(
+        _ value: JSONValue, at path: [String], recordingIn omitted: inout [String]
+    )
         -> JSONValue
     {
         if let elements = value.elements {
-            return .array(elements.map { withoutNumberedFields($0, at: path, noting: &leftOut) })
+            return .array(elements.map { removingUnknownFields($0, at: path, recordingIn: &omitted) })
         }
         guard let members = value.members else { return value }
         var kept: [JSONValue.Member] = []
         for member in members {
-            let inner = path + [member.name.clipped(to: 320)]
+            let memberPath = path + [member.name.clipped(to: maxNameLength)]
             if !member.name.hasPrefix(ObjectDecoder.unknownFieldPrefix) {
-                let value = withoutNumberedFields(member.value, at: inner, noting: &leftOut)
+                let value = removingUnknownFields(member.value, at: memberPath, recordingIn: &omitted)
                 kept.append(JSONValue.Member(member.name, value))
-            } else if leftOut.count <= namedFieldLimit {
-                leftOut.append(leftOut.count < namedFieldLimit ? inner.joined(separator: ".") : "other unknown fields")
+            } else if omitted.count < maxListedUnknownFields {
+                omitted.append(memberPath.joined(separator: "."))
+            } else if omitted.count == maxListedUnknownFields {
+                omitted.append("other unknown fields")
             }
         }
         return .object(kept)

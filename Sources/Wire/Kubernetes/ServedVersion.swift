@@ -41,9 +41,9 @@ extension JSONValue {
         case ("v1", "PersistentVolumeClaim") where self["status"]?["phase"] == nil:
             served.set(["status", "phase"], to: .string("Pending"))
         case ("apps/v1", "StatefulSet"):
-            let type = [Member("apiVersion", .string("v1")), Member("kind", .string("PersistentVolumeClaim"))]
+            let claimType = [Member("apiVersion", .string("v1")), Member("kind", .string("PersistentVolumeClaim"))]
             let claims = self["spec"]?["volumeClaimTemplates"]?.elements?.map {
-                JSONValue.object(type + ($0.members ?? []))
+                JSONValue.object(claimType + ($0.members ?? []))
             }
             served.set(["spec", "volumeClaimTemplates"], to: claims.map(JSONValue.array))
         default: break
@@ -53,25 +53,32 @@ extension JSONValue {
 
     private var definitionInV1: JSONValue {
         guard var spec = self["spec"], let versions = spec["versions"]?.elements else { return self }
-        // All versions share the memory of these fields.
-        let shared = spec.renaming("validation", to: "schema").withColumnsInV1
-        let names = ["schema", "subresources", "additionalPrinterColumns", "selectableFields"]
-        let defaults = names.map { (name: $0, value: shared[$0]) }
-        let complete = versions.map { stored in
+
+        // Move the shared settings into each version that doesn't have its own. We convert them once, up front, so all
+        // the copies share their memory.
+        let convertedSpec = spec.renaming("validation", to: "schema").withColumnsInV1
+        let sharedFields = ["schema", "subresources", "additionalPrinterColumns", "selectableFields"]
+        let defaults = sharedFields.map { (name: $0, value: convertedSpec[$0]) }
+        let servedVersions = versions.map { stored in
             var version = stored.withColumnsInV1
-            for (name, value) in defaults where value != nil && version[name] == nil { version.set([name], to: value) }
+            for (name, value) in defaults where value != nil && version[name] == nil {
+                version.set([name], to: value)
+            }
             return version
         }
-        spec.set(["versions"], to: .array(complete))
-        for name in names + ["validation", "version"] { spec.set([name], to: nil) }
+        spec.set(["versions"], to: .array(servedVersions))
+
+        // Remove the fields that `v1` doesn't have, or omits when they're false.
+        for name in sharedFields + ["validation", "version"] { spec.set([name], to: nil) }
         if spec["preserveUnknownFields"] == .bool(false) { spec.set(["preserveUnknownFields"], to: nil) }
+
         if let conversion = spec["conversion"], conversion["webhookClientConfig"] != nil {
+            let strategy = conversion["strategy"] ?? .null
             var webhook = conversion.renaming("webhookClientConfig", to: "clientConfig")
             webhook.set(["strategy"], to: nil)
-            spec.set(
-                ["conversion"],
-                to: .object([Member("strategy", conversion["strategy"] ?? .null), Member("webhook", webhook)]))
+            spec.set(["conversion"], to: .object([Member("strategy", strategy), Member("webhook", webhook)]))
         }
+
         var served = self
         served.set(["apiVersion"], to: .string("apiextensions.k8s.io/v1"))
         served.set(["spec"], to: spec)
@@ -86,6 +93,7 @@ extension JSONValue {
     }
 
     private func renaming(_ old: String, to new: String) -> JSONValue {
-        members.map { .object($0.map { $0.name == old ? Member(new, $0.value) : $0 }) } ?? self
+        guard let members else { return self }
+        return .object(members.map { $0.name == old ? Member(new, $0.value) : $0 })
     }
 }

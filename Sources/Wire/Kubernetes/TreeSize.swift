@@ -14,28 +14,40 @@
 internal import JSON
 
 extension JSONValue {
-    /// The largest size for a value of so many bytes. Real objects have about five times their bytes.
-    static func sizeLimit(forBytes count: Int) -> Int { min(64_000 + 32 * count, 24_000_000) }
+    /// The cost of any value, on top of its indentation and text.
+    private static let overheadPerValue = 16
+
+    /// The largest size we accept for a value stored in `count` bytes. Real objects expand about fivefold, so this
+    /// leaves plenty of headroom.
+    static func sizeLimit(forBytes count: Int) -> Int {
+        let baseAllowance = 64_000
+        let maxExpansion = 32
+        let absoluteLimit = 24_000_000
+        return min(baseAllowance + maxExpansion * count, absoluteLimit)
+    }
 
     /// Nil if the size exceeds the limit. It stops counting there, however many copies the tree shares.
     func size(atMost limit: Int) -> Int? {
-        var left = limit
-        return spend(&left, indent: 0) ? limit - left : nil
+        var budget = limit
+        return subtractSize(from: &budget, indent: 0) ? limit - budget : nil
     }
 
-    private func spend(_ left: inout Int, indent: Int) -> Bool {
-        left -= 16 + indent
+    /// Subtracts this subtree's size from `budget`. Returns false as soon as the budget is exceeded.
+    private func subtractSize(from budget: inout Int, indent: Int) -> Bool {
+        let childIndent = indent + KubectlYAML.indentWidth
+        budget -= Self.overheadPerValue + indent
         switch self {
         case .null, .bool: break
-        case .number(let text), .string(let text): left -= text.size(indent: indent)
-        case .array(let elements): return left >= 0 && elements.allSatisfy { $0.spend(&left, indent: indent + 2) }
+        case .number(let text), .string(let text): budget -= text.size(indent: indent)
+        case .array(let elements):
+            return budget >= 0 && elements.allSatisfy { $0.subtractSize(from: &budget, indent: childIndent) }
         case .object(let members):
             for member in members {
-                left -= member.name.size(indent: indent)
-                guard member.value.spend(&left, indent: indent + 2) else { return false }
+                budget -= member.name.size(indent: indent)
+                guard member.value.subtractSize(from: &budget, indent: childIndent) else { return false }
             }
         }
-        return left >= 0
+        return budget >= 0
     }
 }
 
@@ -45,18 +57,24 @@ extension String {
     /// To compare or hash a string, Swift sorts the accents of each letter, in time that grows with the square of their
     /// number. That counts as size, too.
     fileprivate func size(indent: Int) -> Int {
-        var breaks = 0
+        var lineBreaks = 0
         var spaces = 0
-        var accents = 0
-        var sorting = 0
+        var consecutiveMarks = 0
+        var normalizationCost = 0
         for scalar in unicodeScalars {
-            if scalar.isLineBreak { breaks += 1 }
+            if scalar.isLineBreak { lineBreaks += 1 }
             if scalar == " " { spaces += 1 }
-            accents = scalar.isAccent ? accents + 1 : 0
-            sorting += accents
+
+            // To compare or hash a string, Swift sorts each letter's combining marks (such as accents), which takes
+            // quadratic time. So the nth mark in a row costs n.
+            consecutiveMarks = scalar.isCombiningMark ? consecutiveMarks + 1 : 0
+            normalizationCost += consecutiveMarks
         }
-        let lines = breaks + Swift.min(spaces, utf8.count / Swift.max(1, 80 - indent))
-        return utf8.count + indent * lines + sorting
+
+        // A line only wraps once it's full, and only at a space.
+        let usableWidth = Swift.max(1, KubectlYAML.lineWidth - indent)
+        let wraps = Swift.min(spaces, utf8.count / usableWidth)
+        return utf8.count + indent * (lineBreaks + wraps) + normalizationCost
     }
 
     /// The beginning of a long text. It counts scalars, because a single character can consist of a million.
@@ -66,7 +84,7 @@ extension String {
 }
 
 extension Unicode.Scalar {
-    fileprivate var isAccent: Bool {
+    fileprivate var isCombiningMark: Bool {
         value >= 0x300 && (properties.isGraphemeExtend || properties.canonicalCombiningClass != .notReordered)
     }
 }

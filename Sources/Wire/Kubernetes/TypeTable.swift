@@ -21,7 +21,8 @@ indirect enum FieldType: Sendable {
     case message(String)
     case optional(FieldType), list(FieldType), map(FieldType)
 
-    fileprivate init(_ text: Substring, in version: Substring) {
+    /// Parses the table's notation. A name that starts with a dot is relative to `groupVersion`, such as "apps/v1".
+    fileprivate init(_ text: Substring, in groupVersion: Substring) {
         switch text {
         case "string": self = .string
         case "bytes": self = .bytes
@@ -32,10 +33,10 @@ indirect enum FieldType: Sendable {
         case "quantity": self = .quantity
         case "intorstring": self = .intOrString
         case "json": self = .json
-        case _ where text.hasPrefix("*"): self = .optional(FieldType(text.dropFirst(), in: version))
-        case _ where text.hasPrefix("[]"): self = .list(FieldType(text.dropFirst(2), in: version))
-        case _ where text.hasPrefix("{}"): self = .map(FieldType(text.dropFirst(2), in: version))
-        default: self = .message(String(text.hasPrefix(".") ? version + text : text))
+        case _ where text.hasPrefix("*"): self = .optional(FieldType(text.dropFirst(), in: groupVersion))
+        case _ where text.hasPrefix("[]"): self = .list(FieldType(text.dropFirst(2), in: groupVersion))
+        case _ where text.hasPrefix("{}"): self = .map(FieldType(text.dropFirst(2), in: groupVersion))
+        default: self = .message(String(text.hasPrefix(".") ? groupVersion + text : text))
         }
     }
 }
@@ -51,19 +52,24 @@ struct KnownField: Sendable {
 enum TypeTable {
     static let types: [String: [KnownField]] = {
         var types: [String: [KnownField]] = [:]
-        var current = ""
+        var typeName = ""
         for line in storedTypes.utf8.split(separator: UInt8(ascii: "\n")) {
             let words = line.split(separator: UInt8(ascii: " ")).map { String(decoding: $0, as: UTF8.self) }
             guard words.count == 3, let number = UInt32(words[0]) else {
-                current = words[0]
-                types[current] = []
+                // A line that isn't a field starts the next type.
+                typeName = words[0]
+                types[typeName] = []
                 continue
             }
+
+            let markedName = words[1]
+            let groupVersion = typeName.prefix { $0 != "." }
             let field = KnownField(
-                number: number, name: words[1] == "-" ? nil : String(words[1].prefix { $0 != "?" }),
-                isHiddenIfEmpty: words[1].hasSuffix("?"),
-                type: FieldType(words[2][...], in: current.prefix { $0 != "." }))
-            types[current]?.append(field)
+                number: number,
+                name: markedName == "-" ? nil : String(markedName.prefix { $0 != "?" }),
+                isHiddenIfEmpty: markedName.hasSuffix("?"),
+                type: FieldType(words[2][...], in: groupVersion))
+            types[typeName]?.append(field)
         }
         return types
     }()
@@ -72,6 +78,7 @@ enum TypeTable {
     static func fields(ofKind kind: String, apiVersion: String) -> [KnownField]? {
         let parts = apiVersion.split(separator: "/")
         guard let version = parts.last else { return nil }
+
         // The table has the names of Go's packages: "rbac" for the group "rbac.authorization.k8s.io".
         let group = parts.count == 1 ? "core" : parts[0]
         guard !group.contains(".") || group.hasSuffix(".k8s.io") else { return nil }

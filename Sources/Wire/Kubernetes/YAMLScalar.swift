@@ -22,31 +22,43 @@ struct YAMLScalar {
         characters = Array(text.unicodeScalars)
     }
 
+    private static let maxSimpleKeyBytes = 128
+
     /// Other keys need a `?` before them.
     var isSimpleKey: Bool {
-        text.utf8.count <= 128 && !characters.contains { $0.isLineBreak || $0 == "\r" || $0 == "\u{85}" }
+        guard text.utf8.count <= Self.maxSimpleKeyBytes else { return false }
+        return !characters.contains { $0.isLineBreak || $0 == "\r" || $0 == "\u{85}" }
     }
 
     var style: Style {
-        let pairs = zip(characters, characters.dropFirst())
-        guard characters.allSatisfy(\.isAllowedInYAML), !pairs.contains(where: { $0 == " " && $1.isLineBreak }) else {
-            return .doubleQuoted
-        }
+        // Only double quotes support escapes, which are used for special characters and to preserve trailing spaces.
+        guard characters.allSatisfy(\.isAllowedInYAML) else { return .doubleQuoted }
+        if hasAdjacentPair(where: { $0 == " " && $1.isLineBreak }) { return .doubleQuoted }
         if characters.contains("\n") { return characters.last == " " ? .doubleQuoted : .block }
-        let isKeyword = characters.count <= 5 && Self.keywords.contains(text)
-        if isKeyword || isNumber || isDate || pairs.contains(where: { $0.isLineBreak && $1 == " " }) {
-            return .doubleQuoted
-        }
-        return hasSyntax ? .singleQuoted : .plain
+
+        if isKeyword || isNumber || isDate { return .doubleQuoted }
+        if hasAdjacentPair(where: { $0.isLineBreak && $1 == " " }) { return .doubleQuoted }
+        return containsYAMLSyntax ? .singleQuoted : .plain
     }
 
-    private var hasSyntax: Bool {
-        let padded = [" "] + characters + [" "]
-        return "#,[]{}&*!|>'\"%@` ".unicodeScalars.contains(padded[1]) || characters.last == " "
-            || (padded[1] == "-" || padded[1] == "?") && padded[2] == " "
-            || text.utf8.starts(with: "---".utf8) || text.utf8.starts(with: "...".utf8)
-            || zip(padded, padded.dropFirst()).contains { $0 == ":" && $1 == " " || $0 == " " && $1 == "#" }
-            || characters.contains(where: \.isLineBreak)
+    private func hasAdjacentPair(where matches: (Unicode.Scalar, Unicode.Scalar) -> Bool) -> Bool {
+        zip(characters, characters.dropFirst()).contains(where: matches)
+    }
+
+    /// Whether a parser would treat part of the unquoted string as structure, a comment or insignificant whitespace.
+    private var containsYAMLSyntax: Bool {
+        guard let first = characters.first, let last = characters.last else { return true }
+        if first == " " || last == " " || characters.contains(where: \.isLineBreak) { return true }
+
+        // These only have a meaning at the start: indicator characters, list items, explicit keys and document markers.
+        if "#,[]{}&*!|>'\"%@`".unicodeScalars.contains(first) { return true }
+        let firstStandsAlone = characters.count == 1 || characters[1] == " "
+        if firstStandsAlone, first == "-" || first == "?" { return true }
+        if text.utf8.starts(with: "---".utf8) || text.utf8.starts(with: "...".utf8) { return true }
+
+        let containsKey = last == ":" || hasAdjacentPair { $0 == ":" && $1 == " " }
+        let containsComment = hasAdjacentPair { $0 == " " && $1 == "#" }
+        return containsKey || containsComment
     }
 
     // MARK: Texts that look like other values
@@ -56,54 +68,70 @@ struct YAMLScalar {
         y Y yes Yes YES n N no No NO true True TRUE false False FALSE on On ON off Off OFF ~ null Null NULL \
         .nan .NaN .NAN .inf .Inf .INF +.inf +.Inf +.INF -.inf -.Inf -.INF
         """.split(separator: " ").map(String.init) + [""])
+    private static let maxKeywordLength = 5
+
+    private var isKeyword: Bool { characters.count <= Self.maxKeywordLength && Self.keywords.contains(text) }
 
     /// Such as `1_000`, `0x1F`, `1e3`, or `12:30`, which is a number in base 60 for older readers.
     private var isNumber: Bool {
         guard let first = characters.first, "+-.0123456789".unicodeScalars.contains(first) else { return false }
-        // After a leading dot, an underscore counts only between two digits.
-        let neighbors = zip(characters, zip(characters.dropFirst(), characters.dropFirst(2) + [" "]))
-        if first == ".", neighbors.contains(where: { $1.0 == "_" && !($0.isDigit && $1.1.isDigit) }) { return false }
-        let bare = String(String.UnicodeScalarView(characters.filter { $0 != "_" }))
-        let unsigned = bare.dropFirst(first == "+" || first == "-" ? 1 : 0)
-        if let radix = ["0x": 16, "0o": 8, "0b": 2][unsigned.prefix(2).lowercased()] {
+
+        // Underscores are ignored anywhere, unless the number starts with a dot.
+        if first == ".", !underscoresAreBetweenDigits { return false }
+        let literal = String(String.UnicodeScalarView(characters.filter { $0 != "_" }))
+
+        // A hexadecimal, octal or binary integer has to fit in a UInt64, or in an Int64 if it has a sign.
+        let hasSign = first == "+" || first == "-"
+        let unsigned = literal.dropFirst(hasSign ? 1 : 0)
+        let radixByPrefix = ["0x": 16, "0o": 8, "0b": 2]
+        if let radix = radixByPrefix[unsigned.prefix(2).lowercased()] {
             let digits = unsigned.dropFirst(2)
-            guard digits.allSatisfy(\.isHexDigit), let number = UInt64(digits, radix: radix) else { return false }
-            return first == "0" || number <= (first == "-" ? 1 << 63 : 1 << 63 - 1)
+            guard digits.allSatisfy(\.isHexDigit), let magnitude = UInt64(digits, radix: radix) else { return false }
+            let signedLimit = first == "-" ? Int64.min.magnitude : Int64.max.magnitude
+            return !hasSign || magnitude <= signedLimit
         }
-        if bare.utf8.allSatisfy("+-.0123456789eE".utf8.contains) { return Double(bare)?.isFinite == true }
-        var rest = TextScanner(text)
-        _ = rest.take(oneOf: "+-")
-        guard rest.take(oneOf: "0123456789") else { return false }
-        while rest.take(oneOf: "0123456789_") {}
-        guard rest.take(oneOf: ":") else { return false }
-        repeat { guard rest.takeNumber(in: 0...59) != nil else { return false } } while rest.take(oneOf: ":")
-        if rest.take(oneOf: ".") { while rest.take(oneOf: "0123456789_") {} }
-        return rest.isAtEnd
+
+        let looksDecimal = literal.utf8.allSatisfy("+-.0123456789eE".utf8.contains)
+        return looksDecimal ? Double(literal)?.isFinite == true : isBase60Number
+    }
+
+    private var underscoresAreBetweenDigits: Bool {
+        for index in characters.indices where characters[index] == "_" {
+            guard index > 0, index + 1 < characters.count else { return false }
+            guard characters[index - 1].isDigit, characters[index + 1].isDigit else { return false }
+        }
+        return true
+    }
+
+    /// Whether the string looks like `12:30` or `1:20:30.5`, which YAML 1.1 parsers read as a number in base 60.
+    private var isBase60Number: Bool {
+        var scanner = TextScanner(text)
+        _ = scanner.take(oneOf: "+-")
+        guard scanner.take(oneOf: "0123456789") else { return false }
+        scanner.skip(anyOf: "0123456789_")
+
+        guard scanner.take(oneOf: ":") else { return false }
+        repeat {
+            guard scanner.takeNumber(in: 0...59) != nil else { return false }
+        } while scanner.take(oneOf: ":")
+
+        if scanner.take(oneOf: ".") { scanner.skip(anyOf: "0123456789_") }
+        return scanner.isAtEnd
     }
 
     /// `2026-1-31`, `2026-01-31 12:00:00` or `2026-01-31T12:00:00.5+01:00`.
     private var isDate: Bool {
-        var rest = TextScanner(text)
-        guard let year = rest.takeNumber(in: 0...9_999, digits: 4...4), rest.take(oneOf: "-"),
-            let month = rest.takeNumber(in: 1...12), rest.take(oneOf: "-")
-        else { return false }
-        let isLeapYear = year % 4 == 0 && (year % 100 != 0 || year % 400 == 0)
-        let days = [31, isLeapYear ? 29 : 28, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31][month - 1]
-        guard rest.takeNumber(in: 1...days) != nil else { return false }
-        if rest.isAtEnd { return true }
-        let hasZone = rest.take(oneOf: "Tt")
-        guard hasZone || rest.take(oneOf: " ") else { return false }
-        while !hasZone, rest.take(oneOf: " ") {}
-        guard rest.takeNumber(in: 0...23) != nil, rest.take(oneOf: ":"), rest.takeNumber(in: 0...59) != nil,
-            rest.take(oneOf: ":"), rest.takeNumber(in: 0...59) != nil
-        else { return false }
-        if rest.take(oneOf: ".,") {
-            guard rest.take(oneOf: "0123456789") else { return false }
-            while rest.take(oneOf: "0123456789") {}
+        var scanner = TextScanner(text)
+        guard scanner.takeDate() else { return false }
+
+        // The time is optional. It needs a time zone if it follows a "T", and can't have one if it follows spaces.
+        if scanner.take(oneOf: "Tt") {
+            guard scanner.takeTimeOfDay(), scanner.takeTimeZone() else { return false }
+        } else if scanner.take(oneOf: " ") {
+            scanner.skip(anyOf: " ")
+            guard scanner.takeTimeOfDay() else { return false }
         }
-        guard hasZone, !rest.take(oneOf: "Z") else { return rest.isAtEnd }
-        return rest.take(oneOf: "+-") && rest.takeNumber(in: 0...24, digits: 2...2) != nil && rest.take(oneOf: ":")
-            && rest.takeNumber(in: 0...60, digits: 2...2) != nil && rest.isAtEnd
+        return scanner.isAtEnd
     }
 
     // MARK: Numbers and order
@@ -111,35 +139,61 @@ struct YAMLScalar {
     /// A number of JSON. Go writes one that is not a 64-bit integer with an exponent if it is a million or more.
     static func number(_ text: String) -> String {
         guard Int64(text) == nil, let value = Double(text), value.isFinite else { return text }
-        if let whole = Int64(exactly: value) { return "\(whole)" }
-        // Swift finds the same shortest digits, and also uses an exponent below 0.0001 and for very large numbers.
-        let shortest = "\(value)"
-        guard abs(value) >= 1e6, !shortest.contains("e") else { return shortest }
-        let digits = shortest.filter(\.isNumber)
-        let exponent = shortest.prefix { $0 != "." }.count(where: \.isNumber) - 1
-        return
-            "\(value < 0 ? "-" : "")\(digits.prefix(1)).\(digits.dropFirst())e+\(exponent < 10 ? "0" : "")\(exponent)"
+        if let integer = Int64(exactly: value) { return "\(integer)" }
+
+        // Swift and Go choose the same digits, and both use scientific notation below 0.0001. But Go also uses it from
+        // a million up, much earlier than Swift, so we have to turn 1234567.5 into 1.2345675e+06 ourselves.
+        let formatted = "\(value)"
+        guard abs(value) >= 1e6, !formatted.contains("e") else { return formatted }
+        let sign = value < 0 ? "-" : ""
+        let digits = formatted.filter(\.isNumber)
+        let integerPart = formatted.prefix { $0 != "." }
+        let exponent = integerPart.count(where: \.isNumber) - 1
+        let paddedExponent = exponent < 10 ? "0\(exponent)" : "\(exponent)"
+        return "\(sign)\(digits.prefix(1)).\(digits.dropFirst())e+\(paddedExponent)"
     }
+
+    // MARK: Sorting keys
+
+    /// A sort may compare one key with all the others, so a comparison can't afford to read a million digits.
+    private static let maxComparedDigits = 64
 
     /// At the first difference, letters come after all other characters, and digits are compared as whole numbers.
     func precedes(_ other: YAMLScalar) -> Bool {
-        let ours = characters
-        let theirs = other.characters
-        guard let position = zip(ours.indices, theirs).first(where: { ours[$0] != $1 })?.0 else {
-            return ours.count < theirs.count
+        // Find the first difference. If there's none, the shorter key comes first.
+        let sharedIndices = 0..<min(characters.count, other.characters.count)
+        guard let index = sharedIndices.first(where: { characters[$0] != other.characters[$0] }) else {
+            return characters.count < other.characters.count
         }
-        let one = ours[position]
-        let two = theirs[position]
-        if one.isLetter || two.isLetter { return one.isLetter && two.isLetter ? one < two : two.isLetter }
-        // A zero is a leading one only if the number has no other digit before it.
-        let hasBegun =
-            (one == "0" || two == "0") && ours[..<position].reversed().prefix(while: \.isDigit).contains { $0 != "0" }
-        func rank(_ key: [Unicode.Scalar]) -> (Int64, Int, Unicode.Scalar) {
-            // One key can be compared with all others, so this must not read a million digits.
-            let digits = key[position...].prefix(64).prefix(while: \.isDigit)
-            return (digits.reduce(hasBegun ? 1 : 0) { $0 &* 10 &+ Int64($1.value - 48) }, digits.count, key[position])
+        let left = characters[index]
+        let right = other.characters[index]
+
+        // Letters sort by code point, after all other characters.
+        if left.isLetter && right.isLetter { return left < right }
+        if left.isLetter || right.isLetter { return right.isLetter }
+
+        // Otherwise, compare the numbers that start here. The difference may be in the middle of a number, as with
+        // "1005" and "19", where the zeros in "005" are significant. Putting a 1 before both sides preserves them.
+        var leadingDigit: Int64 = 0
+        if left == "0" || right == "0" {
+            let sharedDigits = characters[..<index].reversed().prefix(while: \.isDigit)
+            if sharedDigits.contains(where: { $0 != "0" }) { leadingDigit = 1 }
         }
-        return rank(ours) < rank(theirs)
+        let leftNumber = digitRun(at: index, leadingDigit: leadingDigit)
+        let rightNumber = other.digitRun(at: index, leadingDigit: leadingDigit)
+        if leftNumber.value != rightNumber.value { return leftNumber.value < rightNumber.value }
+        if leftNumber.length != rightNumber.length { return leftNumber.length < rightNumber.length }
+        return left < right
+    }
+
+    /// Reads the digits that start at `index`, if any. The value wraps around on overflow, as it does in Go.
+    private func digitRun(at index: Int, leadingDigit: Int64) -> (value: Int64, length: Int) {
+        let digits = characters[index...].prefix(Self.maxComparedDigits).prefix(while: \.isDigit)
+        var value = leadingDigit
+        for digit in digits {
+            value = value &* 10 &+ (Int64(digit.value) - Int64(UInt8(ascii: "0")))
+        }
+        return (value, digits.count)
     }
 }
 
@@ -157,20 +211,60 @@ private struct TextScanner {
         return true
     }
 
-    mutating func takeNumber(in range: ClosedRange<Int>, digits count: ClosedRange<Int> = 1...2) -> Int? {
-        let digits = rest.prefix(count.upperBound).prefix { 48...57 ~= $0 }
+    mutating func skip(anyOf choices: String) {
+        while take(oneOf: choices) {}
+    }
+
+    /// Consumes a decimal number. Returns nil if it has too few digits or is out of range.
+    mutating func takeNumber(in range: ClosedRange<Int>, digits length: ClosedRange<Int> = 1...2) -> Int? {
+        let asciiDigits = UInt8(ascii: "0")...UInt8(ascii: "9")
+        let digits = rest.prefix(length.upperBound).prefix { asciiDigits.contains($0) }
         rest = rest.dropFirst(digits.count)
-        let number = digits.reduce(0) { $0 * 10 + Int($1 - 48) }
-        return count ~= digits.count && range ~= number ? number : nil
+        let number = digits.reduce(0) { $0 * 10 + Int($1 - asciiDigits.lowerBound) }
+        return length.contains(digits.count) && range.contains(number) ? number : nil
+    }
+
+    /// Consumes a valid calendar date, such as "2026-01-31".
+    mutating func takeDate() -> Bool {
+        guard let year = takeNumber(in: 0...9_999, digits: 4...4), take(oneOf: "-") else { return false }
+        guard let month = takeNumber(in: 1...12), take(oneOf: "-") else { return false }
+        let isLeapYear = year % 4 == 0 && (year % 100 != 0 || year % 400 == 0)
+        let monthLengths = [31, isLeapYear ? 29 : 28, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31]
+        return takeNumber(in: 1...monthLengths[month - 1]) != nil
+    }
+
+    /// Consumes hours, minutes, seconds and an optional fraction, such as "12:00:00.5".
+    mutating func takeTimeOfDay() -> Bool {
+        guard takeNumber(in: 0...23) != nil, take(oneOf: ":") else { return false }
+        guard takeNumber(in: 0...59) != nil, take(oneOf: ":") else { return false }
+        guard takeNumber(in: 0...59) != nil else { return false }
+        if take(oneOf: ".,") {
+            guard take(oneOf: "0123456789") else { return false }
+            skip(anyOf: "0123456789")
+        }
+        return true
+    }
+
+    /// Consumes "Z" or a UTC offset such as "+01:00". Like Go, this allows 24 hours and 60 minutes.
+    mutating func takeTimeZone() -> Bool {
+        if take(oneOf: "Z") { return true }
+        guard take(oneOf: "+-"), takeNumber(in: 0...24, digits: 2...2) != nil else { return false }
+        return take(oneOf: ":") && takeNumber(in: 0...60, digits: 2...2) != nil
     }
 }
 
 extension Unicode.Scalar {
+    static let byteOrderMark: Unicode.Scalar = "\u{FEFF}"
+
     var isLineBreak: Bool { self == "\n" || self == "\u{2028}" || self == "\u{2029}" }
 
     /// Without an escape. For kubectl, this excludes tabs and emoji.
     fileprivate var isAllowedInYAML: Bool {
-        self == "\n" || 0x20...0x7E ~= value || 0xA0...0xFFFD ~= value && value != 0xFEFF
+        switch self {
+        case Self.byteOrderMark: false
+        case "\n", " "..."~", "\u{A0}"..."\u{FFFD}": true
+        default: false
+        }
     }
 
     var needsEscape: Bool { !isAllowedInYAML || isLineBreak || self == "\"" || self == "\\" }
@@ -181,8 +275,12 @@ extension Unicode.Scalar {
     ]
 
     var escaped: String {
-        let (letter, width) = value < 0x100 ? ("x", 2) : value < 0x10000 ? ("u", 4) : ("U", 8)
-        return "\\" + (Self.escapes[self] ?? letter + hex(value, width: width).uppercased())
+        if let shortForm = Self.escapes[self] { return "\\" + shortForm }
+        switch value {
+        case ...0xFF: return "\\x" + hex(value, width: 2).uppercased()
+        case ...0xFFFF: return "\\u" + hex(value, width: 4).uppercased()
+        default: return "\\U" + hex(value, width: 8).uppercased()
+        }
     }
 
     fileprivate var isDigit: Bool { properties.generalCategory == .decimalNumber }

@@ -27,11 +27,13 @@ package enum Base64 {
     private static let padding = UInt8(ascii: "=")
     private static let alphabet = Array("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/".utf8)
 
-    /// The number for each character, or 255 if it is not in the alphabet.
-    private static let numbers: [UInt8] = {
-        var numbers = [UInt8](repeating: 255, count: 256)
-        for (number, character) in alphabet.enumerated() { numbers[Int(character)] = UInt8(number) }
-        return numbers
+    private static let notInAlphabet = UInt8.max
+
+    /// Maps each character to the six bits that it encodes, or to `notInAlphabet`.
+    private static let sextets: [UInt8] = {
+        var sextets = [UInt8](repeating: notInAlphabet, count: 256)
+        for (sextet, character) in alphabet.enumerated() { sextets[Int(character)] = UInt8(sextet) }
+        return sextets
     }()
 
     package static func encode(_ bytes: ByteView) -> String {
@@ -40,10 +42,15 @@ package enum Base64 {
         for start in stride(from: 0, to: bytes.count, by: 3) {
             let length = min(3, bytes.count - start)
             var group = 0
-            for position in 0..<3 { group = group << 8 | (position < length ? Int(bytes[start + position]) : 0) }
+            for position in 0..<3 {
+                let byte = position < length ? bytes[start + position] : 0
+                group = (group << 8) | Int(byte)
+            }
+
             // n bytes need n + 1 characters.
             for position in 0..<4 {
-                text.append(position <= length ? alphabet[group >> (18 - 6 * position) & 63] : padding)
+                let sextet = (group >> (6 * (3 - position))) & 0b11_1111
+                text.append(position <= length ? alphabet[sextet] : padding)
             }
         }
         return String(decoding: text, as: UTF8.self)
@@ -52,38 +59,41 @@ package enum Base64 {
     package static func decode(_ text: ByteSlice) throws(Malformed) -> ByteSlice {
         var bytes = ByteBuffer(capacity: text.count / 4 * 3 + 3)
         var group: UInt32 = 0
-        var collected = 0
+        var groupLength = 0
         for index in 0..<text.count where !isLineEnd(text[index]) {
             if text[index] == padding {
-                try checkEnd(of: text, paddingAt: index, after: collected)
-                // Two characters contain one byte, and three contain two. The remaining bits are ignored.
-                group <<= UInt32(6 * (4 - collected))
-                for position in 0..<(collected - 1) {
+                try checkPadding(of: text, paddingAt: index, after: groupLength)
+                // Padding ends the input. Two characters hold one byte and three hold two. Spare bits are ignored.
+                group <<= UInt32(6 * (4 - groupLength))
+                for position in 0..<(groupLength - 1) {
                     bytes.append(UInt8(truncatingIfNeeded: group >> UInt32(16 - 8 * position)))
                 }
                 return bytes.slice()
             }
-            let number = numbers[Int(text[index])]
-            guard number < 64 else { throw Malformed(offset: index) }
-            group = group << 6 | UInt32(number)
-            collected += 1
-            if collected == 4 {
+
+            // Add six bits to the group. Once it has four characters, unpack it into three bytes.
+            let sextet = sextets[Int(text[index])]
+            guard sextet != notInAlphabet else { throw Malformed(offset: index) }
+            group = group << 6 | UInt32(sextet)
+            groupLength += 1
+            if groupLength == 4 {
                 for shift: UInt32 in [16, 8, 0] {
                     bytes.append(UInt8(truncatingIfNeeded: group >> shift))
                 }
                 group = 0
-                collected = 0
+                groupLength = 0
             }
         }
-        guard collected == 0 else { throw Malformed(offset: text.count - collected) }
+        guard groupLength == 0 else { throw Malformed(offset: text.count - groupLength) }
         return bytes.slice()
     }
 
-    /// Checks the padding that starts at `first`, after `collected` characters of the last group.
-    private static func checkEnd(of text: ByteSlice, paddingAt first: Int, after collected: Int) throws(Malformed) {
-        guard collected >= 2 else { throw Malformed(offset: first) }
+    /// Checks the padding that starts at `first`, after `groupLength` characters of the last group.
+    private static func checkPadding(of text: ByteSlice, paddingAt first: Int, after groupLength: Int) throws(Malformed)
+    {
+        guard groupLength >= 2 else { throw Malformed(offset: first) }
         var index = skipLineEnds(text, from: first + 1)
-        if collected == 2 {
+        if groupLength == 2 {
             // One byte in two characters: a second padding must follow.
             guard index < text.count else { throw Malformed(offset: text.count) }
             guard text[index] == padding else { throw Malformed(offset: index - 1) }

@@ -31,7 +31,8 @@ package struct GatewayError: Hashable, Sendable {
     /// The error for an invalid request body. The code is InvalidArgument (3) for a unary call and Unknown (2) for a
     /// stream.
     package init(_ rejection: GatewayRejection, inStream: Bool) {
-        self.init(code: inStream ? 2 : 3, message: rejection.description)
+        let code: APICode = inStream ? .unknown : .invalidArgument
+        self.init(code: code.rawValue, message: rejection.description)
     }
 
     /// The HTTP status code.
@@ -44,8 +45,23 @@ package struct GatewayError: Hashable, Sendable {
     // PermissionDenied, ResourceExhausted, FailedPrecondition, Aborted, OutOfRange, Unimplemented, Internal,
     // Unavailable, DataLoss, Unauthenticated.
     private static let statuses: [Int: Int] = [
-        0: 200, 1: 408, 2: 500, 3: 400, 4: 504, 5: 404, 6: 409, 7: 403, 8: 429, 9: 400, 10: 409, 11: 400, 12: 501,
-        13: 500, 14: 503, 15: 500, 16: 401,
+        0: 200,  // OK
+        1: 408,  // Canceled
+        2: 500,  // Unknown
+        3: 400,  // InvalidArgument
+        4: 504,  // DeadlineExceeded
+        5: 404,  // NotFound
+        6: 409,  // AlreadyExists
+        7: 403,  // PermissionDenied
+        8: 429,  // ResourceExhausted
+        9: 400,  // FailedPrecondition
+        10: 409,  // Aborted
+        11: 400,  // OutOfRange
+        12: 501,  // Unimplemented
+        13: 500,  // Internal
+        14: 503,  // Unavailable
+        15: 500,  // DataLoss
+        16: 401,  // Unauthenticated
     ]
 
     private static let reasons: [Int: String] = [

@@ -119,19 +119,22 @@ package struct GatewayStream: Sendable {
     /// The offset at which the search for the next value starts.
     package private(set) var position = 0
 
+    private static let whitespace = Array(" \t\n\r".utf8)
+
     package init(_ body: ByteSlice) { self.body = body }
 
     /// The next value, or nil if only white space is left. The view is valid as long as this stream exists.
     mutating func next() throws(GatewayRejection) -> (text: ByteView, extents: JSONExtents)? {
         let rest = body.view.dropFirst(position)
-        let blanks = rest.span.indices.first { ![0x20, 0x09, 0x0A, 0x0D].contains(rest[$0]) } ?? rest.count
-        var reader = JSONReader(rest.dropFirst(blanks), notesExtents: true)
+        let valueStart = rest.span.indices.first { !Self.whitespace.contains(rest[$0]) } ?? rest.count
+        var reader = JSONReader(rest.dropFirst(valueStart), notesExtents: true)
         do throws(JSONError) {
             let value = try reader.skipValue()
-            position += blanks + reader.position
+            position += valueStart + reader.position
             return value.map { ($0, reader.extents) }
         } catch {
-            throw GatewayRejection(error, isWhole: false)
+            let isTruncated = error.byte == nil
+            throw GatewayRejection(isTruncated ? "unexpected EOF" : error.reason)
         }
     }
 }

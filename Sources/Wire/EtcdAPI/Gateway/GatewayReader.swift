@@ -32,19 +32,21 @@ package struct GatewayRejection: Error, Hashable, Sendable, CustomStringConverti
     package let description: String
 
     init(_ description: String) { self.description = description }
+}
 
-    /// `isWhole` is true for a text that must contain exactly one value, and false for a stream of values.
-    init(_ error: JSONError, isWhole: Bool) {
-        if error.byte != nil {
-            self.init(error.reason)
-        } else if !isWhole {
-            self.init("unexpected EOF")
-        } else {
-            // At the end of a complete text, Go's parser adds a space. Inside a number, literal or escape sequence, the
-            // error is about that space. Elsewhere, a space would be allowed, and the text ends too early.
-            let isInside = ["in numeric", "in literal", "after decimal", "in exponent", "in string escape", "in \\u"]
-                .contains(where: error.location.hasPrefix)
-            self.init(isInside ? "invalid character ' ' \(error.location)" : error.reason)
+/// The type of a JSON value. The raw values are the names that Go uses in error messages.
+private enum ValueKind: String {
+    case object, array, string, bool, null, number
+
+    /// The first byte is enough to classify a valid value.
+    init(of value: ByteView) {
+        switch value[0] {
+        case UInt8(ascii: "{"): self = .object
+        case UInt8(ascii: "["): self = .array
+        case UInt8(ascii: "\""): self = .string
+        case UInt8(ascii: "t"), UInt8(ascii: "f"): self = .bool
+        case UInt8(ascii: "n"): self = .null
+        default: self = .number
         }
     }
 }
@@ -67,59 +69,60 @@ struct GatewayReader {
         _ value: ByteView, as schema: MessageSchema, level: Int, into message: inout ByteBuffer
     ) throws(GatewayRejection) {
         guard level <= GatewayJSON.depthLimit else { throw GatewayRejection("message nested too deeply") }
-        switch Self.kind(of: value) {
-        case "null": return
-        case "object": break
-        case let kind: throw Self.mismatch(kind, "map[string]json.RawMessage")
+        switch ValueKind(of: value) {
+        case .null: return
+        case .object: break
+        case let kind: throw Self.mismatch(kind.rawValue, goType: "map[string]json.RawMessage")
         }
-        let values = assign(value, schema)
-        // If a oneof has several fields, the one with the highest number counts. But errors in the others are still
-        // reported.
-        var last: [String: Int] = [:]
+        let values = fieldValues(value, schema)
+
+        // If several fields of a oneof are set, the highest-numbered one wins. We still encode the others to report any
+        // errors in them, and then discard their bytes.
+        var oneofWinners: [String: Int] = [:]
         for (index, field) in schema.fields.enumerated() where values[index] != nil {
-            if let oneof = field.oneof { last[oneof] = index }
+            if let oneof = field.oneof { oneofWinners[oneof] = index }
         }
         for (index, field) in schema.fields.enumerated() {
             guard let value = values[index] else { continue }
-            let before = message.count
-            try read(value, field, level: level, into: &message)
-            if let oneof = field.oneof, last[oneof] != index { message.truncate(to: before) }
+            let fieldStart = message.count
+            try readField(value, field, level: level, into: &message)
+            if let oneof = field.oneof, oneofWinners[oneof] != index { message.truncate(to: fieldStart) }
         }
     }
 
-    /// Returns the value for each field of the schema. If a name is repeated, the last one counts; lowerCamelCase has
-    /// priority.
-    private func assign(_ object: ByteView, _ schema: MessageSchema) -> [ByteView?] {
-        var plain = [ByteView?](repeating: nil, count: schema.fields.count)
-        var camel = plain
-        read(object) { (reader) throws(JSONError) in
+    /// Returns the value for each field in the schema, or nil if it's absent or null. The lowerCamelCase name takes
+    /// priority over the .proto name, and if a name is repeated, the last value wins.
+    private func fieldValues(_ object: ByteView, _ schema: MessageSchema) -> [ByteView?] {
+        var byProtoName = [ByteView?](repeating: nil, count: schema.fields.count)
+        var byCamelName = byProtoName
+        scanContents(of: object) { (reader) throws(JSONError) in
             while case .key(let text) = try reader.next(), let value = try reader.skipValue() {
                 let name = text.unescapedJSON
                 for (index, field) in schema.fields.enumerated() {
                     if field.jsonName == name {
-                        camel[index] = value
+                        byCamelName[index] = value
                     } else if field.name == name {
-                        plain[index] = value
+                        byProtoName[index] = value
                     }
                 }
             }
         }
-        return zip(plain, camel).map { plain, camel in
-            guard let value = camel ?? plain, Self.kind(of: value) != "null" else { return nil }
+        return zip(byProtoName, byCamelName).map { protoValue, camelValue in
+            guard let value = camelValue ?? protoValue, ValueKind(of: value) != .null else { return nil }
             return value
         }
     }
 
     private func elements(of array: ByteView) -> [ByteView] {
         var elements: [ByteView] = []
-        read(array) { (reader) throws(JSONError) in
+        scanContents(of: array) { (reader) throws(JSONError) in
             while let element = try reader.skipValue() { elements.append(element) }
         }
         return elements
     }
 
     /// Calls `body` with a reader that has read the opening bracket of an object or array.
-    private func read(_ value: ByteView, _ body: (inout JSONReader) throws(JSONError) -> Void) {
+    private func scanContents(of value: ByteView, _ body: (inout JSONReader) throws(JSONError) -> Void) {
         var reader = JSONReader(text, at: value.offset(in: text), knowing: extents)
         do throws(JSONError) {
             _ = try reader.next()
@@ -129,31 +132,19 @@ struct GatewayReader {
         }
     }
 
-    /// The type of a value, with the names that Go uses in error messages.
-    private static func kind(of value: ByteView) -> String {
-        switch value[0] {
-        case UInt8(ascii: "{"): "object"
-        case UInt8(ascii: "["): "array"
-        case UInt8(ascii: "\""): "string"
-        case UInt8(ascii: "t"), UInt8(ascii: "f"): "bool"
-        case UInt8(ascii: "n"): "null"
-        default: "number"
-        }
-    }
 
-    // MARK: Fields
-
-    private func read(
+    /// Appends an encoded field. A repeated field's elements each get their own tag, unless they're packed under one.
+    private func readField(
         _ value: ByteView, _ field: FieldSchema, level: Int, into message: inout ByteBuffer
     ) throws(GatewayRejection) {
         guard field.isRepeated else {
-            let before = message.count
+            let fieldStart = message.count
             let isZero = try readOne(value, field, level: level, into: &message)
-            if isZero, field.leavesOutZero { message.truncate(to: before) }
+            if isZero, field.omitsZeroValue { message.truncate(to: fieldStart) }
             return
         }
-        let kind = Self.kind(of: value)
-        guard kind == "array" else { throw Self.mismatch(kind, "[]json.RawMessage") }
+        let kind = ValueKind(of: value)
+        guard kind == .array else { throw Self.mismatch(kind.rawValue, goType: "[]json.RawMessage") }
         if field.presence == .packed {
             var numbers = ByteBuffer()
             for element in elements(of: value) {
@@ -181,50 +172,60 @@ struct GatewayReader {
             append(bytes.view, field, into: &message)
             return bytes.isEmpty
         case .message(let name):
-            var inner = ByteBuffer()
-            try read(value, as: json.schema(name), level: level + 1, into: &inner)
-            append(inner.view, field, into: &message)
+            var nested = ByteBuffer()
+            try read(value, as: json.schema(name), level: level + 1, into: &nested)
+            append(nested.view, field, into: &message)
             return false
         case .bool, .int32, .int64, .uint32, .uint64, .enumeration:
             let bits = try readNumber(value, field.kind)
-            message.append(varint: UInt64(field.number) << 3)
+            message.append(varint: Self.tag(field, .varint))
             message.append(varint: bits)
             return bits == 0
         }
     }
 
     private func append(_ bytes: ByteView, _ field: FieldSchema, into message: inout ByteBuffer) {
-        message.append(varint: UInt64(field.number) << 3 | 2)
+        message.append(varint: Self.tag(field, .lengthDelimited))
         message.append(varint: UInt64(bytes.count))
         message.append(bytes)
+    }
+
+    private enum WireType: UInt64 {
+        case varint = 0
+        case lengthDelimited = 2
+    }
+
+    /// A protobuf tag has the wire type in its low three bits, and the field number above them.
+    private static func tag(_ field: FieldSchema, _ wireType: WireType) -> UInt64 {
+        UInt64(field.number) << 3 | wireType.rawValue
     }
 
     // MARK: Strings and bytes
 
     private func readString(_ value: ByteView) throws(GatewayRejection) -> ByteSlice {
-        switch Self.kind(of: value) {
-        case "null": return ByteSlice()
-        case "string": return ByteSlice(utf8: value[1..<(value.count - 1)].unescapedJSON)
-        case let kind: throw Self.mismatch(kind, "string")
+        switch ValueKind(of: value) {
+        case .null: return ByteSlice()
+        case .string: return ByteSlice(utf8: value[1..<(value.count - 1)].unescapedJSON)
+        case let kind: throw Self.mismatch(kind.rawValue, goType: "string")
         }
     }
 
     /// Reads Base64 or an array of numbers. Go's library accepts both.
     private func readBytes(_ value: ByteView) throws(GatewayRejection) -> ByteSlice {
-        switch Self.kind(of: value) {
-        case "null": return ByteSlice()
-        case "string":
+        switch ValueKind(of: value) {
+        case .null: return ByteSlice()
+        case .string:
             let text = ByteSlice(utf8: value[1..<(value.count - 1)].unescapedJSON)
             do throws(Base64.Malformed) {
                 return try Base64.decode(text)
             } catch {
                 throw GatewayRejection("illegal base64 data at input byte \(error.offset)")
             }
-        case "array":
+        case .array:
             var bytes: [UInt8] = []
             for element in elements(of: value) { bytes.append(try integer(element, "uint8")) }
             return ByteSlice(bytes)
-        case let kind: throw Self.mismatch(kind, "[]uint8")
+        case let kind: throw Self.mismatch(kind.rawValue, goType: "[]uint8")
         }
     }
 
@@ -244,15 +245,15 @@ struct GatewayReader {
     }
 
     private func readBool(_ value: ByteView) throws(GatewayRejection) -> Bool {
-        switch Self.kind(of: value) {
-        case "null": false
-        case "bool": value[0] == UInt8(ascii: "t")
-        case let kind: throw Self.mismatch(kind, "bool")
+        switch ValueKind(of: value) {
+        case .null: false
+        case .bool: value[0] == UInt8(ascii: "t")
+        case let kind: throw Self.mismatch(kind.rawValue, goType: "bool")
         }
     }
 
     private func readEnum(_ value: ByteView, _ name: String) throws(GatewayRejection) -> Int32 {
-        guard Self.kind(of: value) == "string" else { return try integer(value, "protoreflect.EnumNumber") }
+        guard ValueKind(of: value) == .string else { return try integer(value, "protoreflect.EnumNumber") }
         // Go compares the name without replacing escape sequences.
         let text = value[1..<(value.count - 1)].lossyText
         if let known = json.enumeration(name).values.first(where: { $0.name == text }) { return known.number }
@@ -261,37 +262,56 @@ struct GatewayReader {
 
     /// Removes the quotes around a number. The text between them must be valid JSON.
     private func unquoted(_ value: ByteView) throws(GatewayRejection) -> ByteView {
-        guard Self.kind(of: value) == "string" else { return value }
-        var reader = JSONReader(value[1..<(value.count - 1)])
+        guard ValueKind(of: value) == .string else { return value }
+        let contents = value[1..<(value.count - 1)]
+        var reader = JSONReader(contents)
         do throws(JSONError) {
-            guard let number = try reader.skipValue() else { throw JSONError("before any value", at: 0) }
+            guard let number = try reader.skipValue() else { throw JSONError("fieldStart any value", at: 0) }
             _ = try reader.next()
             return number
         } catch {
-            throw GatewayRejection(error, isWhole: true)
+            throw GatewayRejection(Self.goMessage(for: error, in: contents))
         }
+    }
+
+    /// Returns Go's message for a syntax error in `document`.
+    private static func goMessage(for error: JSONError, in document: ByteView) -> String {
+        let isTruncated = error.byte == nil
+        guard isTruncated else { return error.reason }
+
+        // Go's parser feeds itself a space when the input ends. In the middle of a number, literal or escape sequence,
+        // it then complains about that space instead of the truncation. Parsing again with a space reproduces this.
+        let padded = ByteSlice(document.array + [UInt8(ascii: " ")])
+        defer { withExtendedLifetime(padded) {} }
+        var reader = JSONReader(padded.view)
+        do throws(JSONError) {
+            _ = try reader.skipValue()
+        } catch let paddedError {
+            return paddedError.reason
+        }
+        return error.reason
     }
 
     /// Reads an integer without fraction or exponent. `null` is read as 0.
     private func integer<Number: FixedWidthInteger>(
         _ value: ByteView, _ type: String
     ) throws(GatewayRejection) -> Number {
-        switch Self.kind(of: value) {
-        case "null": return 0
-        case "number":
+        switch ValueKind(of: value) {
+        case .null: return 0
+        case .number:
             let text = value.lossyText
             // JSON allows no plus sign, although Swift would accept it. Unsigned numbers must not have a minus sign,
             // not even -0.
             if let number = Number(text), Number.isSigned || value[0] != UInt8(ascii: "-") { return number }
-            throw Self.mismatch("number \(text)", type)
-        case let kind: throw Self.mismatch(kind, type)
+            throw Self.mismatch("number \(text)", goType: type)
+        case let kind: throw Self.mismatch(kind.rawValue, goType: type)
         }
     }
 
     // MARK: Errors
 
-    private static func mismatch(_ found: String, _ wanted: String) -> GatewayRejection {
-        GatewayRejection("json: cannot unmarshal \(found) into Go value of type \(wanted)")
+    private static func mismatch(_ found: String, goType: String) -> GatewayRejection {
+        GatewayRejection("json: cannot unmarshal \(found) into Go value of type \(goType)")
     }
 
     /// Formats a JSON string like Go's `%q`: in another pair of quotes, with escape sequences for invisible characters.
@@ -303,10 +323,9 @@ struct GatewayReader {
             switch scalar {
             case "\""?: text += "\\\""
             case "\\"?: text += "\\\\"
-            case let scalar? where isPrinted(scalar): text.unicodeScalars.append(scalar)
-            case let scalar?:
-                text +=
-                    scalar.value < 0x10000 ? "\\u" + hex(scalar.value, width: 4) : "\\U" + hex(scalar.value, width: 8)
+            case let scalar? where isPrintable(scalar): text.unicodeScalars.append(scalar)
+            case let scalar? where scalar.value <= 0xFFFF: text += "\\u" + hex(scalar.value, width: 4)
+            case let scalar?: text += "\\U" + hex(scalar.value, width: 8)
             case nil: text += "\\x" + hex(UInt32(value[position]), width: 2)
             }
             position += scalar.map { UTF8.width($0) } ?? 1
@@ -315,7 +334,7 @@ struct GatewayReader {
     }
 
     /// Whether Go prints the character unchanged: letters, marks, numbers, punctuation, symbols and the space.
-    private static func isPrinted(_ scalar: Unicode.Scalar) -> Bool {
+    private static func isPrintable(_ scalar: Unicode.Scalar) -> Bool {
         switch scalar.properties.generalCategory {
         case .control, .format, .surrogate, .privateUse, .unassigned, .lineSeparator, .paragraphSeparator: false
         case .spaceSeparator: scalar == " "

@@ -29,39 +29,41 @@ struct GatewayWriter: ~Copyable {
     /// Writes a message as a JSON object. WireReader limits how deeply messages can be nested.
     mutating func write(_ message: ByteView, as schema: MessageSchema) throws(WireError) {
         var reader = WireReader(message)
-        // The number of the repeated field that is being written, or 0.
-        var list: UInt32 = 0
+        // The number of the repeated field whose JSON array is still open, or 0 if there is none.
+        var openArrayField: UInt32 = 0
         text.beginObject()
         while let field = try reader.next() {
-            guard let known = schema.fields.first(where: { $0.number == field.number }) else {
+            guard let fieldSchema = schema.fields.first(where: { $0.number == field.number }) else {
                 preconditionFailure(
                     "EtcdAPI-K5: canonical bytes of \(schema.name) have no unknown field \(field.number)")
             }
-            let wrapper = style == .goStructs ? known.oneof : nil
-            if list != field.number {
-                if list != 0 { text.endArray() }
-                // In this style, the field of a oneof is in an object of its own: "Response":{"response_put":{..}}
-                if let wrapper {
-                    text.key(text: wrapper.prefix(1).uppercased() + wrapper.dropFirst())
+
+            // Start a new JSON member, unless this is another element of the open array.
+            let oneofName = style == .goStructs ? fieldSchema.oneof : nil
+            if openArrayField != field.number {
+                if openArrayField != 0 { text.endArray() }
+                // Go's structs wrap a oneof's field in an extra object: "Response":{"response_put":{..}}
+                if let oneofName {
+                    text.key(text: oneofName.prefix(1).uppercased() + oneofName.dropFirst())
                     text.beginObject()
                 }
-                text.key(text: known.name)
-                if known.isRepeated { text.beginArray() }
-                list = known.isRepeated ? known.number : 0
+                text.key(text: fieldSchema.name)
+                if fieldSchema.isRepeated { text.beginArray() }
+                openArrayField = fieldSchema.isRepeated ? fieldSchema.number : 0
             }
-            try writeValue(field, known, from: &reader)
-            if wrapper != nil { text.endObject() }
+            try writeValue(field, fieldSchema, from: &reader)
+            if oneofName != nil { text.endObject() }
         }
-        if list != 0 { text.endArray() }
+        if openArrayField != 0 { text.endArray() }
         text.endObject()
     }
 
     // MARK: Values
 
     private mutating func writeValue(
-        _ field: WireField, _ known: FieldSchema, from reader: inout WireReader
+        _ field: WireField, _ fieldSchema: FieldSchema, from reader: inout WireReader
     ) throws(WireError) {
-        switch known.kind {
+        switch fieldSchema.kind {
         case .string: text.string(utf8: try reader.view(field))
         case .bytes: text.string(Base64.encode(try reader.view(field)))
         case .message(let name): try write(try reader.view(field), as: json.schema(name))
@@ -69,7 +71,7 @@ struct GatewayWriter: ~Copyable {
             var numbers: [UInt64] = []
             // A single number, or all numbers of a packed field.
             try reader.append(field, to: &numbers)
-            for bits in numbers { write(bits, known.kind) }
+            for bits in numbers { write(bits, fieldSchema.kind) }
         }
     }
 
@@ -99,7 +101,7 @@ extension FieldSchema {
     var isRepeated: Bool { presence == .repeated || presence == .packed }
 
     /// Whether the field is omitted if it is zero or empty.
-    var leavesOutZero: Bool {
+    var omitsZeroValue: Bool {
         if case .message = kind { return false }
         return presence == .implicit && oneof == nil
     }
