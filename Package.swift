@@ -2,19 +2,19 @@
 //
 // Package.swift: all modules, from the lowest layer to the highest.
 //
-// This is the table of who may import what. A module imports only its dependencies, which come before it in this file;
-// Tests/Modules/Architecture checks both. Tutorials/reference/modules.md says what each module is for.
+// A module may only import its declared dependencies, and they must come before it in this file.
+// Tests/Modules/Architecture checks both rules. Tutorials/reference/modules.md says what each module is for.
 //
 // Everything comes from the toolchain and from C libraries found with pkg-config. No Swift package is fetched.
 //
-// There are two builds, whose settings are at the end of this file (Tutorials/project/building.md):
+// There are two build configurations, whose settings are at the end of this file (Tutorials/project/building.md):
 //
-//     swift build               the quick build, for learning and changing
-//     swift build -c release    the optimized build, for shipping and measuring
+//     swift build               the debug build, for learning and development
+//     swift build -c release    the release build, for production and benchmarks
 
 import PackageDescription
 
-/// For code that works for milliseconds at a time, so that even the optimized build can skip the optimizer.
+/// Saves compile time by skipping the optimizer even in release builds. For code that only runs for milliseconds.
 let unoptimized: [SwiftSetting] = [.unsafeFlags(["-Onone"], .when(configuration: .release))]
 
 // MARK: The pure layers: no clock, randomness, thread or I/O
@@ -150,7 +150,7 @@ let recovery: [Target] = [
         ], path: "Sources/Recovery/Salvage")
 ]
 
-// MARK: The shell around them
+// MARK: The shell: the layers that connect the pure ones to the operating system
 
 let system: [Target] = [
     .target(name: "CFiles", path: "Sources/System/CFiles"),
@@ -411,7 +411,7 @@ let simulatedFunctions = [
     "swift_allocObject", "swift_stdlib_random", "RAND_bytes", "uv_queue_work", "uv_signal_start", "etcd_threshold",
 ]
 
-/// Programs that the tests of processes start. Only Tests/run.sh builds them.
+/// Binaries that the tests in Tests/Processes run. Only Tests/run.sh builds them.
 let testPrograms: [Target] = [
     .target(name: "AllocationCounter", path: "Tests/Processes/Benchmarks/AllocationCounter"),
     .target(
@@ -679,15 +679,16 @@ let layers = [
 // Swift's `InlineArray`, and the `span` of an array, need macOS 26.
 let package = Package(name: "etcd", platforms: [.macOS(.v26)], targets: layers.flatMap { $0 })
 
-// ArchitectureTests is our own linter. Like the others, it's for contributors, so a user needn't wait for it to compile.
+// ArchitectureTests is our own linter. It's for contributors, so users shouldn't have to wait for it to compile.
 if !hasTestPrograms { package.targets.removeAll { $0.name == "ArchitectureTests" } }
 
 // A sanitizer and the simulated kernel both replace `malloc`, so they can't share a binary.
 if isSanitized { package.targets.removeAll { $0.name == "whole-server" } }
 
-// MARK: Other systems, and the products
+// MARK: Other platforms and library products
 
 extension Target {
+    /// The dependencies declared above, without the transitive ones that are added below.
     var imports: [String] { dependencies.compactMap { if case .byNameItem(let name, _) = $0 { name } else { nil } } }
 }
 
@@ -697,7 +698,7 @@ extension Target {
     let hasShell = false
 #endif
 
-// Without the shell, what remains is the pure layers, and those of their tests that need no module of `System`.
+// The shell needs Linux. Without it, we keep the pure layers and those of their tests that don't depend on it.
 if !hasShell {
     let pureModules = [base, wire, consensus, storage, stateMachine, member, simulation, recovery].joined().map(\.name)
     // The simulator's tests draw diagrams, so they need two of the visualizer's modules.
@@ -709,7 +710,8 @@ if !hasShell {
     }
 }
 
-// A product lists all its modules, because an alias cannot rename one that it reaches only through others.
+// A product lists its transitive dependencies too. Otherwise, a package that uses it couldn't rename them with module
+// aliases to resolve a name clash.
 for name in hasShell ? ["EtcdClient", "Raft"] : ["Raft"] {
     var modules = [name]
     for target in package.targets.reversed() where modules.contains(target.name) {
@@ -719,8 +721,9 @@ for name in hasShell ? ["EtcdClient", "Raft"] : ["Raft"] {
     package.products.append(.library(name: name, targets: modules.filter { !libraries.contains($0) }))
 }
 
-// SwiftPM compiles a module again only if a direct dependency has changed. But the module's code also contains the sizes
-// of structs from further down, so each target depends directly on all that it reaches. It still may not import them.
+// SwiftPM compiles a module again only if a direct dependency has changed. But compiled code also embeds the sizes of
+// structs from transitive dependencies, and would go stale when those change. So we make every transitive dependency a
+// direct one. The module still isn't allowed to import it.
 var reached: [String: Set<String>] = [:]
 for target in package.targets {
     let indirect = Set(target.imports.flatMap { reached[$0] ?? [] }).subtracting(target.imports)
@@ -734,7 +737,7 @@ let commonSettings: [SwiftSetting] = [
     .swiftLanguageMode(.v6), .strictMemorySafety(),
     .enableUpcomingFeature("ExistentialAny"), .enableUpcomingFeature("InternalImportsByDefault"),
     .enableUpcomingFeature("MemberImportVisibility"), .enableExperimentalFeature("Lifetimes"),
-    // This pass of Swift 6.3 can free a value that is still in use (Tests/Processes/Project/test_builds.py).
+    // This Swift 6.3 optimizer pass can free a value that's still in use (Tests/Processes/Project/test_builds.py).
     .unsafeFlags(["-Xllvm", "-sil-disable-pass=copy-to-borrow-optimization"]),
 ]
 
@@ -744,11 +747,13 @@ let wholeModuleFlags = [
     "-whole-module-optimization", "-num-threads", "2", "-disable-batch-mode", "-no-emit-module-separately-wmo",
     "-index-ignore-system-modules",
 ]
-/// These read megabytes of text, so the quick build optimizes them, too. A diagram would otherwise take five seconds.
+/// These parse megabytes of text, so they're optimized even in debug builds. A diagram would otherwise take five
+/// seconds.
 let alwaysOptimized = ["Bytes", "Containers", "JSON", "Trace", "ArchitectureTests"]
 /// Tests that do heavy computation themselves. The others mostly call the code under test, so we don't optimize them.
 let computeHeavyTests = ["ArchitectureTests", "DiagramsTests", "LogBenchmarks", "StoreBenchmarks"]
-/// These must be fast, but no request for a key passes through them. With `-Osize`, they compile in four fifths of the time.
+/// These need to be fast, but aren't on the server's key-value request path. `-Osize` cuts their compile time by a
+/// fifth.
 let optimizedForSize = [
     "Kubernetes", "Membership", "Simulation", "Course", "Disasters", "Salvage", "V2API", "V2Server", "GRPCProxy",
     "Gateway", "TraceModel", "Diagrams", "StorageMap", "Replay", "Evidence",

@@ -1,7 +1,7 @@
-// APIError.swift: the errors that clients receive, with etcd's codes and texts.
+// APIError.swift: the errors that clients receive, with etcd's codes and messages.
 //
-// An error is sent as a gRPC status, which consists of a code and a text. Clients depend on both: etcd's Go client
-// recognizes errors by their text, and etcdctl prints it. Both must be exactly the same as in etcd.
+// An error is sent as a gRPC status, which consists of a code and a message. Both must match etcd's exactly, because
+// clients depend on them: etcd's Go client recognizes errors by their message, and etcdctl prints it.
 //
 // Some of etcd's errors are surprising, and this project keeps them. "too many requests" has the code Unknown instead
 // of ResourceExhausted. A transaction with an empty operation fails with "key not found".

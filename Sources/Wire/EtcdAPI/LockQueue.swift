@@ -1,18 +1,18 @@
-// LockQueue.swift: the requests with which clients share a lock.
+// LockQueue.swift: the key-value requests behind distributed locks and leader elections.
 //
-// Several clients want the same lock, or want to be the leader of their application. Each of them writes a key. It ends
-// with the ID of the client's lease, and is deleted when the lease ends. The client whose key has the lowest creation
-// revision is the owner, and the others wait in a queue:
+// Each client that wants a lock, or wants to lead its application, writes a key under the lock's name. The key ends
+// with the client's lease ID and is attached to that lease. The client whose key has the lowest create revision owns
+// the lock, and the others wait in a queue:
 //
 //     jobs/694d...01   created at 10    the owner
 //     jobs/694d...07   created at 12       waits until the key created at 10 is deleted
 //     jobs/694d...0c   created at 15       waits until the key created at 12 is deleted
 //
-// Each client waits only for the key before its own, so when the owner leaves, only one client is notified. If a client
-// crashes, its lease expires. This deletes its key, and the next client is notified in the same way.
+// Each client only watches the key ahead of its own, so releasing the lock wakes one client instead of all of them. If
+// a client crashes, its lease expires and deletes its key, which wakes the next client in the same way.
 //
-// The services Lock and Election, `etcdctl lock` and the clients of the simulator all use these requests, so a random
-// run of the simulator also tests the locks of the server. Only the way in which they wait differs.
+// The Lock and Election services, `etcdctl lock` and the simulator's clients all use these requests, and only differ in
+// how they wait. That means randomized simulations also test the server's locking protocol.
 //
 // READ NEXT  Gateway/GatewayJSON.swift.
 
@@ -20,14 +20,14 @@ package import Bytes
 package import Identifiers
 
 extension LeaderKey {
-    /// The key of a client in the queue `name`. Its creation revision is known after it has joined.
+    /// Creates a client's key for the queue `name`. Its create revision, `rev`, isn't known until `joined` is called.
     package init(in name: ByteSlice, of lease: LeaseID) {
         let key = ByteSlice(name.view.array + Array("/\(String(lease.rawValue, radix: 16))".utf8))
         self.init(name: name, key: key, lease: lease)
     }
 
-    /// Creates the key, or reads it if it exists, so that a client that has received no response can repeat the request
-    /// without losing its place.
+    /// Returns a transaction that creates the key, or reads it if it already exists. A client that gets no response can
+    /// therefore retry without losing its place in the queue.
     package func join(_ value: ByteSlice) -> TxnRequest {
         // A key that doesn't exist has a create revision of zero.
         var absentKey = self
@@ -38,7 +38,7 @@ extension LeaderKey {
             failure: [RequestOp(request: .requestRange(RangeRequest(key: key)))])
     }
 
-    /// Receives the response to `join`. Returns the key's value if it existed before.
+    /// Records the key's create revision from the response to `join`. Returns the key's value if it already existed.
     @discardableResult
     package mutating func joined(_ response: TxnResponse) -> ByteSlice? {
         if case .responseRange(let range) = response.responses.first?.response, let existing = range.kvs.first {
@@ -49,7 +49,7 @@ extension LeaderKey {
         return nil
     }
 
-    /// Reads the key just before this one in the queue. If the response is empty, the client is the owner.
+    /// A request for the key just ahead of this one in the queue. If there's none, the client owns the lock.
     package var previous: RangeRequest {
         let queue = KeyRange(queue: name)
         return RangeRequest(
@@ -57,7 +57,7 @@ extension LeaderKey {
             maxCreateRevision: rev.previous)
     }
 
-    /// Executes an operation if the key was not deleted since the client joined.
+    /// Returns a transaction that only runs `operation` if the key hasn't been deleted since the client joined.
     package func ifUnchanged(_ operation: RequestOp.Request) -> TxnRequest {
         TxnRequest(compare: [isUnchanged], success: [RequestOp(request: operation)])
     }
@@ -74,7 +74,7 @@ package struct KeyRange {
 
     package init(key: ByteSlice) { self.key = key }
 
-    /// The keys that begin with `name/`. The character after the slash in ASCII is `0`.
+    /// The keys with the prefix `name/`. Incrementing its last byte gives the exclusive end of the range.
     package init(queue name: ByteSlice) {
         key = ByteSlice(name.view.array + [UInt8(ascii: "/")])
         end = ByteSlice(name.view.array + [UInt8(ascii: "/") + 1])

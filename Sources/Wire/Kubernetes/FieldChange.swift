@@ -1,4 +1,4 @@
-// FieldChange.swift: what differs between two versions of an object.
+// FieldChange.swift: a field-by-field diff between two versions of a Kubernetes object.
 //
 // Kubernetes always writes the whole object, even if it changes one number. Comparing the two trees finds that number:
 //
@@ -6,9 +6,9 @@
 //     spec.nodeName (none) → cp1
 //     status.conditions[Available].status False → True
 //
-// Elements of a list are matched by their `name` or `type` if each has its own, so that a new first element does not
-// look like a change of all others. Otherwise they are matched by position. The order of named elements matters
-// sometimes, as with init containers, so a new order is a change, too.
+// List elements are matched by their `name` or `type` if those are unique, so inserting an element doesn't look like a
+// change to all the later ones. Otherwise they're matched by index. The order of named elements sometimes matters, as
+// with init containers, so we report a reordering too.
 //
 // READ NEXT  KubectlYAML.swift
 
@@ -28,7 +28,7 @@ package struct FieldChange: Sendable, CustomStringConvertible {
     /// How much of an excerpt comes before the first difference.
     private static let contextLength = 20
 
-    /// One line. Of long values it has only the part where they begin to differ.
+    /// The change on one line. Long values are cut down to the part where they start to differ.
     package var description: String {
         let before = old?.oneLine ?? "(none)"
         let after = new?.oneLine ?? "(none)"
@@ -48,7 +48,8 @@ package struct FieldChange: Sendable, CustomStringConvertible {
 }
 
 extension KubernetesObject {
-    /// The first `limit` changes. Leaves out `managedFields`, which only records who made these changes.
+    /// Returns the first `limit` changes and the total count. Ignores `managedFields`, which only records who made
+    /// the changes.
     package func changes(since earlier: KubernetesObject, limit: Int) -> (first: [FieldChange], count: Int) {
         var changes: [FieldChange] = []
         var count = 0
@@ -67,6 +68,7 @@ private struct Child {
     let value: JSONValue
 }
 
+/// Recursively reports every difference between two values. Nil means that the field is absent in that version.
 private func compare(_ old: JSONValue?, _ new: JSONValue?, at path: String, report: (FieldChange) -> Void) {
     // For two objects or two lists, label the children so we can pair them up. Anything else is compared as a whole.
     let before: [Child]
@@ -87,6 +89,7 @@ private func compare(_ old: JSONValue?, _ new: JSONValue?, at path: String, repo
             after = labeledByIndex(newElements)
         }
     default:
+        // Swift considers different Unicode spellings of a string equal, so compare the bytes too.
         let isSame = old == new && old?.string?.exact == new?.string?.exact
         if !isSame { report(FieldChange(path: path, old: old, new: new)) }
         return
@@ -132,6 +135,7 @@ private func labeledByName(_ elements: [JSONValue]) -> [Child]? {
     return zip(names, elements).map { name, element in Child(label: name, value: element) }
 }
 
+/// Returns a change if the names that appear in both lists are in a different order.
 private func reordering(from old: [ByteSlice], to new: [ByteSlice], at path: String) -> FieldChange? {
     let commonNames = Set(old).intersection(new)
     let oldOrder = old.filter(commonNames.contains)
@@ -144,7 +148,7 @@ private func reordering(from old: [ByteSlice], to new: [ByteSlice], at path: Str
 }
 
 extension JSONValue {
-    /// Such as `{name: web, ports: [80]}`.
+    /// A compact form that's safe to print, such as `{name: web, ports: [80]}`.
     package var oneLine: String {
         switch self {
         case .null: "null"

@@ -1,16 +1,17 @@
-// KubectlYAML.swift: a tree as YAML, byte for byte as `kubectl get -o yaml` prints it.
+// KubectlYAML.swift: prints a JSON tree as YAML, byte for byte like `kubectl get -o yaml`.
 //
-// YAML has many ways to write the same tree. We choose as kubectl does, so that `diff` finds only real differences:
+// YAML has many ways to write the same tree. We make the same choices as kubectl, so a `diff` between its output and
+// ours only shows real differences:
 //
 //     args:                         keys are sorted, with a2 before a10
 //     - --port=80                   a list is not indented below its key
 //     message: a long text breaks   at the first space after column 80
 //       at a space
-//     script: |                     a text with line feeds
+//     script: |                     a string with line feeds
 //       echo hello
 //     selector: {}                  only empty maps and lists use brackets
 //
-// READ NEXT  YAMLScalar.swift, which decides about quotes
+// READ NEXT  YAMLScalar.swift, which decides how to quote a string
 
 internal import Bytes
 package import JSON
@@ -26,7 +27,7 @@ package struct KubectlYAML {
     /// map or list starts on this line, as in "- name: web".
     private var isAtLineStart = true
 
-    /// Ends with a line feed.
+    /// Returns the tree as a YAML document that ends with a line feed.
     package static func text(of tree: JSONValue) -> String {
         var writer = KubectlYAML()
         writer.write(tree, indent: 0)
@@ -34,7 +35,7 @@ package struct KubectlYAML {
         return String(decoding: writer.output, as: UTF8.self)
     }
 
-    /// `indent` is the column of the keys of a map, of the dashes of a list, and of the further lines of a text.
+    /// Writes a value. `indent` is the column for a map's keys, a list's dashes or a string's continuation lines.
     private mutating func write(_ value: JSONValue, indent: Int) {
         switch value {
         case .null: putToken("null")
@@ -61,6 +62,7 @@ package struct KubectlYAML {
         }
     }
 
+    /// Writes "key:", or YAML's explicit form for a long or multiline key: "? key", with the colon on the next line.
     private mutating func write(key: YAMLScalar, indent: Int) {
         if key.isSimpleKey {
             startLine(at: indent)
@@ -89,6 +91,7 @@ package struct KubectlYAML {
         put(all: token)
     }
 
+    /// Moves to column `indent`, on a new line unless the current one can still be used.
     private mutating func startLine(at indent: Int) {
         if !isAtLineStart || column > indent { put("\n") }
         output.append(contentsOf: repeatElement(UInt8(ascii: " "), count: indent - min(column, indent)))
@@ -103,7 +106,7 @@ package struct KubectlYAML {
         isAtLineStart = true
     }
 
-    // MARK: Texts
+    // MARK: Strings
 
     /// Writes a string in the style it needs, wrapping long lines if `mayWrap` is set.
     private mutating func write(_ scalar: YAMLScalar, indent: Int, mayWrap: Bool) {
@@ -125,13 +128,15 @@ package struct KubectlYAML {
             if style == .doubleQuoted, escapesAll || character.needsEscape {
                 put(all: character.escaped)
             } else if mayWrap, column > Self.lineWidth, Self.canWrap(characters, at: index, style: style) {
-                // A reader turns the line break into the space again, and ignores spaces at the start of a line.
+                // Replace the space with a line break, which a parser folds back into a space. It would take a second
+                // space for indentation, so that one has to be escaped.
                 startLine(at: indent)
                 if characters[index + 1] == " " { put("\\") }
             } else {
                 let followsLineBreak = column == 0 && index > 0
                 if followsLineBreak, !character.isLineBreak { startLine(at: indent) }
 
+                // Inside single quotes, a quote is escaped by doubling it.
                 if style == .singleQuoted, character == "'" { put("'") }
                 put(character)
             }
@@ -147,8 +152,7 @@ package struct KubectlYAML {
         return style == .doubleQuoted || characters[index + 1] != " "
     }
 
-    /// After `|`, a 2 states the indentation if the first line does not show it. `-` means that the text has no line
-    /// feed at its end, and `+` that it ends with an empty line.
+    /// Writes a multiline string as a literal block: a header that starts with `|`, followed by the indented lines.
     private mutating func writeBlock(_ characters: [Unicode.Scalar], indent: Int) {
         // A parser infers the indentation from the first line. If that's empty or starts with a space, we state it.
         var header = "|"

@@ -25,6 +25,7 @@ package import Bytes
 internal import GoText
 internal import JSON
 
+/// An etcd value, classified by what Kubernetes stored in it.
 package enum StoredValue: Sendable {
     case object(KubernetesObject)
     case encrypted(EncryptedValue)
@@ -79,14 +80,14 @@ package enum StoredValue: Sendable {
     }
 }
 
-/// "k8s:enc:PROVIDER:VERSION:KEY:", followed by the encrypted bytes.
+/// A value encrypted at rest: the header "k8s:enc:PROVIDER:VERSION:KEY:", followed by the ciphertext.
 package struct EncryptedValue: Sendable {
     /// "aescbc", "aesgcm", "secretbox" or "kms".
     package let provider: String
     /// The name of the key in the API server's configuration. For "kms", the name of the plugin.
     package let keyName: String
-    /// Everything after the version. The name of a key may contain colons, so only a reader that knows the names can
-    /// tell for sure where the encrypted bytes begin.
+    /// Everything after the version. A key name may contain colons, so you have to know the configured names to be sure
+    /// where the ciphertext begins.
     package let nameAndData: ByteSlice
 
     /// How far into the value we look for the end of the header.
@@ -114,7 +115,7 @@ extension ByteSlice {
 }
 
 extension Unicode.Scalar {
-    /// False for control characters, and for those that break the line or change the direction of writing.
+    /// False for control characters, line separators and bidirectional text controls.
     fileprivate var isPrintable: Bool {
         switch value {
         case 0..<0x20, 0x7F..<0xA0, 0x2028...0x202E, 0x2066...0x2069: false

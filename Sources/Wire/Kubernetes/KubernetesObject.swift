@@ -1,4 +1,7 @@
-// KubernetesObject.swift: one object, such as a Pod, and the fields that all kinds have.
+// KubernetesObject.swift: a decoded Kubernetes object, such as a Pod.
+//
+// We keep an object as a JSON tree instead of defining a Swift type for each kind. This file adds accessors for the
+// fields that the kinds have in common. A typical object looks like this:
 //
 //     apiVersion: apps/v1
 //     kind: ReplicaSet
@@ -6,10 +9,10 @@
 //       name: web-5c6f
 //       ownerReferences: ...       the Deployment that it belongs to
 //       managedFields: ...         which program has written which fields; kubectl hides them
-//     spec: ...                    what should be
-//     status: ...                  what is
+//     spec: ...                    the desired state
+//     status: ...                  the observed state
 //
-// Names and other texts are returned as they are stored. Use `printable` before writing one to a terminal.
+// Strings are returned as stored and may contain control characters. Use `printable` before writing one to a terminal.
 //
 // READ NEXT  TypeTable.swift
 
@@ -19,19 +22,20 @@ package import JSON
 
 package struct KubernetesObject: Sendable {
     package let tree: JSONValue
-    /// What it costs to keep and to show the tree (TreeSize.swift).
+    /// The estimated cost of storing and displaying the tree (TreeSize.swift).
     package let size: Int
     /// Whether any fields are missing from the type table, and so are named by their protobuf number.
     var hasUnknownFields = false
 
-    /// Nil unless the tree has a version, a kind and metadata, and its size is in proportion to its stored bytes. If only
-    /// the version that the API server would serve is too large, the object keeps the stored one.
+    /// Wraps a tree that was decoded from `byteCount` bytes. Returns nil if it lacks an API version, kind or metadata,
+    /// or is disproportionately large.
     init?(stored: JSONValue, in byteCount: Int) {
         let limit = JSONValue.sizeLimit(forBytes: byteCount)
         guard let storedSize = stored.size(atMost: limit) else { return nil }
         let hasType = stored["apiVersion"]?.string != nil && stored["kind"]?.string != nil
         guard hasType, stored["metadata"]?.members != nil else { return nil }
 
+        // Prefer the form that the API server would return, unless the conversion makes the tree too large.
         let served = stored.inServedVersion
         if let servedSize = served.size(atMost: limit) {
             tree = served
@@ -48,7 +52,7 @@ package struct KubernetesObject: Sendable {
     package var apiVersion: String { self["apiVersion"]?.string ?? "" }
     package var kind: String { self["kind"]?.string ?? "" }
     package var name: String { self["metadata", "name"]?.string ?? "" }
-    /// Empty for an object of the whole cluster, such as a Node.
+    /// Empty for a cluster-scoped object, such as a Node.
     package var namespace: String { self["metadata", "namespace"]?.string ?? "" }
     package var uid: String { self["metadata", "uid"]?.string ?? "" }
 
@@ -58,6 +62,7 @@ package struct KubernetesObject: Sendable {
         return [kind, path].filter { !$0.isEmpty }.map(\.exact.printable).joined(separator: " ")
     }
 
+    /// An object that this one belongs to, such as a Pod's ReplicaSet.
     package struct Owner: Hashable, Sendable {
         package let kind: String
         package let name: String
@@ -70,13 +75,14 @@ package struct KubernetesObject: Sendable {
         }
     }
 
-    /// An entry of `managedFields`: a program, and the fields whose current values it has written.
+    /// A `managedFields` entry: a client (a "field manager" in Kubernetes) and the fields whose current values it
+    /// wrote.
     package struct Writer: Hashable, Sendable {
         /// Such as "kubectl-create" or "kube-controller-manager".
         package let name: String
         /// `status`, `scale`, or empty for the object itself.
         package let subresource: String
-        /// Of its last change, in whole seconds. Empty if it was not recorded.
+        /// The timestamp of this writer's last change, to the second. Empty if it wasn't recorded.
         package let time: String
         /// A tree of names, such as `{"f:spec": {"f:replicas": {}}}`.
         package let fields: JSONValue
@@ -90,13 +96,13 @@ package struct KubernetesObject: Sendable {
         }
     }
 
-    /// The last time that the metadata records. Not every write records one, so the object may be newer.
+    /// The latest creation or writer timestamp. Not every write records one, so the object may be newer.
     package var lastRecordedTime: String? {
         let created = self["metadata", "creationTimestamp"]?.string ?? ""
         return (writers.map(\.time) + [created]).filter { !$0.isEmpty }.max()
     }
 
-    /// Set when its deletion begins. It includes the grace period, if the object has one.
+    /// The object's deletion time, including any grace period. Nil until its deletion has been requested.
     package var deletionTime: String? { self["metadata", "deletionTimestamp"]?.string }
 
     /// The tree without `managedFields`, which is often half of it.
@@ -120,7 +126,7 @@ extension JSONValue {
         path.reduce(self) { (parent: JSONValue?, name) in parent?[name] }
     }
 
-    /// Replaces the field at a path, or removes it. Does nothing if the path leads through a missing object.
+    /// Sets the field at a path, or removes it if `value` is nil. Does nothing if one of its parents is missing.
     mutating func set(_ path: [String], to value: JSONValue?) {
         guard var members, let name = path.first else { return }
         var replacement = value
@@ -129,6 +135,7 @@ extension JSONValue {
             replacement?.set(Array(path.dropFirst()), to: value)
         }
 
+        // An existing field keeps its position. JSON allows duplicate names, so remove every occurrence.
         let position = members.firstIndex { $0.name == name } ?? members.count
         members.removeAll { $0.name == name }
         if let replacement { members.insert(Member(name, replacement), at: position) }

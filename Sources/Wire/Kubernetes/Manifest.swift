@@ -1,8 +1,8 @@
-// Manifest.swift: a stored object in the form in which `kubectl apply` can create it again.
+// Manifest.swift: turns a stored object into a manifest that `kubectl apply` can recreate it from.
 //
-// A stored object has more than its author wrote. The cluster has added its identity, its status, and references to
-// other objects by their `uid`. The API server rejects some of that in a new object, and some does harm: a Pod that names
-// an owner that no longer exists is deleted again at once.
+// A stored object contains more than its author wrote. The cluster has added its identity, its status, and references
+// to other objects by `uid`. We strip those fields, because the API server rejects some of them in a new object and
+// others do harm. For example, a Pod whose owner no longer exists would be garbage collected right away.
 //
 // READ NEXT  ServedVersion.swift
 
@@ -10,11 +10,11 @@ internal import JSON
 
 package struct Manifest {
     package let yaml: String
-    /// The paths of the fields that the object has and the manifest does not, other than those that every object has.
-    /// Of many unknown fields it names only the first, followed by "other unknown fields".
+    /// The paths of the fields we stripped, apart from routine metadata. After `maxListedUnknownFields` unknown fields,
+    /// the rest are summed up as "other unknown fields".
     package let omittedFields: [String]
 
-    /// Nil for a kind whose fields have no names in the table.
+    /// Returns nil if the object's fields can't be named because its kind isn't in the type table.
     package init?(_ object: KubernetesObject) {
         var tree = object.tree
         var omitted = [String]()
@@ -33,7 +33,7 @@ package struct Manifest {
             omitted.append(path.joined(separator: "."))
         }
 
-        // The API server adds these two while it deletes an object.
+        // The API server adds these two finalizers while it's deleting an object, so a new one shouldn't have them.
         let finalizers = (object["metadata", "finalizers"]?.elements ?? [])
             .filter { $0 != .string("orphan") && $0 != .string("foregroundDeletion") }
         tree.set(["metadata", "finalizers"], to: finalizers.isEmpty ? nil : .array(finalizers))
@@ -54,7 +54,7 @@ package struct Manifest {
         var paths = [["status"], ["metadata", "ownerReferences"]]
         switch (object.apiVersion, object.kind) {
         case ("v1", "Service") where object["spec", "clusterIP"] != .string("None"):
-            // Another Service may have the address by now.
+            // Another Service may have the IP address by now. "None" stays, since it requests a headless Service.
             paths += [["spec", "clusterIP"], ["spec", "clusterIPs"]]
         case ("v1", "Pod"):
             // Debug containers can only be added to an existing Pod.
@@ -63,10 +63,12 @@ package struct Manifest {
             // Refer to the claim only by name, since a recreated claim gets a new UID.
             paths += ["uid", "resourceVersion"].map { ["spec", "claimRef", $0] }
         case ("v1", "PersistentVolumeClaim"):
+            // A new claim has to be bound to its volume again.
             paths += ["bind-completed", "bound-by-controller"].map {
                 ["metadata", "annotations", "pv.kubernetes.io/\($0)"]
             }
         case ("batch/v1", "Job") where object["spec", "manualSelector"] != .bool(true):
+            // The generated selector and labels contain the old Job's UID.
             paths += [["spec", "selector"]]
             for label in ["controller-uid", "batch.kubernetes.io/controller-uid"] {
                 paths += [["metadata", "labels", label], ["spec", "template", "metadata", "labels", label]]

@@ -1,6 +1,7 @@
-// ObjectDecoder.swift: from Kubernetes's protobuf to the tree that the API server would send as JSON.
+// ObjectDecoder.swift: decodes a Kubernetes object from protobuf into the JSON tree that the API server would send.
 //
-// After `k8s\0` comes an envelope that names the type of the object inside it:
+// The prefix `k8s\0` is followed by an envelope, with the object's type in field 1 and the object itself in field 2.
+// Protobuf only stores field numbers, so we look up their names and types in a table (TypeTable.swift):
 //
 //     1: { 1: "apps/v1"  2: "Deployment" }        apiVersion: apps/v1
 //     2: { 1: { 1: "web" ... }                    kind: Deployment
@@ -8,8 +9,8 @@
 //          99: "new" }                            spec: {replicas: 3}
 //                                                 field 99: new
 //
-// A field that the table does not know keeps its number. Protobuf does not say whether its bytes are a text or a
-// message, so the decoder guesses.
+// A field that isn't in the table, perhaps from a newer Kubernetes release, is shown by number. Protobuf encodes
+// strings, bytes and nested messages the same way, so we have to guess which one it holds.
 //
 // COST     Two bytes can stand for a message with many empty fields. A tree therefore has at most `valueLimit` values,
 //          and `depthLimit` levels.
@@ -25,8 +26,9 @@ struct ObjectDecoder {
     /// A field that isn't in the type table is named by this prefix and its number.
     static let unknownFieldPrefix = "field "
 
+    /// The bytes aren't a valid Kubernetes object.
     struct Corrupt: Error {}
-    /// The object may be valid, but we cannot show it.
+    /// The object may be valid, but it's too large, too deeply nested or has an out-of-range timestamp.
     struct Unsupported: Error {}
 
     private static let valueLimit = 500_000
@@ -37,6 +39,7 @@ struct ObjectDecoder {
     private var valueCount = 0
     private var foundUnknownFields = false
 
+    /// Decodes the bytes that follow the `k8s\0` prefix.
     static func object(_ bytes: ByteSlice) throws -> KubernetesObject {
         let envelope = try RawMessage(bytes)
         let type = try RawMessage(try envelope.bytes(field: 1))
@@ -90,6 +93,7 @@ struct ObjectDecoder {
         return members
     }
 
+    /// Whether a stored field counts as empty. An optional one never does: an explicit zero differs from "not set".
     private static func isEmpty(_ value: JSONValue, _ type: FieldType) -> Bool {
         if case .optional = type { return false }
         return [.null, .bool(false), .number("0"), .string("")].contains(value)
@@ -107,6 +111,7 @@ struct ObjectDecoder {
         func number() throws -> Int64 { try occurrences.last?.number() ?? 0 }
         try countValue()
 
+        // In Go, these types are nil when absent. The others get their zero value.
         switch type {
         case .optional, .list, .map, .bytes: if occurrences.isEmpty { return .null }
         default: break
@@ -149,6 +154,8 @@ struct ObjectDecoder {
         try countValue()
         guard case .bytes(let bytes) = field else { return .number("\(try field.number())") }
 
+        // A message's tags and lengths are usually small numbers, which look like control characters. So UTF-8 without
+        // any is probably a string. Otherwise we try it as a message, then as any string, and fall back to Base64.
         let text = bytes.utf8Text
         if let text, text.utf8.allSatisfy({ $0 >= UInt8(ascii: " ") }) { return .string(text) }
         if let members = try? decodeMessage(bytes, schema: [], depth: depth) { return .object(members) }
@@ -156,6 +163,7 @@ struct ObjectDecoder {
         return Self.base64(bytes)
     }
 
+    // MARK: Types with their own JSON form
 
     private static func base64(_ bytes: ByteSlice) -> JSONValue { .string(Base64.encode(bytes.view)) }
 
@@ -227,7 +235,7 @@ private enum RawField {
     }
 }
 
-/// The fields of one message by their numbers. Kubernetes's types use only varints and bytes with a length.
+/// A message's fields, keyed by field number. Kubernetes only uses the varint and length-delimited wire types.
 private struct RawMessage {
     private static let varintWireType = 0
 

@@ -1,12 +1,13 @@
-// ServedVersion.swift: the few kinds that the API server does not serve as they are stored.
+// ServedVersion.swift: converts a stored object to the form that the API server would return.
 //
-// It fills in some fields each time that it reads an object, such as the labels of a Job without labels.
+// Most objects are served as they're stored, but to match kubectl's output we have to mimic three exceptions. First,
+// the API server fills in some defaults whenever it reads an object, such as the labels of a Job that has none.
 //
-// When a kind leaves beta, Kubernetes stores it as beta for one more release, so that the previous release can still read
-// it. Only the name of the version differs.
+// Second, when a kind leaves beta, Kubernetes keeps storing it as beta for one more release, so the previous release
+// can still read it. Only the version name differs.
 //
-// A CustomResourceDefinition is stored as `v1beta1`, which is smaller: what all versions of the resource have in common is
-// written once. In `v1`, which kubectl shows and applies, each version has its own copy:
+// Third, a CustomResourceDefinition is stored as `v1beta1`, which is smaller because settings shared by all of the
+// resource's versions are written once. In `v1`, which kubectl shows and applies, each version has its own copy:
 //
 //     spec:                                  spec:
 //       validation: SCHEMA          -->        versions:
@@ -33,6 +34,7 @@ extension JSONValue {
         }
     }
 
+    /// The object with the defaults that the API server fills in on every read.
     private var withDefaults: JSONValue {
         var served = self
         switch (self["apiVersion"]?.string, self["kind"]?.string) {
@@ -51,6 +53,7 @@ extension JSONValue {
         return served
     }
 
+    /// This CustomResourceDefinition, converted from `v1beta1` to `v1`.
     private var definitionInV1: JSONValue {
         guard var spec = self["spec"], let versions = spec["versions"]?.elements else { return self }
 
@@ -72,6 +75,7 @@ extension JSONValue {
         for name in sharedFields + ["validation", "version"] { spec.set([name], to: nil) }
         if spec["preserveUnknownFields"] == .bool(false) { spec.set(["preserveUnknownFields"], to: nil) }
 
+        // In `v1`, all conversion settings except the strategy are nested under "webhook".
         if let conversion = spec["conversion"], conversion["webhookClientConfig"] != nil {
             let strategy = conversion["strategy"] ?? .null
             var webhook = conversion.renaming("webhookClientConfig", to: "clientConfig")
@@ -85,6 +89,7 @@ extension JSONValue {
         return served
     }
 
+    /// This spec or version, with its printer columns (the extra columns in `kubectl get`) spelled as in `v1`.
     private var withColumnsInV1: JSONValue {
         guard let columns = self["additionalPrinterColumns"]?.elements else { return self }
         var served = self

@@ -1,13 +1,14 @@
-// TreeSize.swift: what it costs to show a tree, which can be far more than its stored bytes suggest.
+// TreeSize.swift: estimates the cost of displaying a decoded value, so we can reject pathological ones.
 //
-// Any client can store a value that is small and prints large:
+// Any client can store a small value that expands into a huge amount of output, much like a zip bomb:
 //
 //     a CustomResourceDefinition    each of 2,000 versions gets a copy of the schema
 //     a deep tree                   each of its lines is indented by 250 spaces
 //     protobuf                      two bytes stand for a message with many empty fields
 //
-// The SIZE of a tree is about the length of its YAML, with a fixed amount for each value. A tree becomes an object only if
-// its size is in proportion to its bytes. Code that visits each value a few times then needs no limit of its own.
+// We define a tree's size as the approximate length of its YAML, plus a fixed overhead per value. A tree is only
+// accepted as a `KubernetesObject` if that size is proportional to its stored length. Code that visits each value a few
+// times then needs no limit of its own.
 //
 // READ NEXT  FieldChange.swift
 
@@ -26,7 +27,8 @@ extension JSONValue {
         return min(baseAllowance + maxExpansion * count, absoluteLimit)
     }
 
-    /// Nil if the size exceeds the limit. It stops counting there, however many copies the tree shares.
+    /// Returns the tree's size, or nil if it exceeds `limit`. Counting stops at the limit, so this is cheap even if a
+    /// shared subtree appears thousands of times.
     func size(atMost limit: Int) -> Int? {
         var budget = limit
         return subtractSize(from: &budget, indent: 0) ? limit - budget : nil
@@ -52,10 +54,7 @@ extension JSONValue {
 }
 
 extension String {
-    /// Each line is indented. A line ends at a line break, or at a space after column 80.
-    ///
-    /// To compare or hash a string, Swift sorts the accents of each letter, in time that grows with the square of their
-    /// number. That counts as size, too.
+    /// The cost of displaying this string: its bytes, the indentation of its extra lines, and Unicode normalization.
     fileprivate func size(indent: Int) -> Int {
         var lineBreaks = 0
         var spaces = 0
@@ -77,7 +76,8 @@ extension String {
         return utf8.count + indent * (lineBreaks + wraps) + normalizationCost
     }
 
-    /// The beginning of a long text. It counts scalars, because a single character can consist of a million.
+    /// Truncates the string to `limit` Unicode scalars, adding an ellipsis if it was longer. Counting characters
+    /// wouldn't bound the length, since one character can consist of a million scalars.
     package func clipped(to limit: Int) -> String {
         unicodeScalars.dropFirst(limit).isEmpty ? self : String(unicodeScalars.prefix(limit)) + "…"
     }
@@ -85,6 +85,7 @@ extension String {
 
 extension Unicode.Scalar {
     fileprivate var isCombiningMark: Bool {
+        // There are none below U+0300, so most text skips the property lookups.
         value >= 0x300 && (properties.isGraphemeExtend || properties.canonicalCombiningClass != .notReordered)
     }
 }

@@ -1,22 +1,24 @@
-// TypeTable.swift: the names and types of the fields, which protobuf does not store.
+// TypeTable.swift: the field names and types of Kubernetes objects, which protobuf doesn't store.
 //
-// A stored Deployment says only "field 1 of field 2 is 3". StoredTypes.swift says that this is `spec.replicas`:
+// A stored Deployment only says "field 1 of field 2 is 3". To show that as `spec.replicas`, we need a schema.
+// StoredTypes.swift holds one in a compact text format, which this file parses:
 //
 //     apps/v1.Deployment               a type: its group, version and name
 //      2 spec .DeploymentSpec          field 2, of a type in the same group and version
 //     apps/v1.DeploymentSpec
-//      1 replicas? *int                `?` hides an empty field; with `*`, only a missing one is empty, and 0 is not
+//      1 replicas? *int                `?`: omitted if empty. `*`: optional, so an explicit 0 doesn't count as empty
 //     core/v1.Volume
-//      2 - .VolumeSource               no name: its fields appear among those of the Volume
+//      2 - .VolumeSource               no name: its fields are inlined in the Volume
 //
-// `[]` before a type makes a list, and `{}` a map. The script `list-types` in this directory has written the table from
-// the API server of Kubernetes 1.34. A field never changes its number, so the table also reads other versions.
+// `[]` before a type makes it a list, and `{}` a map. The `list-types` script in this directory generated the table
+// from the Kubernetes 1.34 API server. Field numbers never change, so it works for other releases too.
 //
 // READ NEXT  ObjectDecoder.swift
 
-/// What the bytes of a field mean.
+/// How a field is decoded.
 indirect enum FieldType: Sendable {
     case string, bytes, bool, int
+    /// Messages that have their own JSON form, such as a timestamp string.
     case time, microtime, quantity, intOrString, json
     case message(String)
     case optional(FieldType), list(FieldType), map(FieldType)
@@ -41,6 +43,7 @@ indirect enum FieldType: Sendable {
     }
 }
 
+/// A field that's listed in the type table.
 struct KnownField: Sendable {
     let number: UInt32
     /// Nil if its fields are merged into its parent.
@@ -50,6 +53,7 @@ struct KnownField: Sendable {
 }
 
 enum TypeTable {
+    /// Each type's fields, keyed by a name such as "apps/v1.Deployment". Parsed on first use.
     static let types: [String: [KnownField]] = {
         var types: [String: [KnownField]] = [:]
         var typeName = ""
@@ -74,19 +78,20 @@ enum TypeTable {
         return types
     }()
 
-    /// The fields of a kind, or nil if the table does not have it.
+    /// Returns a kind's fields, or nil if it isn't in the table.
     static func fields(ofKind kind: String, apiVersion: String) -> [KnownField]? {
         let parts = apiVersion.split(separator: "/")
         guard let version = parts.last else { return nil }
 
-        // The table has the names of Go's packages: "rbac" for the group "rbac.authorization.k8s.io".
+        // The table uses Go package names, such as "rbac" for the API group "rbac.authorization.k8s.io". A third-party
+        // group could start with the same word, so we only accept Kubernetes's own domain.
         let group = parts.count == 1 ? "core" : parts[0]
         guard !group.contains(".") || group.hasSuffix(".k8s.io") else { return nil }
         let package = group == "internal.apiserver.k8s.io" ? "apiserverinternal" : group.prefix { $0 != "." }
         return types["\(package)/\(version).\(kind)"]
     }
 
-    /// All that is known about other kinds.
+    /// The fallback for a kind that isn't in the table. By convention, field 1 holds an object's metadata.
     static let metadataOnly = [
         KnownField(number: 1, name: "metadata", isHiddenIfEmpty: false, type: .message("meta/v1.ObjectMeta"))
     ]

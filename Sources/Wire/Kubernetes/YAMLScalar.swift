@@ -1,16 +1,19 @@
-// YAMLScalar.swift: how kubectl writes one text or number, and in which order it sorts keys.
+// YAMLScalar.swift: how kubectl quotes strings, formats numbers and sorts keys in YAML.
 //
-// A text needs quotes if a reader would take it for something else. kubectl uses the first style that is safe:
+// A YAML string only needs quotes if a parser would mistake it for something else. We want our output to match
+// kubectl's byte for byte (KubectlYAML.swift), so these rules mirror its YAML library, quirks included. It uses the
+// first style that's safe:
 //
 //     nginx:1.27        plain
-//     |                 a block, for a text with line feeds
+//     |                 a block, for a string with line feeds
 //     'a: b'            single quotes, for what would look like a map, a list or a comment
-//     "80"  "no"  "\t"  double quotes, for what would look like a number, a truth value or a date, and for escapes
+//     "80"  "no"  "\t"  double quotes, for what would look like a number, a boolean or a date, and for escapes
 //
 // READ NEXT  Manifest.swift
 
 internal import JSON
 
+/// A string to be written as a YAML key or value.
 struct YAMLScalar {
     enum Style { case plain, singleQuoted, doubleQuoted, block }
 
@@ -24,7 +27,7 @@ struct YAMLScalar {
 
     private static let maxSimpleKeyBytes = 128
 
-    /// Other keys need a `?` before them.
+    /// Whether the string can be written as "key: value". A long or multiline key needs YAML's explicit "? key" form.
     var isSimpleKey: Bool {
         guard text.utf8.count <= Self.maxSimpleKeyBytes else { return false }
         return !characters.contains { $0.isLineBreak || $0 == "\r" || $0 == "\u{85}" }
@@ -61,8 +64,9 @@ struct YAMLScalar {
         return containsKey || containsComment
     }
 
-    // MARK: Texts that look like other values
+    // MARK: Strings that look like other types
 
+    /// YAML 1.1's spellings of booleans, null, NaN and infinity. The empty string also means null.
     private static let keywords = Set(
         """
         y Y yes Yes YES n N no No NO true True TRUE false False FALSE on On ON off Off OFF ~ null Null NULL \
@@ -72,7 +76,7 @@ struct YAMLScalar {
 
     private var isKeyword: Bool { characters.count <= Self.maxKeywordLength && Self.keywords.contains(text) }
 
-    /// Such as `1_000`, `0x1F`, `1e3`, or `12:30`, which is a number in base 60 for older readers.
+    /// Whether the string would parse as a number, such as `1_000`, `0x1F`, `1e3` or `12:30`.
     private var isNumber: Bool {
         guard let first = characters.first, "+-.0123456789".unicodeScalars.contains(first) else { return false }
 
@@ -119,7 +123,7 @@ struct YAMLScalar {
         return scanner.isAtEnd
     }
 
-    /// `2026-1-31`, `2026-01-31 12:00:00` or `2026-01-31T12:00:00.5+01:00`.
+    /// Whether the string is a timestamp, such as `2026-1-31`, `2026-01-31 12:00:00` or `2026-01-31T12:00:00.5+01:00`.
     private var isDate: Bool {
         var scanner = TextScanner(text)
         guard scanner.takeDate() else { return false }
@@ -134,9 +138,9 @@ struct YAMLScalar {
         return scanner.isAtEnd
     }
 
-    // MARK: Numbers and order
+    // MARK: Formatting numbers
 
-    /// A number of JSON. Go writes one that is not a 64-bit integer with an exponent if it is a million or more.
+    /// Formats a JSON number the way kubectl does: as a 64-bit integer if possible, and otherwise as a Go float.
     static func number(_ text: String) -> String {
         guard Int64(text) == nil, let value = Double(text), value.isFinite else { return text }
         if let integer = Int64(exactly: value) { return "\(integer)" }
@@ -158,7 +162,7 @@ struct YAMLScalar {
     /// A sort may compare one key with all the others, so a comparison can't afford to read a million digits.
     private static let maxComparedDigits = 64
 
-    /// At the first difference, letters come after all other characters, and digits are compared as whole numbers.
+    /// Whether this key sorts before `other` in kubectl's natural order, which puts "a2" before "a10".
     func precedes(_ other: YAMLScalar) -> Bool {
         // Find the first difference. If there's none, the shorter key comes first.
         let sharedIndices = 0..<min(characters.count, other.characters.count)
@@ -197,7 +201,7 @@ struct YAMLScalar {
     }
 }
 
-/// Removes expected characters from the start of a text.
+/// Consumes a string from left to right. A method that returns false or nil may still have consumed a partial match.
 private struct TextScanner {
     private var rest: Substring.UTF8View
 
@@ -256,9 +260,11 @@ private struct TextScanner {
 extension Unicode.Scalar {
     static let byteOrderMark: Unicode.Scalar = "\u{FEFF}"
 
+    /// Whether this is a line feed, or Unicode's line or paragraph separator.
     var isLineBreak: Bool { self == "\n" || self == "\u{2028}" || self == "\u{2029}" }
 
-    /// Without an escape. For kubectl, this excludes tabs and emoji.
+    /// Whether the character can appear unescaped. kubectl escapes control characters, including tabs, and everything
+    /// beyond U+FFFD, including most emoji.
     fileprivate var isAllowedInYAML: Bool {
         switch self {
         case Self.byteOrderMark: false
@@ -267,6 +273,7 @@ extension Unicode.Scalar {
         }
     }
 
+    /// Whether the character must be escaped inside double quotes.
     var needsEscape: Bool { !isAllowedInYAML || isLineBreak || self == "\"" || self == "\\" }
 
     private static let escapes: [Unicode.Scalar: String] = [
@@ -274,6 +281,7 @@ extension Unicode.Scalar {
         "\u{1B}": "e", "\"": "\"", "\\": "\\", "\u{85}": "N", "\u{A0}": "_", "\u{2028}": "L", "\u{2029}": "P",
     ]
 
+    /// The character's escape sequence: the short form if it has one, or else its code point in hexadecimal.
     var escaped: String {
         if let shortForm = Self.escapes[self] { return "\\" + shortForm }
         switch value {

@@ -1,4 +1,4 @@
-// Base64.swift: bytes as text.
+// Base64.swift: Base64 encoding and decoding, with the same error offsets as etcd.
 //
 // JSON has no type for bytes, so the gateway encodes keys and values in Base64. Three bytes become four characters from
 // an alphabet of 64. If the last group has fewer than three bytes, it is padded with `=`:
@@ -40,6 +40,7 @@ package enum Base64 {
         var text: [UInt8] = []
         text.reserveCapacity((bytes.count + 2) / 3 * 4)
         for start in stride(from: 0, to: bytes.count, by: 3) {
+            // Pack up to three bytes into a 24-bit group, filling it up with zeros.
             let length = min(3, bytes.count - start)
             var group = 0
             for position in 0..<3 {
@@ -47,7 +48,7 @@ package enum Base64 {
                 group = (group << 8) | Int(byte)
             }
 
-            // n bytes need n + 1 characters.
+            // Emit six bits at a time, highest first. n bytes need n + 1 characters, and the rest is padding.
             for position in 0..<4 {
                 let sextet = (group >> (6 * (3 - position))) & 0b11_1111
                 text.append(position <= length ? alphabet[sextet] : padding)
@@ -94,7 +95,7 @@ package enum Base64 {
         guard groupLength >= 2 else { throw Malformed(offset: first) }
         var index = skipLineEnds(text, from: first + 1)
         if groupLength == 2 {
-            // One byte in two characters: a second padding must follow.
+            // A group of two characters needs a second padding character.
             guard index < text.count else { throw Malformed(offset: text.count) }
             guard text[index] == padding else { throw Malformed(offset: index - 1) }
             index = skipLineEnds(text, from: index + 1)

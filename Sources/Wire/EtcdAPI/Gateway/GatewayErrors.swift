@@ -1,4 +1,4 @@
-// GatewayErrors.swift: errors of the JSON gateway.
+// GatewayErrors.swift: how the JSON gateway reports errors over HTTP.
 //
 // A failed call has a gRPC code and a message. The gateway converts the code to an HTTP status, and sends the original
 // code and the message in the response body:
@@ -38,12 +38,10 @@ package struct GatewayError: Hashable, Sendable {
     /// The HTTP status code.
     package var status: Int { Self.statuses[code] ?? 500 }
 
-    /// The text of the HTTP status.
+    /// The HTTP reason phrase, such as "Bad Request".
     package var reason: String { Self.reasons[status] ?? "Internal Server Error" }
 
-    // The keys are gRPC codes: OK, Canceled, Unknown, InvalidArgument, DeadlineExceeded, NotFound, AlreadyExists,
-    // PermissionDenied, ResourceExhausted, FailedPrecondition, Aborted, OutOfRange, Unimplemented, Internal,
-    // Unavailable, DataLoss, Unauthenticated.
+    /// The HTTP status for each gRPC code.
     private static let statuses: [Int: Int] = [
         0: 200,  // OK
         1: 408,  // Canceled

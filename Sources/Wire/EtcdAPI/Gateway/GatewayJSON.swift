@@ -20,7 +20,7 @@
 //     zero, empty, false          omitted, except in a oneof     the value
 //     messages                    {} if empty                    null for a missing message
 //     unknown fields              -                              ignored
-//     repeated names              -                              the last one counts
+//     repeated names              -                              the last one wins
 //
 // RULES    EtcdAPI-K3  every message and enum that is converted is in the table.
 // COST     a few allocations per message. The gateway is not a hot path.
@@ -37,12 +37,12 @@ package struct GatewayJSON: Sendable {
     static let depthLimit = WireReader.depthLimit
 
     package enum Style: Sendable {
-        /// As described above.
+        /// The gateway's format, as described in the file header.
         ///
-        /// Numbers of 64 bits are strings because JavaScript stores numbers as doubles, which have 53 bits of
+        /// 64-bit numbers are strings because JavaScript stores numbers as doubles, which have 53 bits of
         /// precision. It would read revision 9007199254740993 as ...992.
         case gateway
-        /// As etcdctl prints messages: Go's library writes their structures, so numbers have no quotes, and enum values
+        /// etcdctl's format, which comes from serializing Go structs directly: numbers are unquoted, and enum values
         /// are numbers.
         case goStructs
     }
@@ -60,7 +60,7 @@ package struct GatewayJSON: Sendable {
         codecs = Dictionary(uniqueKeysWithValues: EtcdAPISchema.codecs.map { ($0.name, $0) })
     }
 
-    /// Stops the process if there is no message with this name, because that is a bug.
+    /// Returns a message's schema. An unknown name is a bug, so it crashes the process.
     func schema(_ name: String) -> MessageSchema {
         guard let schema = messages[name] else { preconditionFailure("EtcdAPI-K3: there is no message \(name)") }
         return schema

@@ -6,11 +6,11 @@
 //     2  The fields are encoded in the order of the schema, so that the result is in canonical form.
 //     3  A nested object is encoded to a separate buffer first, because its length comes before its content.
 //
-// The syntax of the whole text is checked before this, as in Go, so only unsuitable values cause errors here. Values
-// are passed as views of their text, because Go's messages about them quote it.
+// As in Go, the syntax has already been checked by the time we get here, so the remaining errors are values that don't
+// fit their field. We pass values around as views of the original JSON, because Go's error messages quote it.
 //
-// The accepted values and the error messages are those of Go's library, because clients have used etcd's gateway for
-// years and scripts may compare them:
+// We accept the same values as Go's library and return the same error messages, because existing clients and scripts
+// may depend on them:
 //
 //     request body                     etcd 3.5
 //     {"key":"YQ=="} and more          reads the first value and ignores the rest
@@ -26,7 +26,7 @@ import Bytes
 import JSON
 import Protobuf
 
-/// Why the gateway rejects a text. The error code is InvalidArgument for a unary call and Unknown for a stream.
+/// Why the gateway rejects a request. The error code is InvalidArgument for a unary call and Unknown for a stream.
 package struct GatewayRejection: Error, Hashable, Sendable, CustomStringConvertible {
     /// The same message as in etcd 3.5.
     package let description: String
@@ -54,8 +54,9 @@ private enum ValueKind: String {
 /// Converts valid JSON values to encoded fields.
 struct GatewayReader {
     private let json: GatewayJSON
-    /// The text of which all values are parts, and the ends of its objects and arrays.
+    /// The whole JSON document. Every value is a view into it.
     private let text: ByteView
+    /// Where long objects and arrays end, so we can skip them without parsing them again.
     private let extents: JSONExtents
 
     init(_ json: GatewayJSON, of text: ByteView, _ extents: JSONExtents) {
@@ -132,6 +133,7 @@ struct GatewayReader {
         }
     }
 
+    // MARK: Fields
 
     /// Appends an encoded field. A repeated field's elements each get their own tag, unless they're packed under one.
     private func readField(

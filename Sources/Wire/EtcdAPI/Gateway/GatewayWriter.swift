@@ -75,6 +75,7 @@ struct GatewayWriter: ~Copyable {
         }
     }
 
+    /// Writes a varint's raw bits as the field's declared type.
     private mutating func write(_ bits: UInt64, _ kind: FieldSchema.Kind) {
         switch kind {
         case .bool: text.bool(bits != 0)
