@@ -92,6 +92,7 @@ export class DiskAnimation extends ClusterAnimation {
   advance(time, seconds, speedup = 1) {
     const normalTime = super.advance(time, seconds, speedup);
     const nextFrame = this.sandbox.frames[this.frameIndexAt(time) + 1];
+
     const isAboutToChange = nextFrame?.disk.member && nextFrame.time - time < diskChangeRate;
     return isAboutToChange ? Math.min(normalTime, time + diskChangeRate * speedup * seconds) : normalTime;
   }

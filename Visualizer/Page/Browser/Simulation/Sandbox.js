@@ -132,7 +132,8 @@ export class Sandbox extends ClusterView {
     const actions = [...this.opening, ...linkedActions.filter(([time]) => time >= this.begin)];
     const [lastActionTime] = actions.at(-1) ?? [0];
     this.time = Math.max(this.begin, readTime(fields.get("at") ?? "0"));
-    this.routeFields = task ? challengeFields(task, !setup.without && !task.setup) : [["sandbox", ""]];
+    const restoresRule = !task?.setup && !setup.without;
+    this.routeFields = task ? challengeFields(task, restoresRule) : [["sandbox", ""]];
     this.run = { setup, actions };
     this.furthestTime = Math.max(this.time, lastActionTime);
     this.challenge.open(task);
@@ -432,8 +433,9 @@ function timelineOf({ replay: [contents], end }) {
  */
 function promptRows(lines, now) {
   const typedLines = lines.filter((line) => !line.isAutomatic);
-  const rows = typedLines.flatMap((
-    { time, text, outputs },
-  ) => [{ time, text: `› ${text}`, isTyped: true }, ...outputs]);
+  const rows = typedLines.flatMap(({ time, text, outputs }) => {
+    const commandRow = { time, text: `› ${text}`, isTyped: true };
+    return [commandRow, ...outputs];
+  });
   return rows.filter((row) => row.time <= now && row.text).sort((left, right) => left.time - right.time);
 }
