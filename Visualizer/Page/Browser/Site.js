@@ -6,7 +6,9 @@
 //     Stories/      the stories, the claims they make about the cluster, and the code that plays and prints them
 //     Challenges/   the challenges and their grading
 //     Simulation/   runs the members, which are compiled from Swift (Embedded/), and turns their data into scenes
-//     Views/        draws scenes and handles input. The playground's live page (Live.js) uses some of these too
+//     Views/        draws scenes and handles input
+//     Live/         the playground's page for a real cluster, which has its own entry point but shares some views
+//     Catalog.js    the lists of stories and challenges
 //
 // The simulation and the views extend the replay page's ClusterAnimation.js and Ring.js. Modules import each other by
 // file name alone, so a new one needs a line in the import map in .deno.json.

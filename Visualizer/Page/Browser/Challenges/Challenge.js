@@ -148,7 +148,7 @@ export class Challenge {
 
   // MARK: - Hints
 
-  /** How many hints the user has followed. Null if they've run some other command, so the hints no longer apply. */
+  /** How many hints the user has followed. Null if they've also run another command that isn't read-only. */
   get progress() {
     const { run, opening, time } = this.sandbox;
     const { hints } = required(this.task);

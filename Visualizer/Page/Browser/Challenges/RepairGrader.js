@@ -12,6 +12,8 @@
 //     open     Neither is true yet.
 //
 // Each challenge's `Goal` (Story.js) supplies the specifics, such as the number of voters. Times are in milliseconds.
+//
+// This is the last file in the page's reading order.
 
 import { formatList } from "DiskChanges.js";
 import { required } from "Elements.js";

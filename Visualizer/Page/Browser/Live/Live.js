@@ -130,7 +130,7 @@ class Live extends ClusterView {
       banner.hidden = false;
     }
 
-    // A slow poll suggests a busy machine. Pausing for as long as it took leaves half of the time to the members.
+    // A slow poll suggests a busy machine. Pause for as long as it took, up to a limit, to let the members run.
     const duration = performance.now() - startedAt;
     const backoff = Math.min(duration, maxPollDelay);
     setTimeout(() => this.poll(), Math.max(pollInterval - duration, backoff));
@@ -324,7 +324,7 @@ class Live extends ClusterView {
 
 /**
  * Returns the time to show while following the cluster. It advances with the browser's clock, and stops shortly after
- * the last event if the next poll is late.
+ * the time of the latest response if the next one is late.
  * @param {LiveAnimation} present
  */
 function followingTime({ now, windowStart, receivedAt }) {

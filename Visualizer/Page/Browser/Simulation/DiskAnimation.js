@@ -93,6 +93,7 @@ export class DiskAnimation extends ClusterAnimation {
     const normalTime = super.advance(time, seconds, speedup);
     const nextFrame = this.sandbox.frames[this.frameIndexAt(time) + 1];
 
+    // Slow down once the change is less than a second away at the slower rate.
     const isAboutToChange = nextFrame?.disk.member && nextFrame.time - time < diskChangeRate;
     return isAboutToChange ? Math.min(normalTime, time + diskChangeRate * speedup * seconds) : normalTime;
   }

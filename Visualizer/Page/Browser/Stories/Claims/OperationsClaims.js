@@ -82,7 +82,10 @@ export function hasBackupAt(revision) {
 const scriptStart = 1500;
 const commandPause = 500;
 
-/** A pause that lets `member add` succeed. The leader must first have been connected to its peers for five seconds. */
+/**
+ * A pause that lets `member add` succeed. The leader must first have been connected to its peers for five seconds, and
+ * `scriptStart` and one earlier command cover the rest of that time.
+ */
 export const waitForStablePeers = 3500;
 
 /**

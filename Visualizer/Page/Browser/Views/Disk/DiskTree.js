@@ -150,6 +150,7 @@ function generationOf({ role }) {
 }
 
 /**
+ * Gives each page a position, with the levels evenly spaced from top to bottom.
  * @param {DiskPage[][]} levels
  * @param {Disk} disk
  * @param {boolean} showsCopies

@@ -14,7 +14,10 @@ import { element } from "Elements.js";
 /** @import { PieceAttributes } from "DiskParts.js" */
 /** @import { Disk, DiskRecord } from "Types/Scene.js" */
 
-/** An intact record can have this many zeros in a row, as padding for example, so we only point out longer runs. */
+/**
+ * If a record has only zeros in a sector, we point that out as a sign of a torn write. Fragments of up to this many
+ * bytes are exempt, since they may just be padding.
+ */
 const maxOrdinaryZeros = 8;
 
 /**
