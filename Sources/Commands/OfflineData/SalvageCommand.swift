@@ -52,7 +52,7 @@ extension Command {
 
         // The salvage bumps the revision itself, so the restore mustn't do it again.
         let defaultRevisionBump: Int64 = 1_000_000_000
-        let raise = restore.revisionBump > 0 ? restore.revisionBump : defaultRevisionBump
+        let revisionBump = restore.revisionBump > 0 ? restore.revisionBump : defaultRevisionBump
         restore.revisionBump = 0
 
         let continuesAsOldMember =
@@ -76,7 +76,7 @@ extension Command {
         if continuesAsOldMember {
             try restore.continueAsMember(of: salvaged.findings, isNamed: invocation.isGiven("name"))
         }
-        if writes { report.restored = try files.write(salvaged, raise: raise, with: restore) }
+        if writes { report.restored = try files.write(salvaged, revisionBump: revisionBump, with: restore) }
         OutputBuffer.write { $0.bytes.append(report.findingsText + report.nextSteps) }
         if !salvaged.findings.isLossless { throw CommandFailure(exitCode: SalvageReport.possibleDataLossExitCode) }
     }
@@ -91,7 +91,7 @@ extension Restore {
         defer { withExtendedLifetime(files) {} }
         if !skipsHashCheck, !files.sources[0].isVerified { try saved.verify() }
         let salvaged = try files.salvage(until: revision)
-        let restored = try files.write(salvaged, raise: 0, with: self)
+        let restored = try files.write(salvaged, revisionBump: 0, with: self)
         var report = SalvageReport(salvaged.findings, files, listsAll: false)
         report.restored = restored
         StandardStream.error.write(report.findingsText + restored.report)
@@ -299,13 +299,14 @@ final class SalvageFiles {
         }
     }
 
-    func write(_ salvaged: SalvageResult, raise: Int64, with restore: Restore) throws(CommandFailure) -> RestoredMember
+    func write(_ salvaged: SalvageResult, revisionBump: Int64, with restore: Restore) throws(CommandFailure)
+        -> RestoredMember
     {
         defer { progress.finish() }
         try restore.checkIsNewCluster(salvaged.findings)
         return try restore.run(reserving: reservedBytes) { path in
             let database = try DatabaseFile.open(path, on: FileSystem(), reserving: reservedBytes).get()
-            let revision = try salvaged.write(to: database, raise: raise)
+            let revision = try salvaged.write(to: database, revisionBump: revisionBump)
             for (number, key) in zip(1..., salvaged.findings.corruptValues) {
                 try FileSystem().createDirectories(restore.wrongValuesDirectory)
                 try FileSystem().replace(

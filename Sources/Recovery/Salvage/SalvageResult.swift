@@ -148,10 +148,11 @@ package struct SalvageResult {
         return history.filter { $0.key == key.view || $0.key.starts(with: prefix.view) }.map { SalvageFindings.Key($0) }
     }
 
-    /// Writes the store to a new database and returns its revision, which is `bump` (at least 1) above the highest in
-    /// any source. As an exception, a lossless result with a `bump` of 0 keeps its revision and its history.
-    package func write(to database: any DatabaseOutput, raise bump: Int64) throws -> Revision {
-        let keepsHistory = bump == 0 && findings.isLossless
+    /// Writes the store to a new database and returns its revision, which is `revisionBump` (at least 1) above the
+    /// highest in any source. As an exception, a lossless result with a `revisionBump` of 0 keeps its revision and
+    /// its history.
+    package func write(to database: any DatabaseOutput, revisionBump: Int64) throws -> Revision {
+        let keepsHistory = revisionBump == 0 && findings.isLossless
         let rows = keepsHistory ? image.rows : liveRows
         var backend = try image.fill(database, with: rows) { done in
             salvage.environment.progress("writing the new database", done, rows.count)
@@ -165,7 +166,7 @@ package struct SalvageResult {
                 finished: min(image.finishedCompaction, image.revision))
         } else {
             // `bumpRevision` counts from the last row in the database, which can be older than the store's revision.
-            let clampedBump = min(max(1, bump), Row.maxPlausibleNumber)
+            let clampedBump = min(max(1, revisionBump), Row.maxPlausibleNumber)
             let targetRevision = max(salvage.highestRevision, image.revision) + clampedBump
             let lastWrittenRevision = rows.last?.main ?? 0
             revision = try Store.bumpRevision(by: targetRevision - lastWrittenRevision, in: &backend)

@@ -22,7 +22,8 @@ extension StorageMap {
     package var diagram: Canvas {
         let report = StorageReport(self)
         let altText = report.text(width: Self.altTextColumns).plain
-        var diagram = StorageDiagram(canvas: Canvas(title: report.headline, subtitle: report.subtitle, about: altText))
+        var diagram = StorageDiagram(
+            canvas: Canvas(title: report.headline, subtitle: report.subtitle, altText: altText))
         if let wal { diagram.addWAL(wal) }
 
         guard let database = report.database else { return diagram.canvas }
@@ -125,7 +126,7 @@ private struct StorageDiagram {
             let style = record.isEntry ? Self.accentBox : Self.neutralBox
             canvas.box(
                 at: Point(left + width / 2, centerY), width: width - SectorLayout.recordGap,
-                height: SectorLayout.recordHeight, style, words: text, tooltip: "\(label.kind) \(label.title)")
+                height: SectorLayout.recordHeight, style, label: text, tooltip: "\(label.kind) \(label.title)")
         }
         y += SectorLayout.rowHeight
     }
@@ -215,7 +216,7 @@ private struct StorageDiagram {
             Typography.wrapped(text, width: width - TreeLayout.labelPadding, size: RichText.defaultFontSize)
         }
         let label = RichText(lines.joined(separator: "\n"))
-        canvas.box(at: center, width: width - TreeLayout.boxGap, height: TreeLayout.boxHeight, style, words: label)
+        canvas.box(at: center, width: width - TreeLayout.boxGap, height: TreeLayout.boxHeight, style, label: label)
     }
 
     // MARK: - Tables

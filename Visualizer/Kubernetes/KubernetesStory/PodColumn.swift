@@ -140,6 +140,6 @@ struct PodColumn {
         let cross = state == .terminating ? RichText("×", color: color, isBold: true) : nil
         canvas.box(
             at: center, width: Layout.squareSize, height: Layout.squareSize, .square(fill: fill, line: color),
-            words: cross, tooltip: tooltip, classes: classes)
+            label: cross, tooltip: tooltip, classes: classes)
     }
 }

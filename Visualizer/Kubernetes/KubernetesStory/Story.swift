@@ -135,8 +135,7 @@ package struct Story {
     private let allWrites: [Write]
 
     /// Throws if the options leave nothing to show, or ask for a conflict that can't be shown.
-    package init(_ history: KeyHistory, refusals conflicts: [WriteConflict], _ options: StoryOptions) throws(StoryError)
-    {
+    package init(_ history: KeyHistory, conflicts: [WriteConflict], _ options: StoryOptions) throws(StoryError) {
         // Attribute the writes before filtering them, since an omitted write can explain one that's shown.
         var history = history
         allWrites = history.decode()

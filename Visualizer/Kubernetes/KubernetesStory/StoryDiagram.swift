@@ -116,7 +116,7 @@ private struct StoryDiagram {
     init(_ story: Story) {
         self.story = story
         pods = PodColumn(story.steps)
-        canvas = Canvas(title: story.title, subtitle: Story.subtitle, about: Self.altText(for: story))
+        canvas = Canvas(title: story.title, subtitle: Story.subtitle, altText: Self.altText(for: story))
 
         layOutRows()
         findActivations()
@@ -226,9 +226,9 @@ private struct StoryDiagram {
             // Controllers are next to each other, so they alternate between two colors.
             let controllersToLeft = (0..<lane).count { story.role(ofLane: $0) == .controller }
             if controllersToLeft.isMultiple(of: 2) { return Colors(line: Palette.entry, fill: Palette.entryBackground) }
-            return Colors(line: Palette.read, fill: Palette.tint(3).ground)
-        case .scheduler: return Colors(line: Palette.vote, fill: Palette.tint(2).ground)
-        case .kubelet: return Colors(line: Palette.successText, fill: Palette.tint(0).ground)
+            return Colors(line: Palette.read, fill: Palette.tint(3).background)
+        case .scheduler: return Colors(line: Palette.vote, fill: Palette.tint(2).background)
+        case .kubelet: return Colors(line: Palette.successText, fill: Palette.tint(0).background)
         case .client, .apiServer, nil: return Colors(line: Palette.text, fill: Self.neutralFill)
         }
     }
@@ -276,7 +276,7 @@ private struct StoryDiagram {
         let label = RichText(lines.joined(separator: "\n"), size: Layout.labelFontSize, color: textColor, isBold: true)
         let style = BoxStyle.rounded(fill: colors.fill, line: colors.line)
         canvas.box(
-            at: Point(x, Layout.headerY), width: width, height: Layout.headerHeight, style, words: label,
+            at: Point(x, Layout.headerY), width: width, height: Layout.headerHeight, style, label: label,
             tooltip: title, classes: "lane")
     }
 
@@ -312,7 +312,7 @@ private struct StoryDiagram {
         let bottom = rowEdges[index + 1]
         canvas.box(
             at: Point(width / 2, (top + bottom) / 2), width: width, height: bottom - top - Layout.rowGap,
-            .square(fill: Self.rowFill(of: step), line: nil), isGround: true, classes: "row \(classes)")
+            .square(fill: Self.rowFill(of: step), line: nil), isBackground: true, classes: "row \(classes)")
 
         drawWrite(index, classes: classes)
 
@@ -346,7 +346,7 @@ private struct StoryDiagram {
             let label = RichText("\(revision)", color: isMuted ? Palette.muted : Palette.text, isBold: !isMuted)
             let badge = BoxStyle.rounded(fill: isMuted ? Palette.white : colors.fill, line: colors.line)
             canvas.box(
-                at: Point(etcdX, y), width: badgeWidth, height: Layout.badgeHeight, badge, words: label,
+                at: Point(etcdX, y), width: badgeWidth, height: Layout.badgeHeight, badge, label: label,
                 classes: classes)
         } else {
             canvas.mark(.cross, at: Point(etcdX, y), Palette.failure, classes: classes)

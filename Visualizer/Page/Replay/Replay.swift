@@ -36,18 +36,18 @@ package struct Replay: Sendable {
     /// One run, or two that start the same way and then diverge.
     private let recordings: [Recording]
 
-    /// With `predicts`, the page hides votes and commits until the viewer has predicted them. `otherFuture` is an
-    /// alternative run, shown alongside under its own title. Only the request's key filters apply, because the page has
+    /// With `predicts`, the page hides votes and commits until the viewer has predicted them. `alternative` is a
+    /// second run, shown alongside under its own title. Only the request's key filters apply, because the page has
     /// its own controls. If the history is an excerpt, the timeline comes from `outline`. `isRingOnly` skips the data
     /// that only the detailed views need, which is most of the work.
     package init(
-        _ request: DiagramRequest, predicts: Bool = false, otherFuture: DiagramRequest? = nil,
+        _ request: DiagramRequest, predicts: Bool = false, alternative: DiagramRequest? = nil,
         outline: CausalHistory? = nil, isRingOnly: Bool = false
     ) {
         let memberNames = request.names.members.map { request.names[$0] }
         title = request.title ?? "Replay of " + memberNames.joined(separator: " ")
         self.predicts = predicts
-        recordings = [request, otherFuture].compactMap(\.self).map {
+        recordings = [request, alternative].compactMap(\.self).map {
             Recording($0, outline: outline, isRingOnly: isRingOnly)
         }
     }

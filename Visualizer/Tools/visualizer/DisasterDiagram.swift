@@ -89,7 +89,7 @@ struct DisasterDiagram {
         let altText =
             "The client believed: \(report.expectation) The truth: \(report.actualOutcome) "
             + "With the rule: \(report.outcomeWithRule)"
-        canvas = Canvas(title: disaster.title, subtitle: disaster.summary, about: altText)
+        canvas = Canvas(title: disaster.title, subtitle: disaster.summary, altText: altText)
 
         drawSummaries()
         drawSteps()
@@ -160,7 +160,7 @@ struct DisasterDiagram {
         func draw(_ headline: String, in panel: Panel, color: Color, style: BoxStyle) {
             let text = RichText(headline, size: FontSize.headline, color: color, isBold: true)
             let center = Point(left(of: panel) + panelWidth / 2, cursorY + height / 2)
-            canvas.box(at: center, width: panelWidth, height: height, style, words: text)
+            canvas.box(at: center, width: panelWidth, height: height, style, label: text)
         }
 
         cursorY += margin.above
@@ -203,7 +203,7 @@ struct DisasterDiagram {
             canvas.box(
                 at: Point(laneCenter(of: member, in: panel), cursorY - Layout.laneHeaderRowHeight / 2),
                 width: laneWidth - Layout.laneHeaderGap, height: Layout.laneHeaderHeight, Palette.laneHeader,
-                words: RichText(label, size: FontSize.laneHeader, isBold: true))
+                label: RichText(label, size: FontSize.laneHeader, isBold: true))
         }
     }
 
@@ -335,6 +335,6 @@ struct DisasterDiagram {
     }
 
     private mutating func drawBackground(_ style: BoxStyle, x: Double, top: Double, width: Double, height: Double) {
-        canvas.box(at: Point(x + width / 2, top + height / 2), width: width, height: height, style, isGround: true)
+        canvas.box(at: Point(x + width / 2, top + height / 2), width: width, height: height, style, isBackground: true)
     }
 }

@@ -37,7 +37,7 @@ struct DisasterLogCard {
     }
 
     func draw(on canvas: inout Canvas) {
-        canvas.box(at: center, width: width, height: Self.height, member.role.cardStyle, words: placeholder)
+        canvas.box(at: center, width: width, height: Self.height, member.role.cardStyle, label: placeholder)
 
         let middlePosition = Double(member.log.count - 1) / 2
         for (position, entry) in member.log.enumerated() {
@@ -58,7 +58,7 @@ struct DisasterLogCard {
         let hasLongLine = entry.lines.contains { $0.count > maxFullSizeCharacters }
         let size = hasLongLine ? smallFontSize : fontSize
         let text = RichText(entry.lines.joined(separator: "\n"), size: size, isBold: !entry.label.isEmpty)
-        canvas.box(at: center, width: entryWidth, height: entryHeight, style, words: text)
+        canvas.box(at: center, width: entryWidth, height: entryHeight, style, label: text)
     }
 }
 

@@ -42,7 +42,7 @@ extension Visualizer {
                     try KeyHistory(asking: clientSettings(command), around: command.revisions)
                 }
             let conflicts = try WriteConflict.all(inTraces: command.traces)
-            return try Story(history, refusals: conflicts, StoryOptions(command))
+            return try Story(history, conflicts: conflicts, StoryOptions(command))
         } catch {
             throw Failure(reason: error.description)
         }

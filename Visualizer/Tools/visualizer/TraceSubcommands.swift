@@ -75,7 +75,7 @@ extension Visualizer {
         } catch {
             throw Failure(reason: error.reason)
         }
-        let replay = Replay(request, predicts: command.has(.predict), otherFuture: alternative)
+        let replay = Replay(request, predicts: command.has(.predict), alternative: alternative)
         try write(text: replay.html, command)
     }
 

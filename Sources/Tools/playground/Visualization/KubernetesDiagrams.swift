@@ -61,7 +61,7 @@ extension Session {
                 throw StoryError("Kubernetes has written nothing here lately. `playground --kubernetes` starts it")
             }
             let conflicts = try WriteConflict.all(inTraces: [cluster.traceDirectory])
-            return try Story(history, refusals: conflicts, options)
+            return try Story(history, conflicts: conflicts, options)
         } catch { throw PlaygroundError(error.description) }
     }
 

@@ -43,7 +43,7 @@ struct Outcome {
         let salvaged = try Salvage(sources, .init(makeDatabase: makeDatabase)).run(
             until: revision.map(Revision.init(rawValue:)))
         let database = try makeDatabase()
-        let raised = try salvaged.write(to: database, raise: 1_000_000)
+        let raised = try salvaged.write(to: database, revisionBump: 1_000_000)
         findings = salvaged.findings
         self.raised = raised
         try read(database, raisedTo: raised)

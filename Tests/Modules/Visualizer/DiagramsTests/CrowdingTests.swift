@@ -44,7 +44,7 @@ struct CrowdingTests {
 
     @Test("text on an arrow and on text is detected")
     func seen() {
-        var canvas = Canvas(title: "A test", subtitle: "", about: "")
+        var canvas = Canvas(title: "A test", subtitle: "", altText: "")
         let from = canvas.mark(.dot, at: Point(0, 100), Palette.entry, classes: "message append")
         let to = canvas.mark(.ring, at: Point(200, 120), Palette.entry, classes: "message append")
         canvas.arrow(from: from, to: to, Palette.append, classes: "message append")

@@ -197,7 +197,7 @@ struct DemoDiagramsTests {
 
     @Test("a page without a drawing counts as blank, even if it has a headline", .needsOptimizer)
     func blank() throws {
-        let empty = Canvas(title: "A headline of some length", subtitle: "and what it means", about: "")
+        let empty = Canvas(title: "A headline of some length", subtitle: "and what it means", altText: "")
         var large = empty
         _ = large.addAnchor(at: Point(900, 900))
         var white = empty

@@ -115,7 +115,7 @@ package struct Canvas: Sendable {
     private static let minimumSymbolScale = 0.8
 
     /// Creates a canvas and draws its title and subtitle. Draw everything else below `Canvas.top`.
-    package init(title: String, subtitle: String, about altText: String) {
+    package init(title: String, subtitle: String, altText: String) {
         self.title = title
         self.subtitle = subtitle
         self.altText = altText
@@ -124,7 +124,7 @@ package struct Canvas: Sendable {
     }
 
     /// Creates an empty canvas, leaving it to the caller to draw the title.
-    init(title: String, about altText: String) {
+    init(title: String, altText: String) {
         self.title = title
         self.subtitle = ""
         self.altText = altText
@@ -141,8 +141,8 @@ package struct Canvas: Sendable {
 
     /// Draws a box with an optional label. A background box goes underneath all ordinary boxes.
     package mutating func box(
-        at center: Point, width: Double, height: Double, _ style: BoxStyle, words label: RichText? = nil,
-        isGround isBackground: Bool = false, tooltip: String = "", classes: String = ""
+        at center: Point, width: Double, height: Double, _ style: BoxStyle, label: RichText? = nil,
+        isBackground: Bool = false, tooltip: String = "", classes: String = ""
     ) {
         let node = Node(
             center: center, width: max(width, Self.minimumBoxSize), height: max(height, Self.minimumBoxSize),

@@ -81,7 +81,7 @@ extension Canvas {
         case .mark(let symbol, let color, _):
             mark(symbol, at: center, color)
         case .box(let style, let sample, _):
-            box(at: center, width: LegendLayout.boxWidth, height: LegendLayout.boxHeight, style, words: sample)
+            box(at: center, width: LegendLayout.boxWidth, height: LegendLayout.boxHeight, style, label: sample)
         }
     }
 }

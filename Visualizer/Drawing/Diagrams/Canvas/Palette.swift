@@ -203,7 +203,7 @@ package enum Palette {
     ]
 
     /// Returns a background and an outline color for numbered things that only need to look different from each other.
-    package static func tint(_ number: UInt64) -> (ground: Color, line: Color) {
+    package static func tint(_ number: UInt64) -> (background: Color, line: Color) {
         let colors = tints[Int(number % UInt64(tints.count))]
         return (colors.background, colors.outline)
     }

@@ -31,11 +31,11 @@ struct SlidePage {
 
     /// Starts a slide with its headline and summary. `size` is the body's font size. The sentences in `altText` aren't
     /// drawn, but screen readers read them after the summary.
-    init(answer headline: String, summary: [String], about altText: [String], size: Double) {
-        canvas = Canvas(title: headline, about: (summary + altText).joined(separator: " "))
+    init(headline: String, summary: [String], altText: [String], size: Double) {
+        canvas = Canvas(title: headline, altText: (summary + altText).joined(separator: " "))
 
         let headlineSize = min(Self.maxHeadlineSize, size + Self.headlineSizeIncrease)
-        let headlineLines = StepDiagram.lines(ofAnswer: headline) { line in
+        let headlineLines = StepDiagram.lines(ofHeadline: headline) { line in
             Typography.width(line, size: headlineSize, isBold: true) <= Self.maxHeadlineWidth
         }
         paragraph(headlineLines.joined(separator: "\n"), size: headlineSize, Palette.headline, isBold: true)

@@ -48,7 +48,7 @@ extension EventList {
     /// Draws the list and its legend. `bottom` is the y coordinate where the footnotes can start.
     func canvas(title: String) -> (canvas: Canvas, bottom: Double) {
         let subtitle = "one line = one event, causes above effects   ·   \(timeColumnLegend)"
-        var canvas = Canvas(title: title, subtitle: subtitle, about: altText)
+        var canvas = Canvas(title: title, subtitle: subtitle, altText: altText)
         for lane in members.indices { drawLane(lane, on: &canvas) }
 
         let descriptionX = laneX(members.count - 1) + Layout.descriptionIndent
@@ -75,7 +75,7 @@ extension EventList {
         let label = RichText(shortName, size: Layout.headerFontSize, isBold: true)
         let headerCenter = Point(laneX(lane), Canvas.top + Layout.headerHeight / 2)
         canvas.box(
-            at: headerCenter, width: Layout.headerWidth, height: Layout.headerHeight, Palette.laneHeader, words: label,
+            at: headerCenter, width: Layout.headerWidth, height: Layout.headerHeight, Palette.laneHeader, label: label,
             tooltip: name, classes: names.laneClass(members[lane]))
 
         // Consecutive rows with the same style share one bar.

@@ -100,7 +100,8 @@ struct LogSlide {
         let heading = request.heading(figure.headline, figure.summary)
         let altText = figure.isDetailed ? figure.panels.map(\.heading) : figure.captions.map(\.sentence)
         page = SlidePage(
-            answer: heading.answer, summary: heading.summary, about: altText, size: min(fontSize, FontSize.maxBodyText))
+            headline: heading.headline, summary: heading.summary, altText: altText,
+            size: min(fontSize, FontSize.maxBodyText))
         page.bottom += fontSize / 2
 
         drawIndexLine()

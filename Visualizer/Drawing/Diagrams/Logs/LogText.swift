@@ -27,7 +27,7 @@ extension LogFigure {
     /// Renders the headline, the panels, the numbered steps and the notes.
     func textPage(_ request: DiagramRequest, width: Int) -> TextPage {
         let heading = request.heading(headline, summary)
-        var page = TextPage(answer: heading.answer, summary: heading.summary, width: width)
+        var page = TextPage(headline: heading.headline, summary: heading.summary, width: width)
         addPanels(to: &page)
         if request.isFigureOnly { return page }
 

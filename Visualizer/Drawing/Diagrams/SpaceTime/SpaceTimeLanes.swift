@@ -222,7 +222,7 @@ struct SpaceTimeLanes {
     ) -> LabelPlacer.Area {
         let center = Point((extent.lowerBound + extent.upperBound) / 2, y)
         let width = extent.upperBound - extent.lowerBound
-        page.canvas.box(at: center, width: width, height: height, style, isGround: isBackground)
+        page.canvas.box(at: center, width: width, height: height, style, isBackground: isBackground)
         return LabelPlacer.Area(center: center, width: width, height: height)
     }
 

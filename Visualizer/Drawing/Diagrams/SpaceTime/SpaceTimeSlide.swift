@@ -81,7 +81,8 @@ struct SpaceTimeSlide {
     ) -> SlidePage {
         let heading = request.heading(figure.headline, figure.summary)
         let altText = figure.formatter.sentences(of: figure.stepList.steps)
-        var page = SlidePage(answer: heading.answer, summary: heading.summary, about: altText, size: layout.fontSize)
+        var page = SlidePage(
+            headline: heading.headline, summary: heading.summary, altText: altText, size: layout.fontSize)
 
         let numberedSteps = stepsToCaption(in: figure, limit: layout.maxCaptions)
         page = SpaceTimeLanes(figure, numberedSteps: numberedSteps, on: page, laneSpacing: laneSpacing).page

@@ -202,7 +202,7 @@ struct StepDiagram {
     private func annotated(for request: DiagramRequest) -> StepDiagram {
         let heading = request.heading(headline, summary)
         var copy = self
-        copy.headline = heading.answer
+        copy.headline = heading.headline
         copy.summary = heading.summary
         copy.notes += legend + request.traceNotes
         return copy
@@ -247,7 +247,7 @@ extension StepDiagram.Tile {
 
 extension DiagramRequest {
     /// Returns the headline and summary to show. A title from the user pushes the diagram's headline into the summary.
-    func heading(_ headline: String, _ summary: [String]) -> (answer: String, summary: [String]) {
+    func heading(_ headline: String, _ summary: [String]) -> (headline: String, summary: [String]) {
         if isFigureOnly { return ("", []) }
         guard let title else { return (headline, summary) }
         return (title, [headline] + summary)

@@ -73,7 +73,8 @@ struct StepSlide {
     /// Lays out the diagram, however tall it gets. `spacing` is added to each row, and above and below each step.
     init(_ diagram: StepDiagram, fontSize: Double, spacing: Double) {
         page = SlidePage(
-            answer: diagram.headline, summary: diagram.summary, about: diagram.steps.map(\.sentence), size: fontSize)
+            headline: diagram.headline, summary: diagram.summary, altText: diagram.steps.map(\.sentence), size: fontSize
+        )
         self.fontSize = fontSize
         self.spacing = spacing
         hasLanes = diagram.hasLanes
@@ -244,7 +245,7 @@ struct StepSlide {
         if let column = row.highlightedColumn {
             let center = Point(columns.center(of: column), middle)
             let width = columns.width - Self.tileGap / 2
-            page.canvas.box(at: center, width: width, height: height, Palette.highlighted, isGround: true)
+            page.canvas.box(at: center, width: width, height: height, Palette.highlighted, isBackground: true)
         }
         page.canvas.write(label(of: row), at: Point(Self.labelX, middle))
         for (column, tile) in row.tiles.sorted(by: { $0.key < $1.key }) {
@@ -306,7 +307,7 @@ struct StepSlide {
         let labelBottom = y - 2.5
         for offset in offsets.prefix(fitsTwice ? 2 : 1) {
             let center = Point(columns.center(of: messages.hub) + offset, labelBottom - label.height / 2)
-            page.canvas.box(at: center, width: label.width, height: label.height - 2, Palette.blank, isGround: true)
+            page.canvas.box(at: center, width: label.width, height: label.height - 2, Palette.blank, isBackground: true)
             page.canvas.write(label, at: center, .center)
         }
     }

@@ -17,7 +17,7 @@ import TraceModel
 extension StepDiagram {
     /// Renders the diagram, without its footnotes, for a terminal that's `width` characters wide.
     func text(width: Int) -> TextPage {
-        var page = TextPage(answer: headline, summary: summary, width: width)
+        var page = TextPage(headline: headline, summary: summary, width: width)
         let grid = StepGrid(self, width: page.width)
         if !repeatsHeaders {
             for row in table.isEmpty ? [headerRow] : table { grid.add(row, hasLanes: false, to: &page) }
@@ -66,12 +66,12 @@ extension StepDiagram {
 
 extension TextPage {
     /// Starts a page with a headline and a summary, or a blank page if the headline is empty.
-    init(answer headline: String, summary: [String], width: Int) {
+    init(headline: String, summary: [String], width: Int) {
         self.init(width: width)
         if headline.isEmpty { return }
 
         let limit = self.width
-        let headlineLines = StepDiagram.lines(ofAnswer: headline) { Self.displayWidth($0) <= limit }
+        let headlineLines = StepDiagram.lines(ofHeadline: headline) { Self.displayWidth($0) <= limit }
         for text in headlineLines { line(text, .bold) }
         if !summary.isEmpty { paragraph(summary.joined(separator: " ")) }
         line()

@@ -8,7 +8,7 @@
 
 extension StepDiagram {
     /// Wraps a headline. If it needs two lines, we prefer to break between sentences.
-    static func lines(ofAnswer headline: String, fit: (String) -> Bool) -> [String] {
+    static func lines(ofHeadline headline: String, fit: (String) -> Bool) -> [String] {
         if fit(headline) { return [headline] }
 
         let characters = Array(headline)

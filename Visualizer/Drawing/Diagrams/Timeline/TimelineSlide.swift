@@ -110,7 +110,7 @@ struct TimelineSlide {
         axis = TimeAxis(timeline.range, events: events, loadTimes: loadTimes, left: left, width: Self.axisEnd - left)
 
         let altText = timeline.notes.prefix(Self.maxAltTextNotes).map { "\(timeline.timestamp($0.time)): \($0.text)." }
-        canvas = Canvas(title: timeline.title, about: ([timeline.summary] + altText).joined(separator: " "))
+        canvas = Canvas(title: timeline.title, altText: ([timeline.summary] + altText).joined(separator: " "))
 
         if !isFigureOnly { drawHeading() }
         if !timeline.phases.isEmpty { drawFigure(maxRows: layout.maxRows) }
@@ -264,7 +264,7 @@ struct TimelineSlide {
     ) {
         let center = Point((extent.lowerBound + extent.upperBound) / 2, y)
         let width = max(1, extent.upperBound - extent.lowerBound)
-        canvas.box(at: center, width: width, height: height, style, isGround: isBackground, tooltip: tooltip)
+        canvas.box(at: center, width: width, height: height, style, isBackground: isBackground, tooltip: tooltip)
     }
 
     private mutating func drawVerticalLine(x: Double, from top: Double, to end: Double, _ color: Color) {
