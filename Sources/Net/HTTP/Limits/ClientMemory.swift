@@ -162,7 +162,7 @@ package final class ClientMemory {
 
     func count(_ action: PressureAction, _ account: MemoryAccount) {
         counts[action, default: 0] += 1
-        if let last = reportedAt[action], loop.now - last < 10_000_000_000 { return }
+        if let last = reportedAt[action], loop.now - last < Self.reportInterval { return }
         reportedAt[action] = loop.now
         report?(action, account)
     }
