@@ -304,7 +304,7 @@ extension GRPCServerCall: HTTPReceiver {
     }
 
     /// Passes each complete message to the handler. A few bytes can complete a large message or decompress to several,
-    /// so we charge the event loop's work budget for their full size.
+    /// so we charge the event loop's input budget for their full size.
     private func receiveMessages(in bytes: ByteView, with deframer: inout GRPCDeframer) {
         let loop = exchange.connection.loop
         let limit = server.options.maxReceiveBytes

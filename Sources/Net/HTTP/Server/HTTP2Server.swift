@@ -230,7 +230,7 @@ extension HTTP2ServerConnection: HTTP2SessionDelegate {
     }
 
     func session(_ session: HTTP2Session, beganFrame frame: HTTP2FrameHead) {
-        // Charge every frame to the event loop's work budget, since two tiny frames can make a whole request.
+        // Charge every frame to the event loop's input budget, since two tiny frames can make a whole request.
         loop.count(input: Cost.frame)
         if !loop.admitsInput { session.isPausing = true }
         if case .data = frame.kind, frame.length > 0 { return }
