@@ -59,8 +59,8 @@ final class KeepAliveBatcher {
                 return sendBatch(of: caller, failures: 0)
             }
 
-            // The failure is temporary, so retry the unanswered renewals with the next batch. Clients that require a
-            // leader get the error instead, once we've failed as many times as there are endpoints.
+            // The failure is temporary, so retry the unanswered renewals with the next batch. If there's no leader,
+            // clients that require one get the error instead, once we've failed as many times as there are endpoints.
             let failures = unanswered.count < renewals.count ? 0 : failures + 1
             if status.apiError == .noLeader, failures >= client.settings.endpoints.count {
                 for call in unanswered.values.joined() where call.call.requiresLeader { call.call.finish(status) }

@@ -9,8 +9,9 @@
 // the write is applied (GuardedWrite.swift). A rejection has no guard, so we confirm it with a linearizable lookup.
 // Otherwise a client could be told that a key doesn't exist just after creating it through another member.
 //
-// Each member queues conditional writes to the same path, since all but one would fail their guards if they ran
-// concurrently. At most one per member then competes for a node, however many clients there are.
+// Each member queues writes to the same path, since all but one would fail their guards if they ran concurrently. At
+// most one per member then competes for a node, however many clients there are. Unconditional sets of a file don't
+// conflict with each other, so they skip the queue.
 //
 // READ NEXT  V2Compactor.swift
 
