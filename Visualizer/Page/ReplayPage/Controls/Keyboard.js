@@ -1,7 +1,7 @@
 // Keyboard.js: a replay's keyboard shortcuts, and the help dialog that lists them.
 //
 // Most shortcuts are declared in Page.html, by a button's `data-key` attribute. Pressing the key clicks that button,
-// and the help dialog is generated from the same attributes, so the three can't disagree. The few shortcuts that have
+// and the help dialog is generated from the same attributes, so it can't get out of date. The few shortcuts that have
 // no toolbar button are defined here.
 //
 // READ NEXT  Search.js

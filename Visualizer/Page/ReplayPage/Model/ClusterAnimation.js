@@ -163,8 +163,8 @@ export class ClusterAnimation {
     const nextIndex = countBefore(this.notablePackets, (packet) => packet.ready > time);
     const recent = this.notablePackets.slice(Math.max(0, nextIndex - maxPacingPackets), nextIndex);
 
-    // If packets are in flight or about to leave, the fastest one sets the speed. We count it as taking at least the
-    // typical latency, so that an unusually fast one doesn't bring playback to a halt.
+    // If notable packets are in flight or about to leave, the fastest sets the speed. We count it as taking at least
+    // the typical latency, so that an unusually fast one doesn't bring playback to a halt.
     const active = recent.filter((packet) => time < packet.end && packet.start - time <= this.latency);
     let rate = Math.max(idleRate * speedup, this.latency);
     if (active.length > 0) {
@@ -248,7 +248,7 @@ export class ClusterAnimation {
     const { role, term } = roleFact;
     const timer = facts.timers.at(0);
 
-    // A crash loses the entries that weren't on disk yet.
+    // A crash loses the entries that weren't on disk yet. `durable` is -1 if the trace doesn't say which were.
     const lastSurvivingIndex = role === "down" && log.durable >= 0 ? log.durable : Infinity;
     const entries = facts.entries.filter((entry) => entry.index <= lastSurvivingIndex && !isBootstrapEntry(entry));
     entries.sort((left, right) => left.index - right.index);
@@ -275,6 +275,7 @@ export class ClusterAnimation {
       isUnrecorded: !this.sandbox && facts.unrecorded.length > 0,
       isWriting: role !== "down" && log.durable >= 0 && log.durable < log.last,
       countdown: timer && { ...timer, pausedAt: role === "paused" ? this.timeOf(roleFact.from) : Infinity },
+      // Steps don't say which lease was renewed, so we can only track a lease if it's the only one.
       leaseEnd: role === "leader" && facts.leases.length === 1 && this.#leaseExpiry(facts.leases[0], roleFact, step),
     };
   }

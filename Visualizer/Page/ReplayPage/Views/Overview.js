@@ -108,7 +108,7 @@ class Overview {
     const animation = this.#currentAnimation();
     this.#time = animation.advance(required(this.#time), seconds);
 
-    // We set the step directly, since `go` would stop playback. That's only what we want at the very end.
+    // `go` stops playback, so we only call it at the end of the recording. Until then, we set the step directly.
     const isPastChapter = this.#time > animation.end;
     const step = isPastChapter ? animation.chapter.last + 1 : animation.stepAt(this.#time);
     viewer.step = Math.min(viewer.pane.last, step);

@@ -6,8 +6,8 @@
 //           |0.0 s          |4.2 s                  axis labels
 //
 // The time axis isn't linear. A lecture has minutes of talking between events that last milliseconds, so the space
-// between two milestones (notable events) grows with the logarithm of the time between them. Our static diagrams
-// collapse idle time instead, but that would make a growing strip jump.
+// between two milestones (notable events) grows with the logarithm of the time between them. TimelineSlide.swift
+// collapses idle time instead, but that would make a growing strip jump.
 //
 // Times are in milliseconds and positions in pixels.
 //

@@ -187,7 +187,7 @@ export class HistoryPane {
 
   // The current step
 
-  /** False until the details are first shown, and for an empty recording. The rest of this section requires it. */
+  /** False until the details are first shown, and for an empty recording. While it is, the getters below throw. */
   get hasDrawnStep() {
     return this.#drawn !== undefined;
   }

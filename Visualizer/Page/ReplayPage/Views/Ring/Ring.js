@@ -34,9 +34,9 @@ export class Ring {
    * @type {((selection: Selection, node: Element) => void) | null}
    */
   choose = null;
-  /** Whether only the leader and the messages can be picked. */
+  /** Whether only the leader and the messages can be picked, unless a question is asking for a member. */
   isReadOnly = false;
-  /** Whether the pointer is down on a packet. Playback pauses so that the packet doesn't escape the click. */
+  /** Whether the pointer is down on a packet. Player.js then pauses, so the packet doesn't escape the click. */
   isHeld = false;
   /** @type {DisplayOptions} */
   display = { hides: [], mutes: [], showsRevisions: false };

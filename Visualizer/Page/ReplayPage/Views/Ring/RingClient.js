@@ -133,7 +133,7 @@ function transcript(calls, { textX, textY, anchor, letters }) {
 }
 
 /**
- * Whether the user typed the same command twice with explicit endpoints. Only then are the endpoints worth showing.
+ * Whether both calls start with the same word, such as "get", and name an endpoint. Only then do we show the endpoints.
  * @param {Call[]} calls
  */
 function comparesEndpoints(calls) {

@@ -99,6 +99,8 @@ function desktopLayout(count, cardWidth, aspectRatio) {
   const positions = count === 2
     ? [{ dx: 190, y: 330 }, { dx: -190, y: 330 }]
     : angles(count).map((angle) => ({ dx: radiusX * Math.sin(angle), y: centerY - radiusY * Math.cos(angle) }));
+
+  // A member at the very bottom has its card on the right. The -1 allows for rounding errors in its position.
   const places = positions.map(({ dx, y }) =>
     withCard({ x: centerX + dx, y, isLeft: dx < -1 }, cardDistance, cardWidth)
   );
