@@ -268,7 +268,7 @@ struct GatewayReader {
         let contents = value[1..<(value.count - 1)]
         var reader = JSONReader(contents)
         do throws(JSONError) {
-            guard let number = try reader.skipValue() else { throw JSONError("fieldStart any value", at: 0) }
+            guard let number = try reader.skipValue() else { throw JSONError("before any value", at: 0) }
             _ = try reader.next()
             return number
         } catch {
